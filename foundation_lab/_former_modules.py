@@ -28,6 +28,7 @@ MOVED: Final = {
     "recording.reader": "recording.recording",
     "recording.tables": "recording.storage.tables",
     "reporting.figure": "reporting.figures.figure",
+    "reporting.summary": "summary",
     "reporting.units": "formatting",
     "simulation.active_queue_management": "simulation.queues.shedding",
     "simulation.distributions": "distributions",
@@ -62,7 +63,19 @@ class FormerModules:
     def exec_module(self, module: ModuleType) -> None:
         """Put the present module in the place of the empty one."""
         present = MOVED[module.__name__.removeprefix(_PACKAGE)]
-        sys.modules[module.__name__] = import_module(_PACKAGE + present)
+        _alias(module.__name__, import_module(_PACKAGE + present))
+
+
+def _alias(former: str, present: ModuleType) -> None:
+    """Register a module under its former name, and likewise all modules of a package.
+
+    Otherwise Python would find their files in the package's folder, and run them a second time.
+    """
+    import pkgutil
+
+    sys.modules[former] = present
+    for inner in pkgutil.iter_modules(getattr(present, "__path__", [])):
+        _alias(f"{former}.{inner.name}", import_module(f"{present.__name__}.{inner.name}"))
 
 
 def modules_on_first_use(package: str) -> Callable[[str], ModuleType]:

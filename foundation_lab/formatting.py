@@ -72,6 +72,20 @@ def length_text(length: float, *, is_simpy_model: bool) -> str:
     return f"{duration_text(length)} of virtual time"
 
 
+def window_text(seconds: float, *, in_model_time: bool = False) -> str:
+    """Return the length of a window, in minutes, hours or days if it is a whole number of them.
+
+    >>> window_text(0.5), window_text(60), window_text(200), window_text(60, in_model_time=True)
+    ('500 ms', '1 min', '200 s', '60 units')
+    """
+    if in_model_time:
+        return f"{number_text(seconds)} unit{'s' * (seconds != 1)}"
+    for unit in reversed(UNITS):
+        if seconds >= unit.seconds >= 1 and not seconds % unit.seconds:
+            return f"{seconds / unit.seconds:,g} {unit.symbol}"
+    return duration_text(seconds)
+
+
 def moment_text(seconds: float | None) -> str:
     """Return a virtual time as on a clock, to a tenth of a second; a dash for None.
 
@@ -105,20 +119,32 @@ def number_text(value: float | None) -> str:
     return f"{float(f'{value:.3g}'):,.10g}"
 
 
-def share_text(value: float | None) -> str:
-    """Return a share as a percentage; a dash for None. Only exact 0 and 1 give 0 % and 100 %.
+def value_text(value: float, *, is_seconds: bool) -> str:
+    """Return a value as a duration if it is one, and otherwise as a number.
 
-    >>> [share_text(value) for value in (None, 0.0, 0.99999, 1.0)]
-    ['—', '0 %', '99.99 %', '100 %']
+    >>> value_text(-0.0123, is_seconds=True), value_text(-0.0123, is_seconds=False)
+    ('-12.3 ms', '-0.0123')
+    """
+    return duration_text(value) if is_seconds else number_text(value)
+
+
+def share_text(value: float | None) -> str:
+    """Return a share as a rounded percentage; a dash for None.
+
+    It has one decimal, and two near 0 % and 100 %. No share is rounded to 0 % or 100 %.
+
+    >>> [share_text(value) for value in (None, 0.0, 1e-6, 0.0123, 2 / 3, 0.9996, 0.99999, 1.0)]
+    ['—', '0 %', '<0.01 %', '1.23 %', '66.7 %', '99.96 %', '99.99 %', '100 %']
     """
     if value is None:
         return "—"
-    percent = 100 * value
+    percent = round(100 * value, 9)  # a sum of shares may miss 100 % by a rounding error
     if 0 < percent < _LEAST:
         return f"<{_LEAST} %"
-    if 0 <= percent < 100:
-        percent = math.floor(percent * 100 + 1e-6) / 100
-    return f"{percent:.4g} %"
+    if 100 - _LEAST < percent < 100:
+        percent = 100 - _LEAST
+    is_near_an_end = abs(percent) < 10 or 99 <= round(percent, 1) <= 100
+    return f"{round(percent, 2 if is_near_an_end else 1):z,.10g} %"
 
 
 def count_text(count: int, noun: str) -> str:

@@ -28,8 +28,8 @@ from foundation_lab.analytics.subjects import (
     warn_of_metrics,
     warn_of_rows,
 )
-from foundation_lab.analytics.wording import length_text
 from foundation_lab.clock import Clock, Moment, wall_time
+from foundation_lab.formatting import window_text
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
@@ -245,7 +245,7 @@ class Timed(Generic[Frame]):
 
     def length_text(self, length: float) -> str:
         """Return a length of time in words, in the unit of the rows."""
-        return length_text(length, in_model_time=self.about.in_model_time)
+        return window_text(length, in_model_time=self.about.in_model_time)
 
     def used_by(
         self,

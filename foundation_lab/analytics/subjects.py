@@ -15,8 +15,8 @@ from typing import Any, Final
 import polars as pl
 
 from foundation_lab.analytics.display import about_of
-from foundation_lab.analytics.wording import count_text
 from foundation_lab.errors import warn
+from foundation_lab.formatting import count_text
 from foundation_lab.recording.calls import has_consumers, incoming_among, requests_among
 from foundation_lab.recording.dataframes import events_instead, leaves_out_consumers, like
 from foundation_lab.recording.recording import Recording

@@ -32,8 +32,8 @@ from foundation_lab.analytics.subjects import (
     rows_of,
     rows_text,
 )
-from foundation_lab.analytics.wording import count_text
 from foundation_lab.errors import warn
+from foundation_lab.formatting import count_text
 from foundation_lab.recording.calls import incoming_among, requests_among
 from foundation_lab.recording.dataframes import sample_rate_of, start_of
 from foundation_lab.recording.overview import warn_of_sample

@@ -16,8 +16,8 @@ from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.traced_messages import traced_messages
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, as_polars, require_recording
-from foundation_lab.analytics.wording import count_text
 from foundation_lab.clock import Moment
+from foundation_lab.formatting import count_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import TOO_LATE, sessions_of
 

@@ -12,7 +12,7 @@ from foundation_lab._guesses import explains_keywords
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import require_recording
-from foundation_lab.analytics.wording import count_text
+from foundation_lab.formatting import count_text
 from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.recording import Recording
 

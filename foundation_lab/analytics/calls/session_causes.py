@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.wording import count_text, duration_text
 from foundation_lab.errors import UnknownName
+from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.instants import passed
 from foundation_lab.recording.sessions.guessed_in_old_recordings import NO_RESULT
 from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, sessions_of

@@ -18,7 +18,7 @@ from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.analytics.changes.search import LEAST_RATIO, MAX_CONDITIONS, Estimate, Search
 from foundation_lab.analytics.changes.sides import AFTER, BEFORE, NAMES, Sides, sides_of
 from foundation_lab.analytics.subjects import other_work
-from foundation_lab.analytics.wording import share_text
+from foundation_lab.formatting import share_text
 from foundation_lab.recording.recording import Recording
 
 MEASURES: Final[tuple[Measure, ...]] = get_args(Measure)

@@ -13,7 +13,7 @@ import polars as pl
 from foundation_lab.analytics.changes.search import LEAST_RATIO
 from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.analytics.display import Redirecting
-from foundation_lab.analytics.wording import duration_text, share_text
+from foundation_lab.formatting import duration_text, share_text
 
 _FEW_FAILURES: Final = 0.01
 """A share of failures that is not worth a sentence while it may be chance."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.wording import count_text, value_text
+from foundation_lab.formatting import count_text, value_text
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.changes.result import Change, Changes

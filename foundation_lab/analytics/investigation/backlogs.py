@@ -21,7 +21,7 @@ from foundation_lab.analytics.investigation.result import (
     describe_failures,
 )
 from foundation_lab.analytics.investigation.timeline import INCIDENTS
-from foundation_lab.analytics.wording import duration_text
+from foundation_lab.formatting import duration_text
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import MESSAGES, work_named

@@ -30,7 +30,7 @@ from foundation_lab.analytics.investigation.period import FAILURE
 from foundation_lab.analytics.investigation.result import NO_SLOWER_ON_AVERAGE, SERVICES
 from foundation_lab.analytics.investigation.shapes import list_steps, shape_changes
 from foundation_lab.analytics.investigation.traces import IS_ENTRY, IS_WAIT, annotate_calls
-from foundation_lab.analytics.wording import duration_text, share_text
+from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.traces.agents import MODEL
 from foundation_lab.recording.traces.placed import IS_SPAN, place_frame
 

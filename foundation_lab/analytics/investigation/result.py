@@ -22,8 +22,8 @@ from foundation_lab.analytics.investigation.timeline import (
     SILENCES,
     explain_silence,
 )
-from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.clock import Clock
+from foundation_lab.formatting import duration_text, share_text
 
 SERVICES: Final = {
     "service": pl.String,

@@ -13,7 +13,7 @@ from foundation_lab.analytics.arguments import require_columns, require_numbers
 from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.frames import Timed, as_polars
 from foundation_lab.analytics.subjects import messages_instead, require_calls, warn_of_rows
-from foundation_lab.analytics.wording import duration_text, value_text
+from foundation_lab.formatting import duration_text, value_text
 from foundation_lab.recording.dataframes import column_name, sample_rate_of
 from foundation_lab.recording.overview import warn_of_sample
 

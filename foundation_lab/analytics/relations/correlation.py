@@ -19,7 +19,7 @@ from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.floats import magnitude
 from foundation_lab.analytics.frames import Frame, Timed, as_polars
 from foundation_lab.analytics.series.windows import tumbled
-from foundation_lab.analytics.wording import duration_text
+from foundation_lab.formatting import duration_text
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.dataframes import column_name
 

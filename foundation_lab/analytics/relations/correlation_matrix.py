@@ -28,8 +28,8 @@ from foundation_lab.analytics.series.windows import (
     round_window,
 )
 from foundation_lab.analytics.subjects import are_samples, measures_of, require_calls, unmixed
-from foundation_lab.analytics.wording import count_text
 from foundation_lab.errors import warn
+from foundation_lab.formatting import count_text
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.call_roles import has_role

@@ -14,8 +14,8 @@ from foundation_lab.analytics.calls.session_causes import events_behind, explain
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Timed, as_polars, events_of, require_recording
 from foundation_lab.analytics.subjects import in_model_time, lack_of_calls
-from foundation_lab.analytics.wording import count_text
 from foundation_lab.errors import warn
+from foundation_lab.formatting import count_text
 from foundation_lab.recording.calls import IMPORTED
 from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.recording import Recording

@@ -29,7 +29,7 @@ from foundation_lab.analytics.subjects import (
     rows_text,
     warn_of_rows,
 )
-from foundation_lab.analytics.wording import value_text
+from foundation_lab.formatting import value_text
 
 _MIN_VALUES = 10  # a convention: fewer values say little about any quantile
 _NEGLIGIBLE = 1e-15  # weight of a value that is too far from the quantile to count

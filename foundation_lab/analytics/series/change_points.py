@@ -23,8 +23,8 @@ from foundation_lab.analytics.series.segmentation import (
     without_spikes,
 )
 from foundation_lab.analytics.subjects import messages_instead, unmixed
-from foundation_lab.analytics.wording import value_text
 from foundation_lab.clock import Clock
+from foundation_lab.formatting import value_text
 
 MAX_VALUES: Final = 20_000
 """The largest number of values: the search takes seconds for as many."""

@@ -18,7 +18,7 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.floats import tick_count, ticks
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.subjects import messages_instead
-from foundation_lab.analytics.wording import count_text
+from foundation_lab.formatting import count_text
 
 _TICK = "__tick"
 

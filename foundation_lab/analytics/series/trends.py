@@ -19,7 +19,7 @@ from foundation_lab.analytics.display import About, Described, about_of, as_sent
 from foundation_lab.analytics.floats import DURATION_DIGITS, Numbers
 from foundation_lab.analytics.frames import Frame, Timed, finite_rows, parts
 from foundation_lab.analytics.subjects import messages_instead, require_calls, unmixed
-from foundation_lab.analytics.wording import value_text
+from foundation_lab.formatting import value_text
 
 _MIN_VALUES = 5  # four points in perfect order still have p = 2 / 4! = 0.083
 _MAX_PAIRED = 3_000  # Theil-Sen holds all pairs in memory: about 300 MB for 3 000 points

@@ -28,9 +28,9 @@ from foundation_lab.analytics.subjects import (
     note_on_other_work,
     unmixed,
 )
-from foundation_lab.analytics.wording import count_text, duration_text, share_text
 from foundation_lab.clock import Clock
 from foundation_lab.errors import warn
+from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import MESSAGES, SESSIONS, kind_of_rows, work_named

@@ -24,8 +24,8 @@ from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.samples.percentiles import VALUE, as_quantiles, measured, quantiles
 from foundation_lab.analytics.subjects import messages_instead, unmixed, warn_of_rows
-from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.clock import Moment
+from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.call_roles import has_role

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.series.windows import round_window
-from foundation_lab.analytics.wording import length_text
+from foundation_lab.formatting import window_text
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Bars
@@ -106,7 +106,7 @@ def messages(rows: pl.DataFrame, _about: About) -> Chart:
     length = round_window(sent)
     middles = sent.with_columns(((pl.col("time") / length).floor() + 0.5) * length)
     counts = middles.group_by("outcome", "time").len().sort("time")
-    canvas, time = over_time("Messages", counts["time"], Axis(f"sent in {length_text(length)}"))
+    canvas, time = over_time("Messages", counts["time"], Axis(f"sent in {window_text(length)}"))
     (width,) = time.at(pl.Series([_BAR_WIDTH * length]))
     for outcome, colour in _MESSAGE_COLOURS.items():
         if len(own := counts.filter(outcome=outcome)):

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.investigation.timeline import describe_cause
-from foundation_lab.analytics.wording import length_text
+from foundation_lab.formatting import window_text
 from foundation_lab.reporting.views.drawing import Windows, legend, safe, some_names
 from foundation_lab.reporting.views.view import View
 
@@ -93,7 +93,7 @@ def _row(change: Row, windows: Windows, cells: list[str]) -> str:
     start = f"<button>{safe(windows.text(change['start']))}</button>"
     seconds = change["end"] - change["start"]
     is_in_seconds = windows.clock.start is None  # like all times of the page
-    length = windows.text(seconds) if is_in_seconds else length_text(_round_length(seconds))
+    length = windows.text(seconds) if is_in_seconds else window_text(_round_length(seconds))
     texts = "".join(f"<td>{each}</td>" for each in (start, length, *cells))
     return f"<tr {_period(change, windows)}>{texts}</tr>"
 

@@ -5,7 +5,7 @@ import pytest
 from bs4 import BeautifulSoup
 
 from foundation_lab import analytics, formats
-from foundation_lab.analytics.wording import duration_text, share_text
+from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.reporting import views
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views import services

@@ -16,7 +16,7 @@ from foundation_lab.analytics.investigation.search.episodes import FEWEST_BLOCKS
 from foundation_lab.analytics.investigation.search.incidents import Detector
 from foundation_lab.analytics.investigation.search.signals import Series
 from foundation_lab.analytics.investigation.search.windows import Table
-from foundation_lab.analytics.wording import length_text
+from foundation_lab.formatting import window_text
 
 _Fault = Callable[[Numbers, Numbers], Numbers]
 """Returns the totals of windows during a fault, given their counts and their totals."""
@@ -52,7 +52,7 @@ def describe_reach(table: Table, *, has_queue: bool = False) -> str | None:
         if own and len(examples) < _MOST_STATED:
             busiest = max(own, key=lambda each: (each.counts.sum(), not each.name))
             if (length := _find_shortest(table, busiest, fault)) is not None:
-                examples.append(f"{fault_name} for {length_text(_round_up(length))}")
+                examples.append(f"{fault_name} for {window_text(_round_up(length))}")
     if not examples:
         return None
     return f"The search would have found {', or '.join(examples)}; it can miss shorter incidents."

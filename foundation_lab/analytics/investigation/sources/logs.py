@@ -23,8 +23,8 @@ from foundation_lab.analytics.investigation.clues import (
 )
 from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.search.windows import Table
-from foundation_lab.analytics.wording import count_text
 from foundation_lab.clock import Clock
+from foundation_lab.formatting import count_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.levels import severity
 from foundation_lab.recording.texts.templates import templates_of
