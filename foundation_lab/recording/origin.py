@@ -22,8 +22,13 @@ class Repeatable(Protocol):
     def obstacle(self) -> str | None:
         """Why `repeat` cannot take `prepare`, as a clause; ``None`` if it can."""
 
+    def edits(self) -> tuple[str, ...]:
+        """Return the names of the model's variables and functions that changed since the run."""
+
     def repeat(self, prepare: Callable[[Any], object] | None = None) -> Recording:
         """Make the run again. If it had failed or was interrupted, go at least as far.
+
+        The repeat sends no notifications, and does not warn of its defects or of `edits`.
 
         Args:
             prepare: Called with the new simulation, after it is built and before it runs.

@@ -79,6 +79,19 @@ class FunctionCall(msgspec.Struct, frozen=True):
     until: float | None = None
 
 
+class Defect(msgspec.Struct, frozen=True):
+    """A mistake in the model that was found at the end of its run.
+
+    Attributes:
+        kind: ``bug`` for an exception that nothing handled, ``violation`` for a monitor's property
+            or a component's invariant, or ``unstarted`` for a call that lacks ``yield from``.
+        text: What was found, in whole sentences.
+    """
+
+    kind: str
+    text: str
+
+
 DOES_NOT_FIT: Final = "does not fit:"
 """The beginning of the notes that are `Facts.doubts`."""
 
@@ -111,6 +124,7 @@ class Facts(msgspec.Struct, frozen=True):
         function: The call of the model function that made the run, if one did.
         before_what_if: The sections of `scenario` that its what-ifs changed, as they were before.
         has_run: False for the snapshot of a simulation that was only built.
+        defects: The mistakes in the model that make the figures of the run unreliable.
     """
 
     name: str = "simulation"
@@ -134,6 +148,7 @@ class Facts(msgspec.Struct, frozen=True):
     function: FunctionCall | None = None
     before_what_if: dict[str, Any] | None = None
     has_run: bool = True
+    defects: tuple[Defect, ...] = ()
 
     @property
     def doubts(self) -> tuple[str, ...]:

@@ -97,6 +97,10 @@ class RecordedScenario:
 
         return [InMemoryNotifier(name) for name in self.facts.notifiers]
 
+    def edits(self) -> tuple[str, ...]:
+        """Return nothing, because the recording holds the whole scenario."""
+        return ()
+
     def repeat(self, prepare: Callable[[Simulation], object] | None = None) -> Recording:
         """Make the run again; see `Repeatable`."""
         is_complete = self.facts.status == "complete"

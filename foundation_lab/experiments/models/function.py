@@ -141,6 +141,10 @@ class FunctionSource:
             )
         return source._with_origin(result, obstacle)
 
+    def edits(self) -> tuple[str, ...]:
+        """Return what has changed in the model since its run; see `Repeatable`."""
+        return ()
+
     def repeat(self, prepare: Callable[[Any], object] | None = None) -> Recording:
         """Make the run of a recording again; see `Repeatable`."""
         if prepare is not None and self.obstacle is not None:
