@@ -1,8 +1,8 @@
 """Save the files of a release for compatibility tests.
 
-Run ``python -m tests.released.add COMMIT`` at that commit. It writes the interface, the scenarios,
-the notebooks and some recordings to a folder of that name. The keys of scenario files and the
-programs must be written by hand first: see README.md.
+Run ``python -m tests.released.add VERSION`` with that version. It writes the interface, the changed
+scenarios and some recordings to a folder of that name. The keys of scenario files and the programs
+must be written by hand first: see README.md.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from tempfile import TemporaryDirectory
 from foundation_lab import Event, Label, Recording, Seconds, Simulation, formats, lab
 from tests.released.interface import described
 from tests.released.recordings import fingerprints
+from tests.released.releases import parts
 
 ROOT = Path(__file__).parents[2]
 
@@ -30,18 +31,7 @@ METRICS = """{"status": "success", "data": {"resultType": "matrix", "result": [
 
 def add(release: Path) -> None:
     """Write all files that can be generated from the product."""
-    shutil.copytree(
-        ROOT / "scenarios",
-        release / "scenarios",
-        ignore=shutil.ignore_patterns("*.schema.json"),
-        dirs_exist_ok=True,
-    )
-    shutil.copytree(
-        ROOT / "notebooks",
-        release / "notebooks",
-        ignore=shutil.ignore_patterns(".*"),
-        dirs_exist_ok=True,
-    )
+    copy_changed_scenarios(release / "scenarios")
     interface = json.dumps(described(), sort_keys=True).encode()
     (release / "interface.json.gz").write_bytes(gzip.compress(interface, mtime=0))
     with TemporaryDirectory() as temporary:
@@ -52,6 +42,18 @@ def add(release: Path) -> None:
         with tarfile.open(release / "recordings.tar.xz", "w:xz") as archive:
             for path in sorted(folder.iterdir()):
                 archive.add(path, path.name)
+
+
+def copy_changed_scenarios(folder: Path) -> None:
+    """Copy the scenarios that no release has in this form, and the traffic that they read."""
+    known = {path.read_bytes() for path in parts("scenarios/*.yaml")}
+    folder.mkdir(parents=True, exist_ok=True)
+    for path in ROOT.glob("scenarios/*.yaml"):
+        text = path.read_bytes()
+        if text not in known:
+            shutil.copy(path, folder)
+            if b"traffic/" in text:
+                shutil.copytree(path.parent / "traffic", folder / "traffic", dirs_exist_ok=True)
 
 
 def save_samples(release: Path, folder: Path) -> None:
@@ -67,7 +69,7 @@ def save_samples(release: Path, folder: Path) -> None:
 
     for keys in release.parent.glob("*/keys/keys.yaml"):
         lab.run(keys, until=9).save(folder / f"keys_{keys.parents[1].name}")
-    lab.run(release / "scenarios" / "agents_vote.yaml", until=30).save(folder / "agents_vote")
+    lab.run("agents_vote", until=30).save(folder / "agents_vote")
     with TemporaryDirectory() as temporary:
         traces = formats.write_otlp(lab.run("first_run", until=1), Path(temporary, "traces.jsonl"))
         metrics = Path(temporary, "metrics.json")

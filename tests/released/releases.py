@@ -1,10 +1,10 @@
-"""The files of each release, in a folder named after its commit."""
+"""The files of each release, in a folder named after its version or its commit."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-RELEASES = sorted(path for path in Path(__file__).parent.iterdir() if (path / "scenarios").is_dir())
+RELEASES = sorted(path.parent for path in Path(__file__).parent.glob("*/interface.json.gz"))
 """Folders of the releases."""
 
 

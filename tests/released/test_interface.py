@@ -2,6 +2,7 @@
 
 import gzip
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,16 @@ from tests.released.releases import RELEASES
 @pytest.fixture(scope="module")
 def today() -> Facts:
     return described()
+
+
+def test_each_version_of_the_changelog_has_its_snapshot() -> None:
+    here = Path(__file__).parent
+    changelog = (here.parents[1] / "CHANGELOG.md").read_text(encoding="utf-8")
+    *versions, first = re.findall(r"(?m)^## \[?(\d+\.\d+\.\d+)", changelog)
+    assert first == "0.1.0"  # its folders are named after commits
+    for version in ("78e21d7", *versions):
+        for part in ("interface.json.gz", "recordings.tar.xz", "programs"):
+            assert (here / version / part).exists(), "tests/released/README.md says how to add it"
 
 
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)

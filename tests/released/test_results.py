@@ -1,7 +1,7 @@
 """No result of `analytics` loses a column or a field that a release gave it.
 
-``result_columns.json`` has, for each function, input and option, the names that versions 0.2.0 and
-0.3.0 returned.
+``result_columns.json`` has, for each function, input and option, the names that versions 0.2.0 to
+0.4.0 returned.
 """
 
 import json
@@ -25,7 +25,8 @@ def inputs():
     early = ["faults[0].start=30", "faults[0].duration=10"]
     early += ["faults[1].start=40", "faults[1].duration=5"]
     services = lab.run("failing_database", until=50, overrides=early, progress=False)
-    return {"services": services, "requests": analytics.requests(services.calls)}
+    votes = lab.run("agents_vote", until=120, progress=False)
+    return {"services": services, "votes": votes, "requests": analytics.requests(services.calls)}
 
 
 @pytest.mark.filterwarnings("ignore")
