@@ -71,7 +71,7 @@ def _alias(former: str, present: ModuleType) -> None:
 
     Otherwise Python would find their files in the package's folder, and run them a second time.
     """
-    import pkgutil
+    import pkgutil  # noqa: PLC0415  (it would slow down every start)
 
     sys.modules[former] = present
     for inner in pkgutil.iter_modules(getattr(present, "__path__", [])):

@@ -1,10 +1,11 @@
 """Modules that have moved can be imported by their former names."""
 
+import pickle
 from importlib import import_module
 
 import pytest
 
-from foundation_lab import experiments, recording, simulation
+from foundation_lab import experiments, recording, reporting, simulation
 from foundation_lab._former_modules import MOVED
 
 
@@ -21,9 +22,22 @@ def test_class_is_imported_from_its_former_module():
     assert Slots is simulation.Slots
 
 
-@pytest.mark.parametrize(("package", "name"), [(recording, "digest"), (experiments, "pool")])
+@pytest.mark.parametrize(
+    ("package", "name"), [(recording, "digest"), (experiments, "pool"), (reporting, "summary")]
+)
 def test_former_module_is_an_attribute_of_its_package(package, name):
     assert package.__getattr__(name).__name__.endswith(f".{name}")
+
+
+@pytest.mark.parametrize("name", ["summary", "objectives", "services", "services.hosts"])
+def test_module_of_a_moved_package_is_not_run_twice(name):
+    module = import_module(f"foundation_lab.reporting.summary.{name}")
+    assert module is import_module(f"foundation_lab.summary.{name}")
+
+
+def test_pickle_finds_a_class_in_a_moved_package():
+    stored = b"cfoundation_lab.reporting.summary.summary\nSummary\n."
+    assert pickle.loads(stored) is reporting.Summary
 
 
 def test_other_names_are_still_errors():

@@ -174,7 +174,7 @@ def read(
         2 calls of 1 service, 2026-03-02 12:00:00 to 12:00:09 UTC
         services: shop (2)
         failed: 1 of 2 (50 %): timeout (1)
-        durations: median 2.62 s, longest 5.00 s
+        durations: median 2.62 s, longest 5 s
         ...shop.log: access log in common or combined format; columns: time=time (the end),
         duration=field_8 (s), operation=request, outcome=status
         ...shop.log: the first call of the access log in common or combined format:

@@ -21,7 +21,7 @@ def shown(frame):
 @pytest.mark.parametrize("calls", [CALLS, CALLS.to_pandas()], ids=["polars", "pandas"])
 def test_a_result_shows_units_and_stays_a_plain_frame(calls):
     result = analytics.red_metrics(calls, q=[0.5])
-    assert shown(result) == ["0 s", "19", "0.317", "15.78 %", "1.31 s", "1.31 s"]
+    assert shown(result) == ["0 s", "19", "0.317", "15.8 %", "1.31 s", "1.31 s"]
     assert type(result) is type(calls)
     assert result["p50"][0] == 1.31
     assert pickle.loads(pickle.dumps(result)).equals(result)

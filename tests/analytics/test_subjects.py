@@ -281,7 +281,7 @@ def test_rates_of_other_work_say_what_counts_as_a_failure():
     )
     assert about_of(analytics.red_metrics(kinds.language_model(), window=1000)).notes == (
         "model calls are timed from request to last token",
-        "the rows end 199 s into the last window, so its rate is too low",
+        "the rows end 3.32 min into the last window, so its rate is too low",
         "durations are those of the successful model calls",
     )
 

@@ -67,7 +67,7 @@ def test_page_shows_the_run_and_its_key_figures(shop: Recording, page: Page) -> 
         assert expected in page.text
     for heading in ("Requests by client", "Durations by service", "Errors", "Faults", "Alerts"):
         assert heading in page.text
-    assert "80.76 %" in page.text
+    assert "80.8 %" in page.text
 
 
 def test_first_screen_has_the_answer_the_key_figures_and_one_picture(shop: Recording) -> None:

@@ -198,10 +198,10 @@ def test_saved_recording_gives_the_same_summary(world: Simulation, tmp_path: Pat
 def test_each_wrapper_has_a_description_and_a_table(world: Simulation) -> None:
     summary = summarise(world.recording)
     texts = {name: ", ".join(words) for (_, name), (_, words) in descriptions(summary).items()}
-    assert "2 hedged (66.66 %)" in texts["search"]
-    assert "2 timed out (66.66 %)" in texts["limit"]
+    assert "2 hedged (66.7 %)" in texts["search"]
+    assert "2 timed out (66.7 %)" in texts["limit"]
     assert "2 of them kept running" in texts["limit"]
-    assert "2 answered by the fallback (66.66 %)" in texts["prices"]
+    assert "2 answered by the fallback (66.7 %)" in texts["prices"]
     assert "at most 1 in use" in texts["narrow"]
     assert "hit ratio 33.33 %" in texts["front"]
     names = [table.name for table in tables(summary)]

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.formats.assembly.description import duration_text
 from foundation_lab.formats.options import UNITS
 from foundation_lab.formats.schema import CALL
+from foundation_lab.formatting import duration_text, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -244,7 +244,7 @@ def _exchanged_times(pairs: pl.DataFrame, timing: Timing) -> str | None:
         return None
     meaning, role = ("start", "start") if timing.start is None else ("end", "time")
     return (
-        f"{1 - inside:.0%} of the inner calls lie outside their parents, but they fit if "
+        f"{share_text(1 - inside)} of the inner calls lie outside their parents, but they fit if "
         f"{heading!r} is the {meaning} of a call; set {role}={heading}"
     )
 

@@ -9,6 +9,7 @@ import polars as pl
 
 from foundation_lab.formats.agents.description import agent_totals
 from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE
+from foundation_lab.formatting import count_text, duration_text, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -37,11 +38,12 @@ def totals(recording: Recording) -> Iterator[str]:
         metrics = _counts([recording.lazy_table(SAMPLE)], name)
     known = (REQUEST, CALL, LOG, MODEL_CALL, SAMPLE)
     events = {name: count for name, count in counts.items() if name not in known}
+    samples = count_text(counts.get(SAMPLE, 0), "sample")
     parts = (
-        services and f"{_count(called, 'call')} of {_count(len(services), 'service')}",
-        records and _count(records, "log record"),
-        events and _count(sum(events.values()), "named event"),
-        metrics and f"{_count(counts[SAMPLE], 'sample')} of {_count(len(metrics), 'metric')}",
+        services and f"{count_text(called, 'call')} of {count_text(len(services), 'service')}",
+        records and count_text(records, "log record"),
+        events and count_text(sum(events.values()), "named event"),
+        metrics and f"{samples} of {count_text(len(metrics), 'metric')}",
         _period(recording.facts.start, recording.facts.until),
     )
     yield ", ".join(str(part) for part in parts if part)
@@ -50,7 +52,7 @@ def totals(recording: Recording) -> Iterator[str]:
         failures = _counts(calls, pl.col("outcome"))
         failures.pop("ok", None)
         failed = sum(failures.values())
-        share = f"failed: {failed:,} of {called:,} ({100 * failed / called:.3g} %)"
+        share = f"failed: {failed:,} of {called:,} ({share_text(failed / called)})"
         yield f"{share}: {_listed(failures)}" if failed else share
         durations = pl.concat(calls).select("duration").collect(engine="streaming")
         duration = pl.col("duration")
@@ -64,11 +66,6 @@ def totals(recording: Recording) -> Iterator[str]:
         yield f"metrics: {_listed(metrics)}"
 
 
-def duration_text(seconds: float) -> str:
-    """Return a duration with a unit that suits it."""
-    return f"{seconds * 1000:.4g} ms" if seconds < 1 else f"{seconds:,.2f} s"
-
-
 def _counts(tables: list[pl.LazyFrame], name: pl.Expr) -> dict[str, int]:
     if not tables:
         return {}
@@ -80,10 +77,6 @@ def _counts(tables: list[pl.LazyFrame], name: pl.Expr) -> dict[str, int]:
 def _listed(counts: dict[str, int]) -> str:
     text = ", ".join(f"{name} ({count:,})" for name, count in list(counts.items())[:LISTED])
     return text if len(counts) <= LISTED else f"{text} and {len(counts) - LISTED:,} more"
-
-
-def _count(number: int, noun: str) -> str:
-    return f"{number:,} {noun}{'s' * (number != 1)}"
 
 
 def _period(start: str | None, seconds: float) -> str:

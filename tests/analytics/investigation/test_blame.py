@@ -125,8 +125,8 @@ def test_callee_explains_its_caller_if_it_fails_or_holds_it_up(callee, caller, e
         ({"self_time": 0.9}, NO_SLOWER_ON_AVERAGE),
         ({"backlog": 6}, "it fell behind, so its messages waited 6 s instead of 0"),
         ({"checkout": 6}, "a request waited 6 s for a pooled connection instead of 0"),
-        ({"transit": 10, "outbound": 9}, "a request spent 10 s instead of 0 ms in transit"),
-        ({"transit": 10, "outbound": 8} | QUEUE, "a request spent 10 s instead of 0 ms in transit"),
+        ({"transit": 10, "outbound": 9}, "a request spent 10 s instead of 0 s in transit"),
+        ({"transit": 10, "outbound": 8} | QUEUE, "a request spent 10 s instead of 0 s in transit"),
         ({"transit": 10, "outbound": 9} | QUEUE, "requests waited 9 s longer before it began them"),
     ],
 )

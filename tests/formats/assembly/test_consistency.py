@@ -42,7 +42,7 @@ def doubt(reader, *arguments, **options):
 def test_durations_longer_than_the_log_get_smaller_units(role):
     frame = table(range(10), [70_500] * 10)
     assert doubt(read, frame, role, "ms") == (
-        "dataframe: most durations are longer than the whole log (median 70.50 s, log 9.00 s); "
+        "dataframe: most durations are longer than the whole log (median 70.5 s, log 9 s); "
         "check that 'took' is the duration, and set unit to us or ns if it has that unit"
     )
     read(frame, role, "us")
@@ -179,7 +179,7 @@ def spans_in_table(logged, heading="at"):
 def test_children_show_that_start_and_end_were_exchanged(logged, right, wrong, word):
     frame = spans_in_table(logged)
     assert doubt(formats.read_calls, frame, **{wrong: "at"}).endswith(
-        "100% of the inner calls lie outside their parents, but they fit if "
+        "100 % of the inner calls lie outside their parents, but they fit if "
         f"'at' is the {word} of a call; set {right}=at"
     )
     formats.read_calls(frame, **{right: "at"})
@@ -213,9 +213,9 @@ def traces(tmp_path):
 @pytest.mark.parametrize(
     ("offset", "kinds", "text"),
     [
-        (-1200, (SERVER, SERVER), "1.20 s before"),
-        (1200, (CLIENT, SERVER), "1.20 s after"),
-        (3_600_010, (SERVER, CLIENT), "3,600.01 s after"),
+        (-1200, (SERVER, SERVER), "1.2 s before"),
+        (1200, (CLIENT, SERVER), "1.2 s after"),
+        (3_600_010, (SERVER, CLIENT), "60 min after"),
     ],
 )
 def test_children_far_outside_show_a_wrong_clock(traces, offset, kinds, text):

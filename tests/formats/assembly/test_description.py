@@ -21,7 +21,7 @@ def test_totals_give_counts_shares_and_durations():
         "3 calls of 2 services, 2026-03-02 12:00:00 to 12:00:03 UTC",
         "services: web (2), db (1)",
         "failed: 2 of 3 (66.7 %): error (1), timeout (1)",
-        "durations: median 250.5 ms, longest 1.50 s",
+        "durations: median 250 ms, longest 1.5 s",
     )
 
 
@@ -29,7 +29,7 @@ def test_totals_give_counts_shares_and_durations():
     ("starts", "period"),
     [
         ([NOON, NOON + 86_400], "2026-03-02 12:00:00 to 2026-03-03 12:00:00 UTC"),
-        ([0, 9], "in 9.50 s without dates"),
+        ([0, 9], "in 9.5 s without dates"),
     ],
 )
 def test_period_names_a_second_day_or_the_lack_of_dates(starts, period):

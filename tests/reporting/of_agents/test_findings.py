@@ -96,7 +96,7 @@ def test_the_first_disputed_session_is_explained_before_any_failure():
         (
             "A disputed session",
             (
-                "The session 'probe-2' completed at 0 s, after 0 ms. Its result was 'x', but it "
+                "The session 'probe-2' completed at 0 s, after 0 s. Its result was 'x', but it "
                 "was ended again with the result 'y' at 0 s, with the error 'lost' at 0 s. No "
                 "message was lost, and no agent was down."
             ),

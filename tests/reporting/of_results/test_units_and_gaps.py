@@ -145,7 +145,7 @@ def test_wide_result_shows_the_columns_that_were_added():
     ("result", "words"),
     [
         (lambda: analytics.mm1(1, 2), "50 %"),
-        (lambda: analytics.mmck(1, 2, 1, 1), "33.33 %"),
+        (lambda: analytics.mmck(1, 2, 1, 1), "33.3 %"),
         (lambda: analytics.mmc_d(1, 2, 1, 1), "timeouts"),
         (lambda: analytics.machine_repairman(1, 1, 2), "500 ms"),
         (lambda: analytics.confidence_interval([1, 3], 0.5), "is 2, with a confidence interval"),
