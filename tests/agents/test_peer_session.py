@@ -235,7 +235,7 @@ def test_a_later_end_belongs_to_its_session_although_the_id_is_used_again():
     PeerSession(ada, "paxos", 1).complete("x")
     first.complete("y")
     assert explained(sim, "paxos-1") == (
-        "The session 'paxos-1' failed with outbid at 0 s, after 0 ms. It was ended again with "
+        "The session 'paxos-1' failed with outbid at 0 s, after 0 s. It was ended again with "
         "the result 'y' at 5 s. No message was lost, and no agent was down."
     )
 

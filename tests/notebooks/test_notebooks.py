@@ -77,7 +77,7 @@ def check_analyses_to_report(notebook: nbformat.NotebookNode) -> None:
     shown = str(displayed(notebook))
     assert "Duration rises by" in shown
     assert "The cause is probably payments" in shown
-    assert "0 ms instead of 0 ms" not in shown
+    assert " 0 s instead of 0 s" not in shown
     assert re.search(r"09:09:00 UTC +┆ on call +┆ firing", shown)
     assert re.search(r"09:12:00 UTC +┆ team lead +┆ firing", shown)
     assert "team lead" in Path("morning.html").read_text(encoding="utf-8")

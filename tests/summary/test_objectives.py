@@ -143,7 +143,7 @@ def test_a_limit_may_be_a_percentage_or_a_rate(path: Path, keys: str, limit: flo
 
 
 def test_example_in_the_docs_has_the_stated_verdicts(path: Path) -> None:
-    page = (Path(__file__).parents[3] / "docs/objectives.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parents[2] / "docs/objectives.md").read_text(encoding="utf-8")
     path.write_text(re.findall(r"```yaml\n(.*?)```", page, re.DOTALL)[0])
     summary = summary_of(path)
     assert [each.verdict for each in summary.objectives] == ["met", "met", "missed"]

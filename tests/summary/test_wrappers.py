@@ -203,6 +203,6 @@ def test_each_wrapper_has_a_description_and_a_table(world: Simulation) -> None:
     assert "2 of them kept running" in texts["limit"]
     assert "2 answered by the fallback (66.7 %)" in texts["prices"]
     assert "at most 1 in use" in texts["narrow"]
-    assert "hit ratio 33.33 %" in texts["front"]
+    assert "hit ratio 33.3 %" in texts["front"]
     names = [table.name for table in tables(summary)]
     assert {"hedges", "timeouts", "fallbacks", "bulkheads", "caches"} <= set(names)

@@ -81,5 +81,5 @@ def test_critical_path_follows_the_slowest_branch_and_no_background_call():
 def test_report_says_where_workers_wait():
     page = render(lab.run("slow_payments", until=40))
     assert "All 32 workers of orders were busy for" in page
-    assert "99 % of their time they waited for payments.charge." in page
+    assert "99.59 % of their time they waited for payments.charge." in page
     assert "32/32 busy" in page
