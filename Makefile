@@ -26,7 +26,8 @@ PART_PYTEST = $(BIN)pytest -q --tb=short -k '$(PART) or not (grid or test_every_
               tests/test_docs.py tests/test_public_names.py
 SIMULATED_PART_TESTS = tests/test_argument_forms.py tests/test_event_coverage.py tests/telemetry/test_taxonomy.py \
                        tests/units/test_comparisons_of_times.py tests/scenario/test_lengths_of_time.py \
-                       tests/scenario/test_model.py tests/scenario/random_scenarios
+                       tests/scenario/test_model.py tests/scenario/random_scenarios \
+                       tests/verdicts/test_random_systems.py::test_usual_systems_have_every_service_and_protocol
 
 ACTIONLINT = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/foundation_lab/actionlint
 
@@ -36,7 +37,7 @@ WORKERS ?= auto
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types contracts sleeps test test-special \
         test-manual test-downloads test-newer test-internals test-windows test-windows-short workflows \
-        search coverage coverage-report floors latest bench docs manual outputs gallery \
+        search verdicts coverage coverage-report floors latest bench docs manual outputs gallery \
         check-service check-analysis check-protocol notebooks notebook-pages schema constraints clean
 
 help:  ## list the targets
@@ -53,7 +54,7 @@ core:  ## compile foundation_lab/_core again, after its C files have changed
 run:  ## run the first scenario
 	$(BIN)foundation-lab run scenarios/first_run.yaml
 
-check: static coverage search  ## all checks: format, lint, types, contracts, tests with coverage, races
+check: static coverage search verdicts  ## all checks: format, lint, types, contracts, tests with coverage, races, verdicts
 
 check-service: schema manual  ## the tests that concern a new service: make check-service NAME=hedge
 	$(call PART_PYTEST,services) $(SIMULATED_PART_TESTS) tests/analytics/investigation/test_every_service.py \
@@ -120,6 +121,9 @@ test-windows-short:  ## a short part of them; it is skipped, with a warning, if 
 
 search:  ## search the services and the virtual runtime for races
 	$(BIN)pytest -q -n auto --lab-search=200 tests/races
+
+verdicts:  ## hold the verdicts on a thousand random systems against an oracle
+	RANDOM_SYSTEMS=$(or $(RANDOM_SYSTEMS),0:1000) $(BIN)pytest -q -n auto --tb=short tests/verdicts
 
 coverage:  ## all tests in pure Python, with branch coverage and its gate
 	rm -f .coverage .coverage.*

@@ -1,0 +1,120 @@
+"""The runs of one system with and without its faults, and what the oracle knows about them."""
+
+from __future__ import annotations
+
+import html
+import re
+from functools import cached_property, partial
+from pathlib import Path
+
+from typer.testing import CliRunner
+
+from foundation_lab import lab, reporting
+from foundation_lab.cli import app
+from tests.verdicts.oracle import EVENTS, LIMIT, Truth, ledger
+from tests.verdicts.systems import UNTIL, draw_system, model
+
+PERIODS = [(0, 20), (50, 90), (140, 180)]
+"""Periods with an objective of their own: before, during and after most faults."""
+
+NAMES = {
+    "requests": r"(?i)request",
+    "messages": r"(?i)message",
+    "sessions": r"(?i)session|vote|auction|tender|transaction|rumour|election|lease|heartbeat",
+}
+"""Patterns for the names of each kind of work in a sentence."""
+
+
+class Case:
+    """A system as a scenario file or a model function, and the verdicts that were checked."""
+
+    def __init__(self, number: int, folder: Path) -> None:
+        self.system = system = draw_system(number)
+        self.seed = number
+        self.folder = folder
+        self.checked: list[str] = []
+        self.wrong: list[str] = []
+        if system.is_function:
+            self.model = partial(model, number)
+            without, with_faults = False, True
+        else:
+            whole = {"client": "web", "metric": "success", "at_least": LIMIT}
+            periods = [whole | {"from": start, "until": end} for start, end in PERIODS]
+            self.model = self._write("shop.yaml", [whole])
+            self.with_periods = self._write("periods.yaml", [whole, *periods])
+            without, with_faults = [], system.faults
+        self.healthy = Run(self, "healthy", {"faults": without})
+        self.faulty = Run(self, "faulty", {"faults": with_faults})
+
+    def _write(self, name: str, objectives: list[dict]) -> Path:
+        system, path = self.system, self.folder / name
+        text = system.scenario(
+            system.faults, self.seed, objectives=objectives if system.workloads else []
+        )
+        path.write_text(text, encoding="utf-8")
+        return path
+
+    def expect(self, claim: str, holds: object, *evidence: object) -> None:
+        """Note a check and go on, so that one wrong verdict does not hide the others."""
+        self.checked.append(claim)
+        if not holds:
+            self.wrong.append(f"NOT: {claim}: " + " | ".join(map(str, evidence)))
+
+
+class Run:
+    """One setting of a system."""
+
+    def __init__(self, case: Case, name: str, overrides: dict) -> None:
+        self.case, self.name, self.overrides = case, name, overrides
+        self.options = {"overrides": overrides, "until": UNTIL, "progress": False}
+
+    def __repr__(self) -> str:
+        return f"{self.name} {self.truths}"
+
+    @cached_property
+    def recording(self):
+        case = self.case
+        given = case.model if case.system.is_function else case.with_periods
+        return lab.run(given, seed=case.seed, **self.options)
+
+    @cached_property
+    def saved(self) -> Path:
+        self.recording.save(self.case.folder / self.name)
+        return self.case.folder / self.name
+
+    def truth(self, kind: str, client: str | None = None) -> Truth:
+        return Truth(*(ledger(each.recording, kind, client) for each in (self, self.case.healthy)))
+
+    @cached_property
+    def truths(self) -> dict[str, Truth]:
+        """The kinds of work that the system has, the main kind first."""
+        return {kind: truth for kind in EVENTS if (truth := self.truth(kind)).usual}
+
+    @property
+    def main(self) -> Truth:
+        return next(iter(self.truths.values()))
+
+    @cached_property
+    def summary(self):
+        return reporting.summarise(self.recording)
+
+    @cached_property
+    def page(self) -> str:
+        path = self.case.folder / f"{self.name}.html"
+        return lab.report(self.recording, path, summary=self.summary).read_text(encoding="utf-8")
+
+    @cached_property
+    def answer(self) -> str:
+        """The report's answer with its heading, as plain text."""
+        return words(re.search(r'(?s)<section id="answer".*?</section>', self.page)[0])
+
+
+def words(markup: str) -> str:
+    """Return the text that a piece of HTML shows."""
+    text = re.sub(r"(?s)<(style|script).*?</\1>|<[^>]+>", " ", markup)
+    return " ".join(html.unescape(text).split())
+
+
+def command(*arguments: object):
+    """Run the command line in this process."""
+    return CliRunner().invoke(app, [str(each) for each in arguments], catch_exceptions=False)

@@ -1,0 +1,73 @@
+"""Checks of the entry points that compare two runs: what changed, and did the system recover?"""
+
+from __future__ import annotations
+
+import re
+
+from foundation_lab import analytics, lab
+from tests.verdicts.case import NAMES, Case, command, words
+from tests.verdicts.systems import CALM
+
+CLAIMS_RECOVERY = re.compile(r"\brecovered")
+DENIES_RECOVERY = re.compile(r"(not|never) (yet |fully )?recover|lasted until the run ended")
+DENIES_CHANGE = re.compile(r"Nothing changed|No group")
+
+
+def check_comparisons(case: Case) -> None:
+    """Compare the runs with and without faults through each entry point."""
+    _check_changes(case)
+    impact = lab.impact(case.faulty.recording)
+    _check_harm(case, impact)
+    _check_recovery(case, impact)
+
+
+def faults_have_ended(case: Case) -> bool:
+    """Return whether the second half of the run is free of faults."""
+    run = case.faulty.recording
+    return len(run.frame("fault.injected")) == (run.frame("fault.cleared")["time"] <= CALM).sum()
+
+
+def _check_changes(case: Case) -> None:
+    healthy, faulty, expect = case.healthy, case.faulty, case.expect
+    harm = analytics.what_changed(healthy.recording, faulty.recording)
+    cure = analytics.what_changed(faulty.recording, healthy.recording)
+    improvements = len(cure.findings) - len(cure.regressions)
+    expect(
+        "a swap turns a harm into a cure", bool(harm.regressions) == bool(improvements), harm, cure
+    )
+    if any(truth.is_harmed for truth in faulty.truths.values()):
+        expect("what_changed finds the harm", harm.regressions, faulty, harm)
+        expect("what_changed states the cure", not DENIES_CHANGE.match(str(cure)), faulty, cure)
+    elif all(truth.pieces == truth.usual for truth in faulty.truths.values()):
+        expect("what_changed is quiet without harm", not harm.findings, faulty, harm)
+    done = command("compare", healthy.saved, faulty.saved)
+    agrees = done.exit_code == int(bool(harm.regressions))
+    expect("the exit code of compare agrees", agrees, done.output, harm)
+
+
+def _check_harm(case: Case, impact) -> None:
+    run, expect = case.faulty, case.expect
+    for kind, truth in run.truths.items():
+        if truth.is_harmed:
+            for teller, text in {"the answer": run.answer, "impact": str(impact)}.items():
+                is_named = re.search(NAMES[kind], text)
+                expect(f"{teller} names the harmed work", is_named, kind, run, text)
+    if all(truth.pieces == truth.usual for truth in run.truths.values()):
+        expect("impact is quiet without harm", not impact.frame["is_clear"].any(), impact)
+
+
+def _check_recovery(case: Case, impact) -> None:
+    run, expect = case.faulty, case.expect
+    has_recovered = impact.frame["recovered"].null_count() == 0
+    cell = words(run.recording._repr_html_())
+    texts = {"the answer": run.answer, "the cell": cell, "impact": str(impact)}
+    if any(truth.stays_broken for truth in run.truths.values()):
+        expect("impact has no time of a false recovery", not has_recovered, run, impact)
+        for teller, text in texts.items():
+            # An earlier episode, or another kind of work, may have ended well.
+            is_honest = DENIES_RECOVERY.search(text) or not CLAIMS_RECOVERY.search(text)
+            expect(f"{teller} claims no false recovery", is_honest, run, text)
+    elif faults_have_ended(case) and all(truth.ends_well for truth in run.truths.values()):
+        expect("impact has the time of a true recovery", has_recovered, run, impact)
+        for teller, text in texts.items():
+            expect(f"{teller} denies no true recovery", not DENIES_RECOVERY.search(text), run, text)

@@ -1,0 +1,188 @@
+"""What happened in a run, from the raw events that start and end work.
+
+The oracle shares no code and no threshold with the product. It knows the run without faults, and
+judges only what is beyond doubt; between its margins, any verdict is accepted.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import cached_property
+from typing import NamedTuple
+
+from tests.verdicts.systems import CALM, UNTIL
+
+LIMIT = 0.99
+"""The success rate that the objectives and limits of these tests demand."""
+
+LONG = 30
+"""Seconds that no work of a healthy system takes, and for which it never pauses."""
+
+ENOUGH = 20
+"""The fewest pieces of work of which a share means something. An election may have just one."""
+
+
+def _of_sessions(verb):
+    return [f"mabeam.coordination.{verb}", f"mabeam.coordination.peer_{verb}"]
+
+
+EVENTS = {
+    "requests": ("correlation_id", ["request.started"], ["request.finished"], []),
+    "sessions": ("session_id", *map(_of_sessions, ["started", "completed", "failed"])),
+    "messages": (
+        "message_id",
+        ["queue.published"],
+        ["queue.acknowledged"],
+        ["queue.dead_lettered", "queue.dropped", "queue.expired"],
+    ),
+}
+"""For each kind of work: its id, and the events by which it starts, ends, and ends badly."""
+
+
+class Piece(NamedTuple):
+    """A request, a session or a message."""
+
+    start: float
+    end: float | None
+    ok: bool
+
+    @property
+    def age(self) -> float:
+        return (UNTIL if self.end is None else self.end) - self.start
+
+
+def ledger(run, kind: str, client: str | None = None) -> list[Piece]:
+    """Return each piece of work of one kind that began."""
+    key, starts, ends, failures = EVENTS[kind]
+
+    recorded = [name for name in starts + ends + failures if f"foundation.{name}" in run.counts]
+    events = [
+        (row["sequence"], name, row) for name in recorded for row in run.frame(name).to_dicts()
+    ]
+    pieces, places = [], {}  # an id may be used again after its work has ended
+    for _, name, row in sorted(events):
+        if client is not None and row["client"] != client:
+            continue
+        if name in starts:
+            places[row[key]] = len(pieces)
+            pieces.append(Piece(row["time"], None, ok=False))
+        else:
+            place = places.pop(row[key])
+            ok = name in ends and row.get("outcome", "ok") == "ok"
+            pieces[place] = Piece(pieces[place].start, row["time"], ok)
+    return pieces
+
+
+@dataclass
+class Truth:
+    """One kind of work in a run, and in the same run without faults."""
+
+    pieces: list[Piece]
+    usual: list[Piece]
+
+    def __repr__(self) -> str:
+        return (
+            f"<{len(self.pieces)} began ({len(self.usual)} without faults), {self.ok} ok, "
+            f"{len(self.ended) - self.ok} failed, {len(self.open)} open, {len(self.hung)} hung, "
+            f"last end at {UNTIL - self.silence:.0f} s>"
+        )
+
+    @cached_property
+    def ended(self) -> list[Piece]:
+        return [each for each in self.pieces if each.end is not None]
+
+    @cached_property
+    def open(self) -> list[Piece]:
+        return [each for each in self.pieces if each.end is None]
+
+    @cached_property
+    def ok(self) -> int:
+        return sum(each.ok for each in self.pieces)
+
+    @cached_property
+    def slowest_usual(self) -> float:
+        return max((each.age for each in self.usual if each.ok), default=0)
+
+    @cached_property
+    def silence(self) -> float:
+        """The time from the last end of any piece to the end of the run."""
+        return UNTIL - max((each.end for each in self.ended), default=0)
+
+    @cached_property
+    def stands_still(self) -> bool:
+        """Whether work waits, and none has ended for a very long time."""
+        return self.silence > 2 * LONG and any(each.age > 2 * LONG for each in self.open)
+
+    @cached_property
+    def hung(self) -> list[Piece]:
+        """The open work that is far older than all that ended lately."""
+        lately = [each.age for each in self.ended if each.end > UNTIL - 2 * LONG]
+        patience = max(2 * LONG, 4 * max(lately, default=0))
+        return [each for each in self.open if each.age > patience]
+
+    @cached_property
+    def is_only_cut_off(self) -> bool:
+        """Whether all open work is as young as healthy work."""
+        return all(each.age <= self.slowest_usual for each in self.open)
+
+    def allows_success(self, share: float | None, rounding: float = 1e-9) -> bool:
+        """Return whether a success rate counts the hung work, but not what was merely cut off."""
+        if share is None:
+            return not self.ended
+        most = len(self.ended if self.is_only_cut_off else self.pieces)
+        fewest = len(self.ended) + len(self.hung)
+        return self.ok / max(most, 1) - rounding <= share <= self.ok / max(fewest, 1) + rounding
+
+    @cached_property
+    def lost(self) -> float:
+        """The share of the work that failed, hung, or has been open for half of the run."""
+        stuck = max(len(self.hung), sum(each.start < UNTIL / 2 for each in self.open))
+        return (len(self.ended) - self.ok + stuck) / len(self.pieces)
+
+    @cached_property
+    def meets_limit(self) -> bool | None:
+        """Whether the success rate meets `LIMIT`; None if that is open to doubt."""
+        if self.stands_still or self.lost >= 3 * (1 - LIMIT):
+            return False
+        return self.ok / len(self.ended) >= LIMIT if self.is_only_cut_off else None
+
+    def meets_limit_in(self, start: float, end: float) -> bool | None:
+        """Return the same for a period, whether work belongs to it by its start or by its end."""
+        present = [each for each in self.pieces if start - each.age <= each.start <= end]
+        begun = [each for each in present if start <= each.start < end]
+        within = [each for each in begun if each.end is not None and each.end < end]
+        if within and all(each.ok for each in present) and self.silence < LONG:
+            return True
+        bad = sum(not each.ok for each in within) + len(set(begun) & set(self.hung))
+        return False if bad >= 3 * (1 - LIMIT) * len(present) else None
+
+    def _good(self, pieces, start, end) -> list[bool]:
+        """Return for each piece that began in a period whether it succeeded in good time."""
+        begun = [each for each in pieces if start <= each.start < end]
+        return [each.ok and each.age <= 2 * self.slowest_usual for each in begun]
+
+    def served(self, start: float, end: float) -> float:
+        """Return the good work as a share of that without faults."""
+        usual = sum(self._good(self.usual, start, end))
+        return sum(self._good(self.pieces, start, end)) / usual if usual else 1
+
+    def spoilt(self, start: float, end: float) -> float:
+        """Return by how much the faults raised the share of failed, hung and very slow work."""
+        now, usual = (self._good(each, start, end) for each in (self.pieces, self.usual))
+        return now.count(False) / max(len(now), 1) - usual.count(False) / max(len(usual), 1)
+
+    @cached_property
+    def is_harmed(self) -> bool:
+        whole = (0, UNTIL - 10)
+        is_gross = self.spoilt(*whole) >= 0.15 or self.served(*whole) <= 0.6
+        return is_gross and len(self.usual) >= ENOUGH
+
+    @cached_property
+    def stays_broken(self) -> bool:
+        periods = [(UNTIL - 60, UNTIL - 30), (UNTIL - 30, UNTIL - 5)]
+        return all(self.served(*each) <= 0.5 or self.spoilt(*each) >= 0.25 for each in periods)
+
+    @cached_property
+    def ends_well(self) -> bool:
+        end = (CALM + LONG, UNTIL - 5)
+        return self.is_only_cut_off and self.spoilt(*end) <= 0 and self.served(*end) >= 0.9

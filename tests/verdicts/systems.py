@@ -1,0 +1,213 @@
+"""Small systems with random faults. A system's number decides everything about it."""
+
+from __future__ import annotations
+
+import json
+import random
+from dataclasses import dataclass, field
+
+from foundation_lab import Simulation
+from foundation_lab.scenario.build import build
+from foundation_lab.scenario.documents.document import read_yaml
+from foundation_lab.scenario.load import scenario_of
+from tests.verdicts.defects import DEFECTS
+from tests.verdicts.teams import MEMBERS, PROTOCOLS, add_team
+
+UNTIL = 200
+CALM = 100
+"""The time by which all faults have ended, except the permanent ones."""
+
+WRAPPERS = {
+    "adaptive_limiter": {"limit": {"kind": "aimd", "initial": 20, "least": 12}},
+    "bulkhead": {"max_concurrent": 8, "max_wait": None},
+    "cache": {"ttl": 2},
+    "circuit_breaker": {"failure_threshold": 5, "reset_timeout": 8},
+    "client_rate_limiter": {},
+    "connection_manager": {"size": 12},
+    "fallback": {},
+    "hedge": {"delay": 1},
+    "load_shedder": {"max_concurrent": 12, "max_waiting": 10},
+    "network_link": {"latency": 0.01},
+    "rate_limiter": {"limit": {"kind": "token_bucket", "rate": 10, "capacity": 20}},
+    "resource_manager": {"limits": {"tokens": 10}, "resource": "tokens", "wait": True},
+    "retry": {"max_attempts": 3, "attempt_timeout": 3},
+    "timeout": {"seconds": 4},
+}
+SERVERS = ("backend", "backend", "server", "load_balancer", "replica_set")
+FAULTS = (
+    {"kind": "outage"},
+    {"kind": "pause"},
+    {"kind": "hang"},
+    {"kind": "hang", "probability": 0.1},
+    {"kind": "error_rate", "rate": 0.5},
+    {"kind": "lost_response", "probability": 0.3},
+    {"kind": "lost_request", "probability": 0.9},
+    {"kind": "connection_reset", "probability": 0.7},
+    {"kind": "slow_down", "factor": 6},
+    {"kind": "latency", "delay": 0.002},
+)
+SESSIONS = (
+    {"kind": "majority_vote", "question": "Restock?", "choices": ["yes", "no"]},
+    {"kind": "assignment", "task": "restock"},
+)
+
+
+@dataclass
+class System:
+    """The sections of a scenario, and what only a model function can add to them."""
+
+    is_function: bool
+    services: dict = field(default_factory=dict)
+    workloads: dict = field(default_factory=dict)
+    agents: dict | None = None
+    faults: list[dict] = field(default_factory=list)
+    protocol: str | None = None
+    defect: str | None = None
+
+    def scenario(self, faults: list[dict], seed: int, **more: object) -> str:
+        """Return the text of a scenario file."""
+        head = {"name": "shop", "description": "A random system.", "horizon": UNTIL}
+        parts = {"services": self.services, "workloads": self.workloads, "agents": self.agents}
+        return json.dumps(head | parts | {"faults": faults, "seed": seed} | more)
+
+
+def model(number, seed, *, faults=True, defect=False, keep="events"):
+    """Build a system as a model function does."""
+    system = draw_system(number)
+    planned = system.faults if faults else []
+    of_team = [fault for fault in planned if fault["services"][0] in MEMBERS]
+    if system.workloads:
+        text = system.scenario([each for each in planned if each not in of_team], seed=seed)
+        sim = build(scenario_of(read_yaml(text)), keep=keep)
+        sim.scenario = None  # only the function can repeat this run
+    else:
+        sim = Simulation(seed, name="team", keep=keep)
+    if system.protocol:
+        add_team(sim, system.protocol, of_team)
+    DEFECTS[system.defect].plant(sim, is_broken=defect)
+    return sim
+
+
+def draw_system(number: int) -> System:
+    """Return a shop, a team of agents or both, with one to three faults.
+
+    Servers, wrappers and protocols take turns, so that a few dozen systems have all of them.
+    """
+    draw = random.Random(number)
+    turn, is_odd = divmod(number, 2)
+    system = System(is_function=bool(is_odd))
+    if system.is_function:
+        system.protocol = _in_turn([*PROTOCOLS, None, None, None, None], turn)
+        system.defect = _in_turn(DEFECTS, turn)
+    elif draw.random() < 0.4:
+        sessions = {"protocol": draw.choice(SESSIONS), "interval": 2, "timeout": 1}
+        system.agents = {"members": MEMBERS, "network": {"latency": 0.02}, "sessions": sessions}
+
+    possible = []
+    has_team = system.protocol or system.agents
+    if has_team:
+        victims = draw.sample(MEMBERS, draw.randint(1, len(MEMBERS)))
+        if system.is_function:
+            fault = {"kind": draw.choice(["partition", "pause"]), "when": _schedule(draw)}
+        else:
+            fault = _crash(draw)
+        possible.append(fault | {"services": victims})
+    if not has_team or draw.random() < 0.8:
+        possible += _add_shop(system, draw, turn)
+        if draw.random() < 0.4:
+            possible += _add_jobs(system, draw)
+    system.faults = draw.sample(possible, min(draw.randint(1, 3), len(possible)))
+    return system
+
+
+def _in_turn(choices, turn):
+    return list(choices)[turn % len(choices)]
+
+
+def _schedule(draw):
+    """Return a short, a long, a repeated or a permanent period."""
+    start = draw.randint(25, 45)
+    return draw.choice(
+        [
+            {"kind": "window", "start": start, "duration": 8},
+            {"kind": "window", "start": start, "duration": 50},
+            {"kind": "periodic", "first": start, "every": 20, "duration": 8, "times": 3},
+            {"kind": "once", "at": draw.choice([start, start, start + 85])},
+        ]
+    )
+
+
+def _crash(draw):
+    return {"kind": "crash", "at": 40, "down_for": draw.choice([20, 55, 900])}
+
+
+def _add_shop(system, draw, turn):
+    """Add the workload ``web`` and the services that it calls; return possible faults."""
+    wrappers = dict.fromkeys(
+        [_in_turn(WRAPPERS, turn), *draw.sample(list(WRAPPERS), draw.randint(0, 2))]
+    )
+    system.services |= {kind: {"kind": kind, **WRAPPERS[kind]} for kind in wrappers}
+    call = [*wrappers, _add_database(system.services, draw, _in_turn(SERVERS, turn))]
+    arrivals = {"kind": draw.choice(["poisson", "poisson", "constant"]), "rate": 3}
+    visit = [{"page": page, "call": call, "think_time": 0.5} for page in ("home", "cart", "pay")]
+    workload = draw.choice(
+        [
+            {"kind": "open", "arrivals": arrivals, "call": call},
+            {"kind": "open", "arrivals": arrivals, "call": call},
+            {"kind": "closed_loop", "users": 5, "think_time": _exponential(1.5), "call": call},
+            {"kind": "paced", "connections": 8, "arrivals": arrivals, "call": call},
+            {"kind": "sessions", "arrivals": arrivals | {"rate": 1}, "steps": visit},
+        ]
+    )
+    system.workloads["web"] = workload | {"keys": {"kind": "uniform", "count": 50}}
+    return [each | {"services": ["db"], "when": _schedule(draw)} for each in draw.sample(FAULTS, 2)]
+
+
+def _add_database(services, draw, kind):
+    """Add the service ``db``, and return the name by which requests reach it."""
+    mean = draw.choice([0.05, 0.15, 0.3])
+    heavy_tail = {"kind": "lognormal", "median": mean / 2, "sigma": 1.1}
+    time = draw.choice([mean, _exponential(mean), _exponential(mean), heavy_tail])
+    backend = {"kind": "backend", "concurrency": 2, "service_time": time}
+    backend["abandoned"] = draw.choice(["served", "dropped"])
+    backend["error_rate"] = draw.choice([0, 0, 0, 0, 0, 0.05])
+    services["db"] = backend
+    server = {"kind": "server", "workers": 6, "endpoints": {"buy": ["5ms", "db"]}}
+    match kind:
+        case "backend":
+            services["keeper"] = {"kind": "supervisor", "children": ["db"]}
+            return "db"
+        case "load_balancer":
+            services["spare"] = backend
+            outliers = draw.choice([None, {"consecutive_failures": 5}])
+            services["balancer"] = {"kind": kind, "hosts": ["db", "spare"], "outliers": outliers}
+            return "balancer"
+        case "server":
+            services["cpu"] = {"kind": "processor_sharing", "concurrency": 8, "service_time": 0.01}
+            services["loop"] = {"kind": "event_loop", "steps": [{"cpu": 0.01}, {"io": 0.01}]}
+            services["monitor"] = {"kind": "health_monitor", "watch": [{"service": "db"}]}
+            services["api"] = server | {"endpoints": {"buy": [draw.choice(["cpu", "loop"]), "db"]}}
+        case "replica_set":
+            services["api"] = {"kind": kind, "backend": server, "replicas": 2}
+            limits = {"minimum": 2, "maximum": 4}
+            services["scaler"] = {"kind": "autoscaler", "replicas": "api", "target": 0.6} | limits
+    return "api.buy"
+
+
+def _add_jobs(system, draw):
+    """Add a workload that publishes messages, and their consumer; return possible faults."""
+    system.services |= {
+        "jobs": {"kind": "queue", "max_deliveries": draw.choice([2, 1000]), "retry_delay": 2},
+        "broker": {"kind": "broker", "queues": ["jobs"]},
+        "mail": {"kind": "backend", "concurrency": 2, "service_time": _exponential(0.4)},
+        "worker": {"kind": "consumer", "queue": "jobs", "call": ["mail"], "concurrency": 2},
+    }
+    system.workloads["orders"] = {"arrivals": {"kind": "poisson", "rate": 1}, "call": ["jobs"]}
+    return [
+        _crash(draw) | {"services": ["worker"]},
+        draw.choice(FAULTS) | {"services": ["mail"], "when": _schedule(draw)},
+    ]
+
+
+def _exponential(mean):
+    return {"kind": "exponential", "mean": mean}

@@ -1,0 +1,68 @@
+"""On random systems, all entry points agree with the oracle and with each other.
+
+``RANDOM_SYSTEMS=1000:2000 pytest tests/verdicts`` tries the systems with these numbers. To study
+one, ``Case(number, folder).faulty.recording`` gives its run.
+"""
+
+import os
+import pkgutil
+
+import pytest
+
+from foundation_lab import analytics, lab
+from foundation_lab.agents import protocols
+from foundation_lab.scenario import services
+from tests.verdicts.case import Case
+from tests.verdicts.comparing import check_comparisons, faults_have_ended
+from tests.verdicts.judging import check_judgements
+from tests.verdicts.oracle import EVENTS
+from tests.verdicts.systems import draw_system
+
+USUAL = 36
+NUMBERS = range(*map(int, os.environ.get("RANDOM_SYSTEMS", f"0:{USUAL}").split(":")))
+
+pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")  # broken systems get cautions
+
+
+@pytest.mark.grid
+@pytest.mark.parametrize("number", NUMBERS)
+def test_system_gets_no_wrong_verdict(number, tmp_path):
+    case = Case(number, tmp_path)
+    check_judgements(case)
+    check_comparisons(case)
+    assert not case.wrong, "\n".join([*case.wrong, str(case.system)])
+
+
+@pytest.mark.trials
+def test_another_seed_is_seldom_taken_for_a_regression(tmp_path):
+    alarms = []
+    for number in range(NUMBERS.start, NUMBERS.start + USUAL):
+        run = Case(number, tmp_path).healthy.recording
+        if analytics.what_changed(run, lab.run(run, seed=number + 1)).regressions:
+            alarms.append(number)
+    assert len(alarms) <= USUAL / 10
+
+
+def test_usual_systems_have_every_service_and_protocol():
+    systems = [draw_system(number) for number in range(USUAL)]
+    kinds = {service["kind"] for system in systems for service in system.services.values()}
+    assert kinds == set(services.KINDS), "add the new service to tests/verdicts/systems.py"
+    modules = {module.name for module in pkgutil.iter_modules(protocols.__path__)} - {"protocol"}
+    assert modules <= {system.protocol for system in systems}, "add it to tests/verdicts/teams.py"
+
+
+def test_usual_systems_end_in_every_way_that_the_oracle_knows(tmp_path):
+    seen = set()
+    for number in range(USUAL):
+        case = Case(number, tmp_path)
+        truths, main = case.faulty.truths, case.faulty.main
+        endings = {
+            "passes": main.meets_limit,
+            "stands still": main.stands_still,
+            "hangs in part": main.hung and not main.stands_still,
+            "stays broken": main.stays_broken,
+            "recovers": main.is_harmed and main.ends_well and faults_have_ended(case),
+            "is untouched": all(truth.pieces == truth.usual for truth in truths.values()),
+        } | {f"harms {kind}": kind in truths and truths[kind].is_harmed for kind in EVENTS}
+        seen |= {name for name, applies in endings.items() if applies}
+    assert seen == set(endings)
