@@ -101,6 +101,11 @@ class AttributeFilter:
             self._verdicts[key] = self._verdict(key)
         return self._verdicts[key] == "kept"
 
+    def names(self, key: str) -> bool:
+        """Return whether the user keeps or drops a field by this name."""
+        patterns = self.keep + self._drop
+        return bool(patterns) and is_named(key, patterns)
+
     def of_mapping(self, attributes: Mapping[str, Any]) -> dict[str, Any]:
         """Return the attributes that are kept; pass their JSON to `json_without_secrets`."""
         return {key: value for key, value in attributes.items() if self.wants(key)}
@@ -241,6 +246,12 @@ def json_without_secrets(texts: pl.Series) -> pl.Series:
     return texts.clone().scatter(rows, texts.gather(rows).replace(affected, json_texts(objects)))
 
 
+def merged_objects(first: pl.Series, second: pl.Series) -> pl.Series:
+    """Return JSON objects with the keys of two others; each of these has a key, or is null."""
+    both = first.str.strip_suffix("}") + "," + second.str.strip_prefix("{")
+    return both.fill_null(second).fill_null(first)
+
+
 def remove_query_strings(objects: Sequence[dict[str, Any]]) -> None:
     """Clean the fields that often hold a URL with a query string, in place.
 
@@ -257,7 +268,7 @@ def remove_query_strings(objects: Sequence[dict[str, Any]]) -> None:
                 each[key] = text
 
 
-def json_texts(objects: Sequence[Mapping[str, Any]]) -> pl.Series:
+def json_texts(objects: Sequence[object]) -> pl.Series:
     """Return the JSON of each object."""
     lines = pl.Series([_ENCODER.encode_lines(objects)]).cast(pl.String).str.split("\n")
     texts: pl.Series = lines.item()

@@ -77,7 +77,9 @@ def between(recording: Recording, start: float, end: float, share: float = 1) ->
         sample_rate=rate if rate < 1 else None,
     )
     sample = f"; counts and rates are those of {sample_text(facts)}" if rate < 1 else ""
-    facts = msgspec.structs.replace(facts, notes=(*facts.doubts, only + sample))
+    facts = msgspec.structs.replace(
+        facts, notes=(*facts.doubts, only + sample, *facts.unknown_outcomes)
+    )
     return type(recording)([_Excerpt(recording, spine)] if len(spine) else [], facts)
 
 

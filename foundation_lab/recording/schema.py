@@ -92,6 +92,9 @@ class Defect(msgspec.Struct, frozen=True):
     text: str
 
 
+NO_STATUSES: Final = "no column with statuses, so all calls are ok (set outcome if there is one)"
+"""The end of the note on a file that does not say which calls failed. Stored recordings have it."""
+
 DOES_NOT_FIT: Final = "does not fit:"
 """The beginning of the notes that are `Facts.doubts`."""
 
@@ -154,6 +157,11 @@ class Facts(msgspec.Struct, frozen=True):
     def doubts(self) -> tuple[str, ...]:
         """The `notes` on imported calls that contradict each other."""
         return tuple(note for note in self.notes if note.startswith(DOES_NOT_FIT))
+
+    @property
+    def unknown_outcomes(self) -> tuple[str, ...]:
+        """The `notes` on imported files that do not say which calls failed."""
+        return tuple(note for note in self.notes if note.endswith(NO_STATUSES))
 
     @property
     def events_revision(self) -> int:

@@ -5,8 +5,10 @@ Examples are 1,234.5, 1.234,5 and 1 234,5.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
+import msgspec
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
@@ -26,7 +28,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "DAY", "HOUR", "MINUTE", "decimal_places", "divided", "extremes", "in_unit", "named_unit",
-    "read_numbers", "text_as_numbers", "unit_in",
+    "read_counts", "read_numbers", "text_as_numbers", "unit_in",
 ]  # fmt: skip
 
 
@@ -53,6 +55,18 @@ def read_numbers(table: Table, column: pl.Series) -> pl.Series:
     if wrong.any():
         table.refuse_first(wrong, f"{numbers.filter(wrong)[0]} in {name!r}; give a finite number")
     return numbers
+
+
+def read_counts(table: Table, column: pl.Series) -> pl.Series:
+    """Return `read_numbers` for whole numbers, in which a value such as 1,250 is not ambiguous."""
+    if column.dtype == pl.String and table.parse_options.decimal is None:
+        text = bare(column)
+        for decimal, (_, thousands) in MARKS.items():
+            is_grouped = text.str.contains(thousands, literal=True) & ~text.str.ends_with("000")
+            if is_grouped.any() and fits(text, decimal).all():
+                options = msgspec.structs.replace(table.parse_options, decimal=decimal)
+                table = replace(table, parse_options=options)
+    return read_numbers(table, column).round().cast(pl.Int64, strict=False)
 
 
 def divided(numbers: pl.Series, by: float) -> pl.Series:

@@ -70,7 +70,7 @@ class Table:
             option: The scenario key that names the column, for error messages.
 
         Raises:
-            InvalidFile: The column does not exist, or there are several.
+            InvalidFile: The column does not exist, or there are several that differ.
         """
         return self.frame.to_series(self._index(name, option)).alias(name)
 
@@ -154,7 +154,9 @@ class Table:
         found = exact or alike
         if not found and name in self.frame.columns:  # polars numbers duplicate headings
             found = [self.frame.columns.index(name)]
-        if len(found) == 1:
+        # pandas writes a column twice if it is also the index.
+        columns = [self.frame.to_series(each) for each in found]
+        if found and all(each.equals(columns[0]) for each in columns[1:]):
             return found[0]
         if found:
             places = " and ".join(str(n + 1) for n in found)

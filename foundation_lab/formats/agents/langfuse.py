@@ -12,11 +12,13 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from foundation_lab.formats.agents.conventions import COSTS, METADATA, USAGE
+from foundation_lab.formats.agents.table_rows import rows_of
 from foundation_lab.formats.contents import name_of
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.schema import nanoseconds
 from foundation_lab.formats.tabular.columns import letters
 from foundation_lab.formats.traces.spans import UNREADABLE, Span, Spans
+from foundation_lab.tables.objects import read_mapping
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -59,8 +61,7 @@ def read_langfuse(path: Path, parts: Iterable[bytes], contents: Contents) -> Non
 def read_observation_table(table: Table, contents: Contents) -> None:
     """Add the observations in the rows of a table to the contents."""
     contents.note(table.path, "observations of Langfuse")
-    rows = enumerate(table.frame.iter_rows(named=True))
-    _read(table.path, ((table.line(number), row) for number, row in rows), contents)
+    _read(table.path, rows_of(table, contents), contents)
 
 
 def _observations(path: Path, text: bytes, contents: Contents) -> Iterator[tuple[str, Any]]:
@@ -118,7 +119,7 @@ def _fields(observation: object) -> dict[str, Any]:
 def _span(fields: Mapping[str, Any], service: str) -> Span:
     if "starttime" not in fields or "endtime" not in fields:
         raise ValueError("an observation that has not begun or not ended")
-    metadata = _object(fields.get("metadata"))
+    metadata = read_mapping(fields.get("metadata"))
     attributes = {key: fields[name] for name, key in _ATTRIBUTES.items() if name in fields}
     attributes |= {
         f"{METADATA}.{key}": metadata[key]
@@ -131,7 +132,7 @@ def _span(fields: Mapping[str, Any], service: str) -> Span:
         span=str(fields.get("id", "")),
         start=nanoseconds(str(fields["starttime"])),
         end=nanoseconds(str(fields["endtime"])),
-        service=str(_object(metadata.get("resourceAttributes")).get("service.name", service)),
+        service=str(read_mapping(metadata.get("resourceAttributes")).get("service.name", service)),
         name=str(fields.get("name", "")),
         kind="internal",
         parent=None if parent is None else str(parent),
@@ -143,28 +144,20 @@ def _span(fields: Mapping[str, Any], service: str) -> Span:
 
 def _usage(fields: Mapping[str, Any]) -> dict[str, Any]:
     """Return tokens and costs as attributes. Langfuse writes zeros for what it does not know."""
-    older = _object(fields.get("usage"))
-    tokens = _object(fields.get("usagedetails")) or {
+    older = read_mapping(fields.get("usage"))
+    tokens = read_mapping(fields.get("usagedetails")) or {
         "input": older.get("input", fields.get("prompttokens", fields.get("inputusage"))),
         "output": older.get("output", fields.get("completiontokens", fields.get("outputusage"))),
     }
     if older.get("unit") not in (None, "TOKENS"):  # characters, images or seconds
         tokens = {}
     total = fields.get("totalcost", fields.get("calculatedtotalcost"))
-    costs = _object(fields.get("costdetails")) or {"total": total}
+    costs = read_mapping(fields.get("costdetails")) or {"total": total}
     return {
         key: msgspec.json.encode(numbers).decode()
         for key, numbers in ((USAGE, tokens), (COSTS, costs))
         if any(number not in (None, 0, "0") for number in numbers.values())
     }
-
-
-def _object(value: object) -> dict[str, Any]:
-    """Return an object, which a table has as text; anything else counts as an empty one."""
-    if isinstance(value, str):
-        with suppress(*UNREADABLE):
-            value = msgspec.json.decode(value)
-    return value if isinstance(value, dict) else {}
 
 
 def _around(roots: list[Span]) -> Span:

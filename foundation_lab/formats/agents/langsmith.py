@@ -7,16 +7,17 @@ below it, so only those of models count.
 from __future__ import annotations
 
 import re
-from contextlib import suppress
+from functools import cache, lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
-import msgspec
-
 from foundation_lab.formats.agents.conventions import RUN_TYPE
+from foundation_lab.formats.agents.table_rows import rows_of
 from foundation_lab.formats.contents import name_of
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.schema import nanoseconds
+from foundation_lab.formats.tabular.columns import letters
 from foundation_lab.formats.traces.spans import UNREADABLE, Span, Spans
+from foundation_lab.tables.objects import read_object
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -56,10 +57,13 @@ _OF_MODELS: Final = {
 _PAUSES: Final = ("GraphInterrupt", "NodeInterrupt", "ParentCommand")
 """The exceptions by which LangGraph pauses or redirects a run; they are no failures."""
 
+_as_heading = cache(letters)
+_object_in = lru_cache(maxsize=4)(read_object)  # many fields of a run lie in the same few cells
+
 
 def are_runs(headings: Sequence[str]) -> bool:
     """Return whether a table with these headings has runs."""
-    return {"id", "run_type", "start_time", "parent_run_id"} <= set(headings)
+    return {"id", "runtype", "starttime", "parentrunid"} <= set(map(letters, headings))
 
 
 def read_langsmith(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
@@ -70,8 +74,7 @@ def read_langsmith(path: Path, parts: Iterable[bytes], contents: Contents) -> No
 def read_run_table(table: Table, contents: Contents) -> None:
     """Add the runs in the rows of a table to the contents."""
     contents.note(table.path, "runs of LangSmith")
-    rows = enumerate(table.frame.iter_rows(named=True))
-    _read(table.path, ((table.line(number), row) for number, row in rows), contents)
+    _read(table.path, rows_of(table, contents), contents)
 
 
 def _read(path: Path, found: Iterable[tuple[str, Any]], contents: Contents) -> None:
@@ -150,7 +153,7 @@ def _first(run: Mapping[str, Any], fields: Iterable[str]) -> str | float | None:
 
 def _value(run: Mapping[str, Any], field: str) -> str | float | None:
     """Return the text or number under a dotted name; a table has objects as text, or flattened."""
-    value = run.get(field)
+    value = run.get(field, run.get(_as_heading(field)))
     if value is None:
         value = run
         for key in field.split("."):
@@ -162,8 +165,7 @@ def _value(run: Mapping[str, Any], field: str) -> str | float | None:
 
 def _item(container: object, key: str) -> Any:
     if isinstance(container, str):
-        with suppress(*UNREADABLE):
-            container = msgspec.json.decode(container)
+        container = _object_in(container)
     if isinstance(container, list):
         return container[0] if container and key == "0" else None
     return container.get(key) if isinstance(container, dict) else None

@@ -53,6 +53,8 @@ def totals(recording: Recording) -> Iterator[str]:
         failures.pop("ok", None)
         failed = sum(failures.values())
         share = f"failed: {failed:,} of {called:,} ({share_text(failed / called)})"
+        if recording.facts.unknown_outcomes:
+            share = f"failed: at least {failed:,}" if failed else "failed: unknown"
         yield f"{share}: {_listed(failures)}" if failed else share
         durations = pl.concat(calls).select("duration").collect(engine="streaming")
         duration = pl.col("duration")

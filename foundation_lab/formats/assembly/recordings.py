@@ -140,6 +140,7 @@ def described(
         until=tally.until,
         files=tuple(map(str, files)),
         unread=contents.skipped,
+        notes=tuple(contents.notes),
         sample_rate=rate,
         keep_fields=contents.attributes.keep,
     )

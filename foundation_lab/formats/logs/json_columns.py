@@ -15,11 +15,13 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 import msgspec
 import polars as pl
 
+from foundation_lab.formats.attributes import json_texts
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.logs.json_layout import FEW_TEXTS, Layout, Seen
 from foundation_lab.formats.logs.lines import LINE, blocks
 from foundation_lab.formats.tabular.columns import letters
 from foundation_lab.formats.tabular.further_columns import further_heading
+from foundation_lab.formats.tabular.span_tables import OBJECTS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -35,6 +37,8 @@ _OBJECT_IN_LINE = rb"(?m)^(?:\w[^{\n]*)?\{.*\}\s*$"
 """Container runtimes and syslog write a prefix before the object."""
 _WRAPPING: Final = ("MESSAGE", "log", "message", "line")
 """The keys under which the journal, Docker, CloudWatch and Loki keep a line of another log."""
+_OF_SPANS: Final = frozenset(letters(each) for names in OBJECTS.values() for each in names)
+"""The keys of a span whose objects are kept whole."""
 _BLOCK: Final = 1 << 16
 """The bytes in a block; so few that its objects stay in the processor's cache."""
 _BLOCKS_IN_FULL: Final = 16
@@ -62,6 +66,7 @@ class JsonColumns:
         self._wanted = set(map(letters, wanted))
         self._prefixes = {name[:n] for name in self._wanted for n in range(1, len(name) + 1)}
         self._seen = Seen()
+        self._has_spans = False
         self.first_keys = ""
 
     def read(
@@ -105,6 +110,7 @@ class JsonColumns:
         """Return pairs of a line and an object as rows, and learn their keys."""
         records = [_opened(each) for _, each in found]
         self.first_keys = self.first_keys or ", ".join(records[0] if records else ())[:1000]
+        self._has_spans = self._has_spans or any(map(_are_keys_of_span, set(map(tuple, records))))
         lines = pl.Series(LINE, [line for line, _ in found])
         return _frame(lines, self._columns(records, "", self._seen))
 
@@ -124,7 +130,10 @@ class JsonColumns:
             if dict in types:
                 inner = [each if type(each) is dict else {} for each in values]
                 yield from self._columns(inner, f"{above}{key}.", below)
-            if name in self._wanted and (types - {dict} or name == "spanattributes"):
+            if self._has_spans and name in _OF_SPANS and types & {dict, list}:
+                below.heading, below.is_further = above + key, False
+                yield json_texts(values).alias(below.heading)
+            elif name in self._wanted and types - {dict}:
                 below.heading = above + key
                 yield _series(below.heading, values, types)
             elif below.is_further and types and dict not in below.types:
@@ -136,11 +145,24 @@ class JsonColumns:
         name = letters(above + key)
         if not letters(key):
             return Seen(is_skipped=True)
+        if self._has_spans and name in {*_OF_SPANS, "resource"}:
+            return Seen(is_further=True)
+        if self._has_spans and letters(above) in _OF_SPANS:
+            return Seen(is_skipped=name not in self._prefixes)
         is_further = name not in self._wanted and self._attributes.wants_field(above + key)
         self._further += is_further
         if is_further and self._further > _MOST_FURTHER:
             is_further = self._attributes.wants_surplus(above + key)
         return Seen(is_skipped=not is_further and name not in self._prefixes, is_further=is_further)
+
+
+def _are_keys_of_span(keys: Iterable[str]) -> bool:
+    """Return whether an object is a span; a log record may have the id of a span, too."""
+    names = set(map(letters, keys))
+    is_of_console = names >= {"context", "starttime", "endtime", "name"}
+    has_parent = "spanid" in names and not names.isdisjoint(("parentspanid", "parentid"))
+    is_record = not names.isdisjoint(("message", "msg", "body"))
+    return "spanattributes" in names or ((is_of_console or has_parent) and not is_record)
 
 
 def _taken(layout: Layout, first: int) -> pl.DataFrame:

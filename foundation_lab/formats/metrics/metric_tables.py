@@ -38,7 +38,7 @@ _NAMES = ("__name__", "metric", "metric_name", "series")
 _VALUES = ("value", "metric_value")
 _RUNS = ("run", "runnumber", "runno", "replication", "rep", "seed")
 _EVENTS = ("event", "activity", "event_name", "event_type", "concept:name")
-_NO_VALUE = r"(?i)^(?:n/a|#n/a|na|nan|null|none|undefined|no data|[+-]?inf(?:inity)?)$"
+_NO_VALUE = r"(?i)^(?:n/a|#n/a|na|nan|null|none|undefined|no data|--|[+-]?inf(?:inity)?)$"
 _NUMBER = r"^([+-]?[.,]?\d[\d.,'\u2019\s]*?(?:[eE][+-]?\d+)?)\s*((?:[KM] )?[%°\p{L}][\p{L}/]*)?$"
 _PREFIX = r"^(?:([KMGT]i|[kKMGT])([Bb](?:/s)?)|(K|M|Mil|Bil)(?: (.*))?)$"
 """A unit with a prefix as Grafana writes it, such as ``MiB``, ``K req/s`` or ``Mil``."""
@@ -48,6 +48,8 @@ _FACTORS: Final = {"k": 1e3, "Mil": 1e6, "Bil": 1e9} | {
     for binary, base in (("", 1e3), ("i", 1024.0))
 }
 _NO_NUMBER = r"^(?:\d+\.){3}\d{1,2}$|^\dxx$"
+_PAIR = r"^\s*(\d[\d.,]*\s?[%\p{L}]+)\s*/\s*(\d[\d.,]*\s?[%\p{L}]+)\s*$"
+"""Two values with units, as in the ``13.9MiB / 20MiB`` of ``docker stats``."""
 _DURATION = re.compile(r"(?:took|rt|dur|time)?(?:[mun]s|millis)|took|rt|dur")
 _SELECTOR = re.compile(r"([^{]*)\{(.*=.*)\}\s*")
 
@@ -77,7 +79,7 @@ def read_metric_table(table: Table, options: Options, contents: Contents) -> Non
         f'{each}{{column="{number}"}}' if each in repeated else each
         for number, each in enumerate(table.headings, 1)
     ]
-    table = replace(table, headings=headings)
+    table = _with_pairs_apart(replace(table, headings=headings))
     time = options.headings.get("time") or find(table.headings, TIME_HEADINGS) or table.headings[0]
     table = without_gaps(table, {"time": time}, contents)
     if table.frame.is_empty():
@@ -128,6 +130,36 @@ def read_metric_table(table: Table, options: Options, contents: Contents) -> Non
                 alias="value" if heading == value and title == default else None,
             )
     contents.note(table.path, *table.notes)
+
+
+def _with_pairs_apart(table: Table) -> Table:
+    """Return a table with two columns for each one that holds pairs of values."""
+    headings, columns = [], []
+    for heading, column in zip(table.headings, table.frame, strict=True):
+        pairs = column.str.contains(_PAIR).sum() if column.dtype == pl.String else 0
+        if pairs and 2 * pairs > has_number(column).sum():
+            halves = column.str.splitn("/", 2).struct.unnest()
+            headings += _names_of_pair(heading.strip())
+            columns += [
+                each.str.strip_chars().alias(f"{column.name} {each.name}") for each in halves
+            ]
+        else:
+            headings.append(heading)
+            columns.append(column)
+    return replace(table, frame=pl.DataFrame(columns), headings=headings)
+
+
+def _names_of_pair(heading: str) -> list[str]:
+    """Return a heading for each value of a pair.
+
+    >>> _names_of_pair("NetIO"), _names_of_pair("MEM USAGE / LIMIT")
+    (['Net in', 'Net out'], ['MEM USAGE', 'MEM USAGE LIMIT'])
+    """
+    if traffic := re.fullmatch(r"(?i)(.*?)[ _]?I[/_]?O", heading):
+        return [f"{traffic[1]} in", f"{traffic[1]} out"]
+    first, _, second = map(str.strip, heading.partition("/"))
+    usual = "limit" if "mem" in heading.lower() else "2"
+    return [first, f"{first} {second or usual}"]
 
 
 def _texts(table: Table, heading: str) -> pl.Series:

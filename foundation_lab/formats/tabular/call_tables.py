@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.attributes import merged_objects
 from foundation_lab.formats.contents import Timing, name_of
 from foundation_lab.formats.options import NO_COLUMN, UNITS
 from foundation_lab.formats.otlp_values import SPAN_KINDS
 from foundation_lab.formats.schema import CALL, LATEST
-from foundation_lab.formats.tabular import jmeter_samples
+from foundation_lab.formats.tabular import jmeter_samples, phoenix
 from foundation_lab.formats.tabular.columns import HEADINGS, TIMES, choose, find, letters
 from foundation_lab.formats.tabular.dialects import JMETER, TABLE
 from foundation_lab.formats.tabular.further_columns import further_columns
-from foundation_lab.formats.tabular.phoenix import with_openinference_kinds
 from foundation_lab.formats.tabular.row_outcomes import (
     INCOMPLETE,
     ROLES,
@@ -26,6 +26,8 @@ from foundation_lab.formats.tabular.row_outcomes import (
     completions,
     outcomes_of,
 )
+from foundation_lab.formats.tabular.span_tables import OBJECTS, read_details
+from foundation_lab.recording.schema import NO_STATUSES
 from foundation_lab.tables.agreement import agreed, in_most_rows
 from foundation_lab.tables.headings import named_unit
 from foundation_lab.tables.numbers import in_unit
@@ -50,6 +52,7 @@ _KINDS: Final = {
 } | dict.fromkeys(("Unspecified", "SPAN_KIND_UNSPECIFIED"), "internal")
 _NUMBERED_KINDS: Final = {str(n): name for n, name in enumerate(("internal", *SPAN_KINDS))}
 
+_IDS: Final = ("correlation_id", "id", "parent")
 _HTTP_CODE: Final = r"^(?:[1-5]\d\d|0+)$"
 
 _SECOND: Final = 10**9
@@ -104,13 +107,10 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
     if dialect is TABLE and not options.holds and _may_be_samples(rows, found):
         table.note(f"the times are at equal distances, as those of samples are. {_IF_METRICS}")
     rows = _with_names(rows, table, found, urls=dialect is not TABLE)
-    further = further_columns(table, found, dialect)
-    if found.keys() >= {"kind", "id"}:
-        rows, further = with_openinference_kinds(rows, further)
-    attributes = contents.attributes.of_columns(further)
-    if attributes is not None:
-        rows = rows.with_columns(attributes)
-    rows = _with_outcomes(rows, table, found, dialect=dialect, options=options, contents=contents)
+    rows, statuses = _with_attributes(rows, table, found, dialect, contents)
+    rows = _with_outcomes(
+        rows, statuses, table, found, dialect=dialect, options=options, contents=contents
+    )
     contents.count(table.path, "calls without a duration", rows["start"].null_count())
     nested = "id" in found and "parent" in found
     names = {"id": "span", "parent": "parent_span"}
@@ -124,8 +124,10 @@ def texts_of(table: Table, heading: str, role: str) -> pl.Series:
     """Return a column as text, null where it is empty."""
     column = table.column(heading, role)
     if column.dtype.is_nested() or column.dtype == pl.Object:
-        column = pl.Series([_nested_text(each) for each in column.to_list()], dtype=pl.String)
-    elif column.dtype == pl.Binary and role in {"correlation_id", "id", "parent"}:
+        column = pl.Series(
+            [each if each is None else str(each) for each in column.to_list()], dtype=pl.String
+        )
+    elif column.dtype == pl.Binary and role in _IDS:
         column = column.bin.encode("hex")
     elif column.dtype.is_float() and (column % 1 == 0).all():  # pandas' integers with gaps
         column = column.cast(pl.Int64, strict=False)
@@ -134,6 +136,8 @@ def texts_of(table: Table, heading: str, role: str) -> pl.Series:
     column = column.cast(pl.String)
     if not (stripped := column.str.strip_chars()).equals(column):  # a copy takes memory
         column = stripped
+    if role in _IDS and column.str.starts_with("0x").any():  # as OpenTelemetry's console has them
+        column = column.str.replace(r"^0x((?:[[:xdigit:]]{16})+)$", "${1}")
     empty = (column == "") | (column == "-")
     return column.set(empty, None) if empty.any() else column
 
@@ -173,13 +177,6 @@ def instants_of(table: Table, heading: str, role: str) -> tuple[pl.Series, bool]
 
 
 # -- Private ---------------------------------------------------------------------------------------
-
-
-def _nested_text(value: object) -> str | None:
-    """Return a value as text; Parquet stores a map as a list of keys and values."""
-    if isinstance(value, list) and all(isinstance(v, dict) and len(v) == 2 for v in value):
-        value = {str(key): each for key, each in map(dict.values, value)}
-    return None if value is None else str(value)
 
 
 def _without_private_clients(
@@ -417,7 +414,7 @@ def _with_true_starts(
     """
     if not found.keys() >= {"time", "duration", "id", "parent"} or "end" in letters(found["time"]):
         return rows, found
-    roles = [role for role in ("correlation_id", "id", "parent") if role in found]
+    roles = [role for role in _IDS if role in found]
     ids = pl.DataFrame({role: texts_of(table, found[role], role) for role in roles})
     logged, duration = pl.col("end"), pl.col("end") - pl.col("start")
     started = rows.select(
@@ -535,8 +532,29 @@ def _with_names(
     return rows.with_columns(**changed).drop("method", strict=False)
 
 
+def _with_attributes(
+    rows: pl.DataFrame, table: Table, found: Mapping[str, str], dialect: Dialect, contents: Contents
+) -> tuple[pl.DataFrame, pl.DataFrame]:
+    """Return the rows with attributes and links, and the texts that decide their outcomes."""
+    roles = [role for role in ROLES if role in found and role not in OBJECTS]
+    texts = {role: texts_of(table, found[role], role) for role in roles}
+    further = single = further_columns(table, found, dialect)
+    if found.keys() >= {"kind", "id"} and phoenix.has_own_kinds(rows):
+        rows, further = phoenix.with_usual_columns(table, rows, further)
+        single = pl.DataFrame()  # its attributes keep their headings
+    details = read_details(table, found, single, contents) if "id" in found else None
+    if details is not None:
+        rows, further = rows.hstack(details.columns), further.drop(details.headings, strict=False)
+        texts |= details.of_outcomes.to_dict()
+    if (labels := contents.attributes.of_columns(further)) is not None:
+        every = labels if details is None else merged_objects(labels, rows["attributes"])
+        rows = rows.with_columns(attributes=every)
+    return rows, pl.DataFrame(texts)
+
+
 def _with_outcomes(
     rows: pl.DataFrame,
+    texts: pl.DataFrame,
     table: Table,
     found: Mapping[str, str],
     *,
@@ -545,9 +563,6 @@ def _with_outcomes(
     contents: Contents,
 ) -> pl.DataFrame:
     """Add `outcome` and `error`; the user decides about statuses without a known meaning."""
-    texts = pl.DataFrame(
-        {role: texts_of(table, found[role], role) for role in ROLES if role in found}
-    )
     if "completion" in found:
         given = table.column(found["completion"], "completion").cast(pl.String)
         has_cells = not {".csv", ".tsv"}.isdisjoint(table.path.suffixes)  # empty ones are null
@@ -570,7 +585,7 @@ def _with_outcomes(
         rows = rows.with_columns(outcome=pl.lit("ok"))
     has_statuses = found.keys() & {"outcome", "success", "error", "failure", "termination", "ok"}
     if not has_statuses and agreed("only ok", (rows["outcome"] == "ok").all(), all):
-        table.note("no column with statuses, so all calls are ok (set outcome if there is one)")
+        table.note(NO_STATUSES)
     unknown = rows["outcome"].is_null()
     are_all_unknown = agreed("only unknown statuses", unknown.all(), all)
     if not unknown.any():

@@ -12,13 +12,13 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
+import msgspec
 import polars as pl
 
 from foundation_lab.formats.outcomes import (
     GRPC,
     GRPC_SERVER_ERRORS,
     HTTP,
-    OF_SPANS,
     TEXTS,
     grpc_code,
     of_error,
@@ -55,9 +55,6 @@ NO_ERROR: Final = (
 _BOOLEANS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
 _SUCCESS = {**_BOOLEANS, "success": True, "failure": False, "ok": True, "ko": False}
 _OF_SPANS = {"": "ok", "0": "ok", "1": "ok", "2": "error"}
-_BEFORE_VALUE = r"""(?:,\s*["']value["'])?\s*:\s*["']?"""
-_ATTRIBUTE = rf"""["']({"|".join(map(re.escape, OF_SPANS))})["']{_BEFORE_VALUE}([\w.:$*/\\-]+)"""
-"""An attribute of a span in JSON, in a map of ClickHouse, or in Grafana's pairs."""
 _GRPC_METHOD = r"^(?:POST )?/[\w.]*[A-Z]\w*/[A-Za-z]\w*$"
 _GRPC_UNKNOWN: Final = 2
 
@@ -105,12 +102,10 @@ def outcomes_of(texts: pl.DataFrame, names: pl.DataFrame, rules: Rules) -> pl.Da
     """Return the columns `outcome`, `error` and `by_client`; an unknown status has no outcome.
 
     Args:
-        texts: One or more of `ROLES`.
+        texts: One or more of `ROLES`; those of spans as `span_tables` has read them.
         names: The `operation` and `kind` of the same rows, as far as the table has them.
         rules: How they are judged.
     """
-    maps = [role for role in ("attributes", "events") if role in texts]
-    texts = texts.with_columns(pl.col(maps).str.extract_all(_ATTRIBUTE).list.join(","))
     if "flags" in texts:  # some tools have them in messages, which may all differ
         texts = texts.with_columns(pl.when(pl.col("flags").str.contains(ANY_FLAG)).then("flags"))
     texts = texts.with_columns(_context(texts, names))
@@ -163,6 +158,8 @@ def _by_status(case: _Case, rules: Rules, *, has_failed: bool) -> _Meaning:
     """Return what status and error mean; `has_failed` is the verdict of the row."""
     status = case.get("outcome") or ""
     meaning = _of_status(status, rules) if "outcome" in case else None
+    if "outcome" not in case and case.get("attributes", "{}") != "{}":
+        meaning = _Meaning("error" if _error(case, has_status=False)[0] else "ok", None)
     error, is_marked = _error(case, has_status=meaning is not None)
     if meaning is None:
         if error or is_marked or has_failed:
@@ -175,11 +172,9 @@ def _by_status(case: _Case, rules: Rules, *, has_failed: bool) -> _Meaning:
         return _Meaning("error", error or "failed check")
     if meaning.outcome == "ok" and is_marked:
         meaning = _Meaning("error", "marked as failed")
-    has_details = case.keys() & {"attributes", "status_message", "events"}
+    has_details = case.keys() & {"attributes", "status_message"}
     if rules.are_spans and has_details and meaning.outcome in {"ok", "error"}:
-        # As in OTLP, the first exception names the error unless the span does.
-        exceptions = re.findall(_ATTRIBUTE, case.get("events") or "")[:1]
-        attributes = dict(exceptions + re.findall(_ATTRIBUTE, case.get("attributes") or ""))
+        attributes = msgspec.json.decode(case.get("attributes") or "{}")
         message = error or case.get("status_message") or ""
         return _Meaning(*of_span(attributes, message, failed=meaning.outcome == "error"))
     return meaning._replace(error=error or meaning.error)

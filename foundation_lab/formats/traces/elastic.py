@@ -55,6 +55,7 @@ _IN_INTAKE: Final = {
     "level": "log.level",
     "action": "action",
     "links": "links",
+    "queue": "context.message.queue.name",
 }
 """The keys of an event that may have each field of `_Event`; the first that is set counts."""
 
@@ -81,6 +82,7 @@ _IN_DOCUMENTS: Final = {
     "level": "error.log.level log.level",
     "action": "span.action",
     "links": "span.links span.links.span.id",
+    "queue": "{event}.message.queue.name",
 }
 """The same for documents; ``{event}`` is ``transaction`` or ``span``."""
 
@@ -91,6 +93,8 @@ _OF_RECORDS: Final = ("end", "service", "correlation_id", "level", "message", "e
 _OF_LINKS: Final = ("links", "span.links", "span.links.span.id")
 _IN_LINK: Final = ("link", "link.span_id", "link.span.id")
 """The lists of links, and the places of the span's id in an item of such a list."""
+
+_ATTRIBUTES: Final = "otel.attributes."
 
 _OUTGOING: Final = ("db", "external", "ext", "cache", "storage")
 """The types of spans that call another system."""
@@ -125,6 +129,8 @@ class _Event(msgspec.Struct, kw_only=True):
     level: str | None = None
     action: str = ""
     links: list[str] = []
+    queue: str | None = None
+    attributes: dict[str, Any] = {}
 
     @property
     def time(self) -> int:
@@ -218,7 +224,9 @@ def _event_of_document(fields: Mapping[str, Any]) -> str:
 def _converted(
     event: str, position: str, fields: Mapping[str, Any], keys: Mapping[str, str]
 ) -> _Event:
-    values = {"event": event, "position": position}
+    own = (key for key in fields if key.startswith(_ATTRIBUTES))
+    attributes = {key.removeprefix(_ATTRIBUTES): fields[key] for key in own}
+    values = {"event": event, "position": position, "attributes": attributes}
     for name, candidates in keys.items():
         for key in reversed(candidates.format(event=event).split()):
             if fields.get(key, "") != "":
@@ -281,10 +289,13 @@ def _add(span: Span, call: _Event, error: _Event | None, spans: Spans) -> None:
     attributes = {
         "http.response.status_code": call.status,
         "peer.service": call.peer,
+        "messaging.destination.name": call.queue,
         "error.type": error and error.exception,
     }
     message = (error and error.message) or call.result
-    known = {name: value for name, value in attributes.items() if value is not None}
+    known = call.attributes | {
+        name: value for name, value in attributes.items() if value is not None
+    }
     process = Process(call.host)
     spans.add(msgspec.structs.replace(span, message=message, attributes=known, process=process))
 

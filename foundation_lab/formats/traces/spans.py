@@ -16,7 +16,12 @@ import msgspec
 import polars as pl
 from msgspec.structs import astuple
 
-from foundation_lab.formats.attributes import json_texts, json_without_secrets, remove_query_strings
+from foundation_lab.formats.attributes import (
+    json_texts,
+    json_without_secrets,
+    merged_objects,
+    remove_query_strings,
+)
 from foundation_lab.formats.otlp_values import identifier, identifiers
 from foundation_lab.formats.outcomes import STATUS_CODES, of_span
 from foundation_lab.formats.schema import CALL, LATEST, ROWS
@@ -259,6 +264,14 @@ class Spans:
         self._frames.append(pl.DataFrame([*typed, *self._attributes.of(spans, keys)]))
 
 
+def details_of(spans: list[Span], choice: AttributeFilter) -> pl.DataFrame:
+    """Return `attributes`, `node`, `links` and `sample_rate`; a table has the other columns."""
+    keys: set[str] = set().union(*[span.attributes for span in spans])
+    columns, attributes = _context(spans, keys, has_raw_ids=False), _Attributes(choice)
+    rows = pl.DataFrame(columns, {name: ROWS[name] for name in columns})
+    return rows.with_columns(attributes=attributes.joined(*attributes.of(spans, keys)))
+
+
 def exception_in(event: object) -> str | None:
     """Return the type of the exception in an event that an exporter wrote as text.
 
@@ -314,7 +327,6 @@ def _columns(spans: list[Span], keys: set[str], *, has_raw_ids: bool) -> dict[st
         "start": [span.start for span in spans],
         "end": [span.end for span in spans],
         "service": [span.service for span in spans],
-        "node": [span.process.node for span in spans],
         "correlation_id": [span.trace for span in spans],
         "span": [span.span for span in spans],
         "parent_span": [span.parent for span in spans],
@@ -326,6 +338,15 @@ def _columns(spans: list[Span], keys: set[str], *, has_raw_ids: bool) -> dict[st
     for name in ("correlation_id", "span", "parent_span"):
         ids = columns[name]
         columns[name] = identifiers(ids) if has_raw_ids else [each or None for each in ids]
+    columns |= _context(spans, keys, has_raw_ids=has_raw_ids)
+    if f"{OWN}outcome" in keys:
+        columns |= _exported(attributes, columns)
+    return columns
+
+
+def _context(spans: list[Span], keys: set[str], *, has_raw_ids: bool) -> dict[str, list[Any]]:
+    """Return `node`, and also `links` and `sample_rate` if any span has them."""
+    columns: dict[str, list[Any]] = {"node": [span.process.node for span in spans]}
     if any(span.links for span in spans):
         columns["links"] = [_links(span, has_raw_ids=has_raw_ids) for span in spans]
     rates = [span.sample_rate for span in spans]
@@ -333,8 +354,6 @@ def _columns(spans: list[Span], keys: set[str], *, has_raw_ids: bool) -> dict[st
         rates = [span.sample_rate or rate_of_span(None, span.attributes) for span in spans]
     if any(rates):
         columns["sample_rate"] = rates
-    if f"{OWN}outcome" in keys:
-        columns |= _exported(attributes, columns)
     return columns
 
 
@@ -422,9 +441,4 @@ class _Attributes:
         if not processes:
             return own
         inherited = json_without_secrets(json_texts(processes).replace("{}", None)).gather(places)
-        first, second = pl.col("first"), pl.col("second")
-        both = pl.concat_str(
-            first.str.strip_suffix("}"), second.str.strip_prefix("{"), separator=","
-        )
-        parts = pl.DataFrame({"first": inherited, "second": own})
-        return parts.select(pl.coalesce(both, second, first)).to_series()
+        return merged_objects(inherited, own)

@@ -140,7 +140,7 @@ class Work:
     def has_outcomes(self) -> bool:
         """Whether the events state outcomes. If they do not, all the work counts as ``ok``."""
         if self.kind.name in KINDS:
-            return True
+            return not self.recording.facts.unknown_outcomes
         events = own_events.own_work_of(self.recording)[self.kind.name]
         return own_events.states_outcomes(self.recording, events)
 

@@ -37,7 +37,7 @@ def test_period_names_a_second_day_or_the_lack_of_dates(starts, period):
     assert formats.read(frame).facts.notes[:3] == (
         f"2 calls of 1 service, {period}",
         "services: dataframe (2)",
-        "failed: 0 of 2 (0 %)",
+        "failed: unknown",
     )
 
 
