@@ -14,6 +14,7 @@ _PACKAGE: Final = "foundation_lab."
 MOVED: Final = {
     "alerting.series_rules": "alerting.on_series.rules",
     "experiments.fingerprint": "experiments.reuse.fingerprint",
+    "experiments.own_code": "_own_code",
     "experiments.plot": "experiments.comparison.plot",
     "experiments.pool": "experiments.running.pool",
     "experiments.scenario_model": "experiments.models.scenario",

@@ -330,6 +330,13 @@ class ModelFailed(UserWarning):
     """
 
 
+class ModelDefect(UserWarning):
+    """A warning that a run had a task that died of a bug, a violated rule or an unstarted call.
+
+    To make pytest fail on it, set ``filterwarnings = error::foundation_lab.errors.ModelDefect``.
+    """
+
+
 class InvariantError(FoundationLabError, AssertionError):
     """An invariant is violated; the message lists every violation."""
 

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from math import gcd
 from typing import TYPE_CHECKING, Any, Protocol, Self
 
@@ -100,7 +100,8 @@ def watch(
         prometheus: The major version of Prometheus that rules over series follow: 3 or 2.
 
     Returns:
-        The watch; call `finish` on it after the run, or use it as a context manager.
+        The watch. `lab.run` and the fixture `sim` send its alerts at the end. If you call
+        ``sim.run`` yourself, call `finish` on it afterwards, or use it as a context manager.
 
     Raises:
         ValueError: Two rules, notifiers or handlers have the same name, or the interval of a group
@@ -150,7 +151,10 @@ class Watch:
         date = getattr(sim, "start", None)
         self._to = recipients_of(recipients, notifiers, routes, inhibit, silences, start=date)
         self._prometheus = checked_version(prometheus)
-        self._dispatcher = Dispatcher(self._to)
+        ending = getattr(sim, "_ending", None)  # the player of a recording has none
+        is_repeat = ending is not None and ending.purpose == "repeat"
+        self._dispatcher = Dispatcher(self._to, is_muted=is_repeat)
+        self._unsent: list[Callable[[], None]] = [] if ending is None else ending.unsent
         self.start = float(sim.now)
         self.first = sim.telemetry.sequence
         self.failures = self._dispatcher.failures
@@ -171,6 +175,7 @@ class Watch:
         self._listen(rules)
         self._series = self._observe(groups)
         self._arm()
+        self._unsent.append(self._send)
 
     @property
     def active(self) -> dict[str, State]:
@@ -224,9 +229,9 @@ class Watch:
         if self._attached or self._evaluates:
             self._due()
             self._stop()
-        self._dispatcher.flush()
-        if hasattr(self._sim, "sent"):
-            self._sim.sent = self._dispatcher.sent()
+        if self._send in self._unsent:
+            self._unsent.remove(self._send)
+        self._send()
 
     def __enter__(self) -> Self:
         return self
@@ -242,6 +247,13 @@ class Watch:
     @property
     def _attached(self) -> bool:
         return any(handler.id == self._name for handler in self._sim.telemetry.handlers())
+
+    def _send(self) -> None:
+        """Flush the notifiers, and add the outcomes to those that the simulation has."""
+        self._dispatcher.flush()
+        if hasattr(self._sim, "sent"):
+            new = Counter(self._dispatcher.sent()) - Counter(self._sim.sent)
+            self._sim.sent += tuple(new.elements())
 
     def _listen(self, rules: Sequence[ThresholdRule | PatternRule]) -> None:
         patterns = [pattern for rule in rules for pattern in rule.patterns]

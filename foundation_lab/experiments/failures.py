@@ -8,10 +8,11 @@ import warnings
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from foundation_lab._own_code import PRODUCT, is_installed_file
 from foundation_lab.errors import ModelFailed, SimulationFailed, TaskFailed
-from foundation_lab.experiments.own_code import PRODUCT, is_installed_file
 from foundation_lab.experiments.settings import labels, noted, printable
 from foundation_lab.formatting import count_text
+from foundation_lab.recording.schema import Defect
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -22,6 +23,13 @@ if TYPE_CHECKING:
 
 _ENGINES: Final = frozenset({PRODUCT, "simpy", "asyncio", "contextlib"})
 """The packages that run a model, and pass its exceptions on."""
+
+
+class WithDefects(NamedTuple):
+    """The numbers that a function returned, which cannot carry the defects of its run."""
+
+    result: object
+    defects: tuple[Defect, ...]
 
 
 class UnusableModel(ValueError):

@@ -16,7 +16,7 @@ import numpy as np
 
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.consumers import consumer_name, consumers_of, has_consumers
-from foundation_lab.experiments.failures import Line, UnusableModel, line_of
+from foundation_lab.experiments.failures import Line, UnusableModel, WithDefects, line_of
 from foundation_lab.experiments.load import Load, load_of
 from foundation_lab.experiments.resources import resource_figures
 from foundation_lab.experiments.settings import scalar
@@ -25,6 +25,7 @@ from foundation_lab.output.reservation import interrupts
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sketch
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import Defect
 from foundation_lab.recording.work.counted import counted_work
 from foundation_lab.recording.work.kinds import (
     MESSAGES,
@@ -145,6 +146,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         line: The line of the user's code at which it failed.
         is_refusal: Whether the error is an `UnusableModel`.
         measured: The names of the figures that the user's function or `measure` returned.
+        defects: The mistakes in the model that the ending of the run found.
     """
 
     error: str | None = None
@@ -164,6 +166,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     line: Line | None = None
     is_refusal: bool = False
     measured: tuple[str, ...] = ()
+    defects: tuple[Defect, ...] = ()
 
 
 def run_once(model: Model, measure: Callable[[Any], Any] | None, seed: int) -> Outcome:
@@ -176,8 +179,11 @@ def run_once(model: Model, measure: Callable[[Any], Any] | None, seed: int) -> O
     try:
         result = model.run(seed)
         outcome = Outcome()
+        if isinstance(result, WithDefects):
+            result, outcome.defects = result
         _add(outcome, result)
         if isinstance(result, Aggregates | Recording):
+            outcome.defects = result.facts.defects
             _add_main_work(outcome, result)
             _add_services(outcome, result, model)
         if measure is not None:

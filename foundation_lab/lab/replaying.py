@@ -18,7 +18,7 @@ from foundation_lab.alerting import (
 from foundation_lab.alerting.on_series.rules import alert_rules
 from foundation_lab.alerting.promql import PROMETHEUS
 from foundation_lab.errors import warn
-from foundation_lab.experiments.models.source import repeatable
+from foundation_lab.experiments.models.source import repeatable, warn_of_edits
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.difference import Difference, first_difference, note_on
 from foundation_lab.recording.overview import cells
@@ -101,7 +101,9 @@ def reproduce(recording: Recording | str | Path) -> Reproduction:
         True
     """
     recording = _loaded(recording)
-    fresh = repeatable(recording).repeat()
+    model = repeatable(recording)
+    warn_of_edits(model)
+    fresh = model.repeat()
     difference = first_difference(recording, fresh)
     if recording.facts.status != "complete" and difference is not None and difference.left is None:
         difference = None  # the new run went further

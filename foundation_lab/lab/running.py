@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, cast
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import require_events
+from foundation_lab.simulation.ending.ending import warn_of_defects
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:
@@ -49,7 +50,12 @@ def run(
 
     A recording stands for the function or scenario that made it, with the same seed, values and
     length. Without changes, the run repeats; the changes of successive replays add up. A saved
-    recording notes only the name and the arguments of a function, and cannot run it.
+    recording notes only the name and the arguments of a function, and cannot run it. A replay warns
+    if a variable or a helper that the function uses has been edited since its run.
+
+    At the end, the alerts of the model's watches are sent. Tasks that died of a bug, violated
+    monitors and invariants, and calls that lack ``yield from`` give one `ModelDefect` warning, and
+    are stored in ``facts.defects``.
 
     A script runs as with ``python model.py``, but in this process and within `record`, with the
     seed 0 by default. If it runs several environments, the recording is that of the last one.
@@ -144,6 +150,7 @@ def run(
         notify=notify,
         row_limit=row_limit,
     )
+    warn_of_defects(recording.facts.defects)
     return cast("Recording", recording)
 
 
@@ -184,6 +191,7 @@ def aggregate(
         progress=progress,
         notify=notify,
     )
+    warn_of_defects(aggregates.facts.defects)
     return cast("Aggregates", aggregates)
 
 
@@ -224,6 +232,7 @@ def finish(
             f"simulation {sim.name!r} was run to its end at t={sim.now:g} s, and records no more; "
             "build a new one for each run, or read sim.recording"
         )
+    sim._ending.watch_calls()
     complete(
         sim,
         seconds(until, "until"),
@@ -231,6 +240,7 @@ def finish(
         live=_live_figure if live else None,
         before_seal=before_seal,
     )
+    warn_of_defects(sim._ending.defects)
     return sim.recording
 
 

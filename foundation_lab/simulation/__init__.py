@@ -7,6 +7,7 @@ and the processes, and `queues` the resources and slots for which processes wait
 `asyncio_loop` runs coroutines on the same clock; `coroutines` connects it to the simulation, and
 `patching` lets `time` and `datetime` show that clock.
 `disturbances` is the interface to a search for bugs. `simpy_models` records plain SimPy models.
+`completion` runs a simulation to its end, and `ending` then looks for defects of the model.
 
 Public names are listed in `__init__.pyi` and loaded on first use, so that importing one module of
 the engine does not load the others.

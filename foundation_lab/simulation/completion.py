@@ -27,7 +27,7 @@ def complete(
     live: Live | None = None,
     before_seal: Callable[[], object] | None = None,
 ) -> None:
-    """Run a simulation until a time, and seal it.
+    """Run a simulation until a time, conclude its `Ending`, and seal it.
 
     The first Ctrl-C ends the run between two events, the second one immediately.
 
@@ -54,12 +54,15 @@ def complete(
     except Exception as error:  # any exception of a model; keep the recording
         sim.failure = f"{type(error).__name__}: {error}"
         message = f"the simulation failed at t={sim.now:g} s: {sim.failure}"
+        sim._ending.conclude()
         if sim.keep == "events":
             raise SimulationFailed(message, sim.recording) from error
         raise SimulationFailed(message, aggregates=sim.aggregates) from error
     except BaseException:
         sim.stop()
         raise
+    else:
+        sim._ending.conclude()
     finally:
         sim.telemetry.seal()
 

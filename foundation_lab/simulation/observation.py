@@ -54,7 +54,7 @@ class Observation:
         if self._ticks is not None:
             self._ticks.resume()
         try:
-            with receiving(self._sim.telemetry):
+            with receiving(self._sim.telemetry), self._sim._ending.running():
                 yield
         finally:
             if self._service is not None:

@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from foundation_lab.alerting.notifying.http_notifier import HttpNotifier
-from foundation_lab.alerting.notifying.notifiers import Notification, grouped
+from foundation_lab.alerting.notifying.notifiers import InMemoryNotifier, Notification, grouped
 from foundation_lab.alerting.notifying.recipients import Recipients, unix_time
 from foundation_lab.alerting.on_events.alert import description_of, labels_of
 from foundation_lab.alerting.templates import Template
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Mapping, Sequence
 
     from foundation_lab.alerting.notifying.http_notifier import Posted
     from foundation_lab.alerting.notifying.notifiers import Notifier
@@ -24,6 +24,10 @@ if TYPE_CHECKING:
 class Dispatcher:
     """Passes notifications to notifiers, whose exceptions do not affect the simulation.
 
+    Args:
+        recipients: The notifiers, and the date of virtual time 0.
+        is_muted: Whether stand-ins with the same names take the notifications.
+
     Attributes:
         failures: One line for each exception raised by a notifier, in order.
 
@@ -31,8 +35,10 @@ class Dispatcher:
         ValueError: Two notifiers have the same name.
     """
 
-    def __init__(self, recipients: Recipients) -> None:
-        notifiers = recipients.as_notifiers()
+    def __init__(self, recipients: Recipients, *, is_muted: bool = False) -> None:
+        notifiers: Sequence[Notifier] = recipients.as_notifiers()
+        if is_muted:
+            notifiers = [InMemoryNotifier(notifier.name) for notifier in notifiers]
         self._epoch = None if recipients.start is None else unix_time(recipients.start)
         names = [notifier.name for notifier in notifiers]
         self.failures: list[str] = []

@@ -18,9 +18,11 @@ import msgspec
 import simpy
 
 from foundation_lab.errors import EventsNotKept, SimulationFailed
-from foundation_lab.experiments.failures import UnusableModel
+from foundation_lab.experiments.failures import UnusableModel, WithDefects
 from foundation_lab.experiments.layout import Layout
 from foundation_lab.experiments.models import parameters
+from foundation_lab.experiments.models.edits import Definition, has_recordings
+from foundation_lab.experiments.reuse.fingerprint import package_of
 from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.experiments.settings import noted, scalar
 from foundation_lab.instants import after, passed, reached
@@ -29,6 +31,8 @@ from foundation_lab.recording.origin import made_by
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import FunctionCall
 from foundation_lab.simulation.completion import complete
+from foundation_lab.simulation.ending.ending import as_defects
+from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded
 
@@ -53,6 +57,7 @@ class FunctionSource:
         passing: How it gets the seed, once a run has shown that.
         obstacle: Why that run's simulation could not have been changed before it ran.
         cut_short_at: The time at which that run failed or was interrupted.
+        definition: The code and the values that the function had in that run.
     """
 
     function: Callable[..., Any]
@@ -62,6 +67,7 @@ class FunctionSource:
     passing: parameters.Passing = None
     obstacle: str | None = None
     cut_short_at: float | None = None
+    definition: Definition | None = None
 
     sweep = None
 
@@ -83,6 +89,7 @@ class FunctionSource:
             arguments=arguments,
             seed=overridden_seed if seed is None else scalar(seed),
             until=self.until if until is None else until,
+            definition=None,
         )
 
     def variants(self) -> NoReturn:
@@ -124,8 +131,10 @@ class FunctionSource:
             if value:
                 message = f"{name}={value!r} is an option for a scenario; set this in {self.name}"
                 raise ValueError(message)
-        source = self._checked(guesses=False)
-        result, obstacle = source._result(source._require_seed, progress=progress, live=live)
+        source = self._checked(guesses=False)._as_defined_now()
+        result, obstacle = source._result("run", source._require_seed, progress=progress, live=live)
+        if isinstance(result, WithDefects):
+            result = result.result
         if not isinstance(result, Recording | Aggregates):
             returned = "nothing" if result is None else f"a {type(result).__name__}"
             raise TypeError(
@@ -143,7 +152,7 @@ class FunctionSource:
 
     def edits(self) -> tuple[str, ...]:
         """Return what has changed in the model since its run; see `Repeatable`."""
-        return ()
+        return () if self.definition is None else self.definition.edits()
 
     def repeat(self, prepare: Callable[[Any], object] | None = None) -> Recording:
         """Make the run of a recording again; see `Repeatable`."""
@@ -151,14 +160,15 @@ class FunctionSource:
             raise ValueError(f"the run cannot be changed, because {self.obstacle}")
         # The events at the last instant belong to a run that was cut short.
         end = None if self.cut_short_at is None else after(self.cut_short_at)
+        source = self._as_defined_now()
         try:
-            result, obstacle = self._result(prepare, end)
+            result, obstacle = source._result("repeat", prepare, end)
         except SimulationFailed as error:
             if end is None or error.recording is None:
                 raise
             result, obstacle = error.recording, self.obstacle
         recording: Recording = result
-        return self._with_origin(recording, obstacle) if prepare is None else recording
+        return source._with_origin(recording, obstacle) if prepare is None else recording
 
     # -- Calling the function ------------------------------------------------------------------
 
@@ -172,6 +182,9 @@ class FunctionSource:
             self.seed is None and parameter is not None and parameter.default is parameter.empty
         )
         return replace(self, passing=passing, seed=0 if needs_seed else self.seed)
+
+    def _as_defined_now(self) -> FunctionSource:
+        return replace(self, definition=Definition(self.function, dict(self.arguments)))
 
     @property
     def _takes_until(self) -> bool:
@@ -206,12 +219,26 @@ class FunctionSource:
 
     def _result(
         self,
+        purpose: Purpose,
         prepare: Callable[[Simulation], object] | None = None,
         end: float | None = None,
         **watching: Any,
     ) -> tuple[Any, str | None]:
         """Return the recording, aggregates or numbers of a run, and its `obstacle`."""
-        end = self.until if end is None else end
+        model = self.function, self.arguments
+        try:
+            with calling(model, purpose, package_of(self.function)) as call:
+                result, obstacle = self._run(
+                    prepare, self.until if end is None else end, **watching
+                )
+                return _concluded(result, call), obstacle
+        finally:
+            if self.definition is not None:
+                self.definition.settle()
+
+    def _run(
+        self, prepare: Callable[[Simulation], object] | None, end: float | None, **watching: Any
+    ) -> tuple[Any, str | None]:
         obstacle: str | None = f"{self.name} runs its simulation itself, instead of returning it"
         with seeded(self._seed_of_generators()):
             returned = self._call()
@@ -226,6 +253,7 @@ class FunctionSource:
                     if error.recording is not None:
                         error.recording = self._with_origin(error.recording, obstacle)
                     raise
+                _conclude_once(returned)
                 is_kept = returned.keep == "events"
                 return returned.recording if is_kept else returned.aggregates, obstacle
         if isinstance(returned, simpy.Environment) and end is not None:
@@ -338,15 +366,39 @@ class FunctionModel:
         """All that decides a run, beside the seed and the code."""
         return dict(self.source.arguments), self.source.until, self.source.passing
 
-    def run(self, seed: int, *, events: bool = False) -> Any:  # noqa: ARG002  (the function decides)
-        """Return the recording, the aggregates or the numbers of a run."""
+    def run(self, seed: int, *, events: bool = False) -> Any:
+        """Return the recording, aggregates or numbers of a run; with `events`, of its repeat."""
         source = replace(self.source, seed=seed)
-        result, obstacle = source._result()
+        if events or has_recordings(source.function):  # they need to know what this run changes
+            source = source._as_defined_now()
+        result, obstacle = source._result("repeat" if events else "experiment")
         if not isinstance(result, Recording):
             return result
         # A function that only runs a scenario gives a recording that stands for that scenario.
         is_of_scenario = obstacle is not None and result.facts.scenario is not None
         return result if is_of_scenario else source._with_origin(result, obstacle)
+
+
+def _conclude_once(sim: Simulation) -> None:
+    """Give a simulation its ending if the function has run it itself."""
+    if not sim.telemetry.sealed:
+        sim._ending.conclude()
+
+
+def _concluded(result: Any, call: ModelCall) -> Any:
+    """Return a function's result with what the ending found, which may be later than the result."""
+    sim = call.last_run
+    if sim is not None:
+        _conclude_once(sim)
+    found = [*call.defects, *as_defects("unstarted", call.calls.unstarted.values())]
+    if not isinstance(result, Recording | Aggregates):
+        return WithDefects(result, tuple(dict.fromkeys(found))) if found else result
+    defects = tuple(dict.fromkeys([*result.facts.defects, *found]))
+    sent = result.facts.sent if sim is None else sim.sent
+    if (defects, sent) != (result.facts.defects, result.facts.sent):
+        result = copy(result)  # the function may keep the original
+        result.facts = msgspec.structs.replace(result.facts, defects=defects, sent=sent)
+    return result
 
 
 def _copied(arguments: Setting) -> Setting:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 import simpy
 
-from foundation_lab.errors import InvalidRecording
+from foundation_lab.errors import InvalidRecording, warn
 from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.experiments.settings import printable
 from foundation_lab.output.ownership import MANIFEST
@@ -96,6 +96,7 @@ def source_of(
         return FunctionSource(given).changed(overrides, end, seed, keep)
     recorded = _recorded_model(given) if isinstance(given, Recording) else None
     if isinstance(recorded, FunctionSource):
+        warn_of_edits(recorded)
         return recorded.changed(overrides, end, seed, keep)
 
     from foundation_lab.experiments.models.scenario import ScenarioSource
@@ -116,6 +117,16 @@ def repeatable(recording: Recording) -> Repeatable:
         InvalidRecording: The model is not known; the message says why, and gives a remedy.
     """
     return _recorded_model(recording)
+
+
+def warn_of_edits(model: Repeatable) -> None:
+    """Warn if the model of a recording is no longer the one that made it."""
+    if edits := model.edits():
+        warn(
+            f"the model has changed since this recording was made: {', '.join(edits)}. The new run "
+            "includes that edit, so the two runs differ by more than you asked for; undo the edit, "
+            "or run the function again and replay that run"
+        )
 
 
 def _recorded_model(recording: Recording) -> FunctionSource | RecordedScenario:

@@ -8,6 +8,7 @@ import os
 import re
 import sys
 from contextlib import suppress
+from functools import lru_cache
 from importlib.util import resolve_name
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, Final
@@ -105,7 +106,7 @@ class Uses:
     def _add(self, code: CodeType) -> None:
         self._names.update(code.co_names)
         operands: list[Any] = []
-        for instruction in dis.get_instructions(code):
+        for instruction in _instructions_of(code):
             name = instruction.argval
             if instruction.opname in {"LOAD_GLOBAL", "LOAD_NAME"} and name.isidentifier():
                 self.variables.append(name)
@@ -140,6 +141,11 @@ def compiled_reading(modules: list[str], functions: set[str]) -> list[str]:
         for name in sorted(functions - _READERS_OF_PATHLIB)
         if readers.fullmatch(name)
     ]
+
+
+@lru_cache(maxsize=1024)
+def _instructions_of(code: CodeType) -> tuple[dis.Instruction, ...]:
+    return tuple(dis.get_instructions(code))
 
 
 def _module_of(value: Any) -> str:

@@ -19,6 +19,11 @@ from foundation_lab.testing.guarding.vacuous import warn
 # expired; otherwise the case is left open.
 
 
+_PATIENCE = 10
+"""At the end of a model's run, a case without a time limit is violated only if it is this many
+times older than the longest wait that ended, and did not begin in the last tenth of the run."""
+
+
 class Verdict(msgspec.Struct, frozen=True):
     """The verdict on a property in one run.
 
@@ -114,6 +119,10 @@ class Machine:
         """Return a reason if a run until `end` is too short for a violation."""
         return None
 
+    def is_cut_off(self, end: float) -> bool:  # noqa: ARG002
+        """Return whether an event that is missing at `end` may well come in a longer run."""
+        return False
+
     # -- for subclasses ------------------------------------------------------------------------
 
     def _take(self, record: Record) -> None:
@@ -168,6 +177,10 @@ class Eventually(Machine):
     def absent(self) -> tuple[Wanted, ...]:
         """Return nothing: the absence of the event is a violation."""
         return ()
+
+    def is_cut_off(self, end: float) -> bool:
+        """Return whether there is a time limit, and it has not passed."""
+        return self._end < math.inf and not passed(self._end, end)
 
     def _take(self, record: Record) -> None:
         if self._hits or not self._property.wanted[0].matches(record):
@@ -235,6 +248,7 @@ class LeadsTo(Machine):
     def __init__(self, property_: Property, start: float, within: float) -> None:
         super().__init__(property_, start)
         self._within = within
+        self._longest_wait = 0.0
         self._waiting: list[tuple[dict[str, Any], Record]] = []
 
     def absent(self) -> tuple[Wanted, ...]:
@@ -247,6 +261,13 @@ class LeadsTo(Machine):
             return None
         return f"nothing followed, but it watched for only {end - self._start:.9g} s"
 
+    def is_cut_off(self, end: float) -> bool:
+        """Return whether there is no time limit, and no open case is far older than others got."""
+        if self._within < math.inf or not self._waiting:
+            return False
+        age = end - self._waiting[0][1].time
+        return age <= max(_PATIENCE * self._longest_wait, (end - self._start) / _PATIENCE)
+
     @property
     def _is_all_open(self) -> bool:
         return 0 < self._hits == len(self._waiting) and not self.why
@@ -257,11 +278,13 @@ class LeadsTo(Machine):
         if late is not None:
             self._violate(*self._nothing_followed(late))
             return
-        self._waiting = [
-            (bound, earlier)
-            for bound, earlier in self._waiting
-            if then.match(record, bound) is None
-        ]
+        still_waiting = []
+        for bound, earlier in self._waiting:
+            if then.match(record, bound) is None:
+                still_waiting.append((bound, earlier))
+            else:
+                self._longest_wait = max(self._longest_wait, record.time - earlier.time)
+        self._waiting = still_waiting
         found = first.match(record, {})
         if found is not None:
             self._hits += 1

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import sys
 import warnings
 from typing import TYPE_CHECKING, Any, Self
@@ -134,6 +135,7 @@ class Monitor:
         names = [wanted.spelt for one in self._properties for wanted in one.wanted]
         telemetry.attach_many(self._id, names, self._handle)
         keep(self._sim, self)
+        self._sim._ending.monitors.append(self)
         return self
 
     def detach(self) -> None:
@@ -206,6 +208,35 @@ class Monitor:
             raise
         finally:
             self.detach()
+
+    def end_run(self, *, warns: bool) -> list[str]:
+        """Return a sentence on each violation that the program has not read, for the `Ending`.
+
+        A model runs until a time, whatever is under way, so a case that is cut off is no violation.
+
+        Args:
+            warns: Whether to warn of properties that could not have been violated.
+
+        Raises:
+            Exception: A predicate has failed.
+        """
+        if self._is_in_block or self._raised:  # the program gets an exception instead
+            return []
+        self._gathered = True
+        if self._broken is not None:
+            raise self._broken
+        sim, end = self._sim, float(self._sim.now)
+        is_partial = sim.stopped or sim.failure is not None
+        has_more_to_do = sim.peek() < math.inf
+        cut_off = {
+            str(machine)
+            for machine in self._machines
+            if not machine.why and (is_partial or (has_more_to_do and machine.is_cut_off(end)))
+        }
+        if self._receives_events and warns and not is_partial and not is_kept(sim):
+            self._guard(None)
+        unread = _unread(self._last or self._verdicts(), self._read)
+        return [_sentence_on(one) for one in unread if not one.holds and one.name not in cut_off]
 
     def warn_of_unseen(self) -> None:
         """Warn of a `sometimes` whose event did not come, in a test that has no other run."""
@@ -297,6 +328,12 @@ def _guard(machines: list[Machine], run: Simulation | Recording, idle: str | Non
         warn_if_vacuous(f"'{machine}'", subject, machine.absent(), idle)
 
 
+def _sentence_on(violated: Verdict) -> str:
+    events = violated.counterexample
+    when = f" by the event at t={events[-1].time:g} s" if events else ""
+    return f"The rule '{violated.name}' was violated{when}: {violated.why}"
+
+
 def _unread(verdicts: list[Verdict], read: list[Verdict] | None) -> list[Verdict]:
     """Return the verdicts on properties that were not yet violated when the test read them."""
     if not read:
@@ -314,8 +351,9 @@ def monitor(sim: Simulation, *properties: Property | Invariant, stop: bool = Fal
     has `holds`, `hits` (how often the property was tested), `left_open` (cases undecided at the
     end) and `counterexample`. A monitor fails if it was not attached or telemetry was disabled.
 
-    After a passed test, the fixture `sim` reports violations that the test has not read. Without
-    the fixture, a monitor that was never checked emits a warning.
+    After a passed test, the fixture `sim` reports violations that the test has not read. `lab.run`
+    and experiments report them as defects of the run, so a model function only needs to attach its
+    monitors. Otherwise, a monitor that was never checked emits a warning.
     The fixture also checks detached monitors. After a failed test, it checks no monitor.
 
     Args:

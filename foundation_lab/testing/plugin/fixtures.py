@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
     """A new simulation; after a passed test, its invariants, leaks and monitors are checked."""
     from foundation_lab.simulation.asyncio_loop.blocking import refuse_blocking_clients  # noqa: PLC0415  (as the others)
+    from foundation_lab.simulation.ending.ending import warn_of_defects  # noqa: PLC0415  (as the others)
     from foundation_lab.telemetry.application import receiving  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.expecting.pending import collecting_monitors  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.guarding.calls import CallLedger  # noqa: PLC0415  (as the others)
@@ -35,6 +36,9 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
     bench.use(simulation)
     simulation.remembers = True
     calls = simulation._calls = CallLedger(simulation)
+    simulation._ending.purpose = "experiment" if bench.is_a_round else "run"
+    if bench.run is None:
+        simulation._ending.watch_calls()
     bench.sims.append(simulation)
     watch(request.config, simulation)
     with (
@@ -59,6 +63,8 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
                 check_leaks(simulation, bench.plan.leaks)
             _warn_of_pending_expectations(simulation)
             calls.warn_of_unstarted(getattr(request.node, "originalname", ""))
+            if bench.run is None:  # a search judges dead tasks itself
+                warn_of_defects(simulation._ending.conclude())
     finally:
         simulation.telemetry.seal()
 

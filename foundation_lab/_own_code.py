@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import os
 import sys
+from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
 PRODUCT: Final = "foundation_lab"
 
-PRODUCT_FOLDER: Final = Path(__file__).parents[1]
+PRODUCT_FOLDER: Final = Path(__file__).parent
 FOLDERS_OF_PACKAGES: Final = frozenset({"site-packages", "dist-packages"})
 _LIBRARY_OF_PYTHON: Final = Path(os.__file__).parent
 
 
+@lru_cache(maxsize=1024)
 def is_installed_file(path: str) -> bool:
     """Return whether a file belongs to Python, an installed package, or foundation-lab's source."""
     file = Path(path)

@@ -1,0 +1,46 @@
+"""Reading of compiled functions; workers and interactive sessions do not have their source."""
+
+from __future__ import annotations
+
+import dis
+from collections.abc import Iterator, Sequence
+from types import CodeType
+from typing import Final
+
+_WITHOUT_MEANING: Final = frozenset({"EXTENDED_ARG", "NOP", "PRECALL", "KW_NAMES", "PUSH_NULL"})
+
+ATTRIBUTE_LOADS: Final = ("LOAD_ATTR", "LOAD_METHOD", "LOAD_SUPER_ATTR")
+VARIABLE_LOADS: Final = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_DEREF", "LOAD_FAST")
+
+
+def with_inner_code(code: CodeType) -> Iterator[CodeType]:
+    """Yield a function's code, and that of the functions and classes that it defines."""
+    yield code
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from with_inner_code(constant)
+
+
+def steps_of(code: CodeType) -> list[dis.Instruction]:
+    """Return the instructions, without those that only prepare another one."""
+    return [step for step in dis.get_instructions(code) if step.opname not in _WITHOUT_MEANING]
+
+
+def subject_of(steps: Sequence[dis.Instruction], index: int) -> int | None:
+    """Return the index of the step that names `f` in a step such as ``f(x)`` or ``f[x] = y``.
+
+    Both begin at the same place in the source, however many steps the arguments take.
+    """
+    start = _start_of(steps[index])
+    for earlier in reversed(range(index) if start else ()):
+        if _start_of(steps[earlier]) == start:
+            if steps[earlier].opname.startswith(ATTRIBUTE_LOADS + VARIABLE_LOADS):
+                return earlier
+            if steps[earlier].positions != steps[index].positions:
+                break  # an expression, as in ``handlers[name](x)``
+    return None
+
+
+def _start_of(step: dis.Instruction) -> tuple[int | None, int] | None:
+    where = step.positions
+    return None if where is None or where.col_offset is None else (where.lineno, where.col_offset)

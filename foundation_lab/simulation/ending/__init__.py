@@ -1,0 +1,9 @@
+"""The ending of a run: the search for defects of the model, and the sending of its alerts.
+
+Start reading at `ending.py`. Each simulation has an `Ending`, which scenarios, model functions and
+the fixture `sim` all conclude. `model_call` does so for functions that run a simulation themselves.
+
+Three modules find a forgotten ``yield from``: `user_code` collects the functions of a model,
+`unused_results` reads which of their calls could never be started, and `call_watch` confirms during
+the run that such a call was made.
+"""

@@ -1,0 +1,232 @@
+"""Notices the calls that a model makes but can never start, because it lacks a ``yield from``.
+
+A call such as ``db.request()`` only makes a generator, and Python drops that without a warning.
+Watching every call would slow every run. So only the generator functions that the user's code names
+in a call with an unused result are wrapped, while the model runs. A sound model rarely has any.
+"""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from functools import WRAPPER_ASSIGNMENTS, lru_cache, partial, wraps
+from inspect import CO_COROUTINE, CO_GENERATOR
+from pathlib import PurePath
+from types import CodeType, CoroutineType, FrameType, FunctionType, GeneratorType, MethodType
+from typing import Any, Final, NamedTuple
+
+from foundation_lab._bytecode import with_inner_code
+from foundation_lab._own_code import PRODUCT
+from foundation_lab.simulation.ending.unused_results import CallSite, call_sites
+from foundation_lab.simulation.ending.user_code import UserCode
+
+_MODULES_WITH_CALLS: Final = tuple(
+    f"{PRODUCT}.{name}"
+    for name in (
+        "agents", "faults", "services", "simulation.engine", "simulation.environment",
+        "simulation.invocation", "simulation.queues",
+    )
+)  # fmt: skip
+
+
+class CallWatch:
+    """The calls of one model that were made, but could never start.
+
+    Args:
+        package: A package that counts as the user's own, even if it is installed.
+
+    Attributes:
+        unstarted: A sentence on each such call by its place, in the order of their first calls.
+    """
+
+    def __init__(self, package: str | None = None) -> None:
+        self.unstarted: dict[tuple[str, int], str] = {}
+        self._package = package
+        # A code object is slow to hash. It is kept here so that no other one gets its id.
+        self._suspects: dict[int, tuple[CodeType, tuple[CallSite, ...]]] = {}
+        self._bindings: dict[tuple[int, str], _Binding] = {}
+
+    def look_at(self, root: object) -> None:
+        """Find out what to watch in the user's code that a function or a simulation refers to."""
+        user = UserCode(root, self._package)
+        bindings, methods = [], set()
+        for function in user.functions:
+            for code in with_inner_code(function.__code__):
+                sites = call_sites(code).unused
+                self._suspects[id(code)] = code, sites
+                methods |= {site.name for site in sites if site.is_method}
+                bindings += [_variable(function, site.name) for site in sites if not site.is_method]
+        for name in sorted(methods):
+            bindings += _built_in_calls(len(sys.modules)).get(name, ())
+            members = [_Binding(owner, name) for owner in user.owners if name in vars(owner)]
+            # Frameworks tell coroutine functions from others, and this one may only be a namesake.
+            bindings += [each for each in members if not _has_flag(each.get(), CO_COROUTINE)]
+        self._bindings |= {each.key: each for each in bindings if _makes_calls(each.get())}
+
+    @contextmanager
+    def watching(self) -> Iterator[None]:
+        """Watch the calls that this thread makes in the block."""
+        outer, _THREAD.watch = _THREAD.watch, self
+        try:
+            with ExitStack() as stack:
+                for binding in self._bindings.values():
+                    stack.enter_context(_wrapped(binding))
+                yield
+        finally:
+            _THREAD.watch = outer
+
+    def note(self, name: str, result: object, caller: FrameType) -> None:
+        """Note a call if it needs to be started, and the caller does not use it."""
+        code, sites = self._suspects.get(id(caller.f_code), (caller.f_code, ()))
+        for site in sites:
+            is_this_call = site.name == name and caller.f_lasti in site.offsets
+            if is_this_call and isinstance(result, GeneratorType | CoroutineType):
+                place = code.co_filename, caller.f_lineno
+                if place not in self.unstarted:
+                    self.unstarted[place] = (
+                        f"The call {site.text}() in {place_text(code, caller.f_lineno)} never "
+                        f"started, so it did nothing. {_remedy(result, code)}."
+                    )
+
+
+def place_text(code: CodeType, line: int) -> str:
+    """Return a line of a function in words, such as ``order (shop.py:12)``."""
+    file = PurePath(code.co_filename)
+    is_cell = file.stem.isdigit() or file.name.startswith("<")  # Jupyter numbers its files
+    return f"{code.co_name} ({'line ' if is_cell else f'{file.name}:'}{line})"
+
+
+def _remedy(call: object, caller: CodeType) -> str:
+    is_awaitable = isinstance(call, CoroutineType)
+    if caller.co_flags & CO_COROUTINE:
+        return "Write 'await' before it" if is_awaitable else "Write 'await sim.do(...)' around it"
+    if is_awaitable:
+        return "Write 'yield from sim.call(...)' around it, or give it to sim.task"
+    return "Write 'yield from' before it, or give it to sim.process"
+
+
+# -- The functions to watch ------------------------------------------------------------------------
+
+
+class _Binding(NamedTuple):
+    """A name in a class, a module, a dict of global variables or the cell of a closure."""
+
+    owner: Any
+    name: str
+    is_cell: bool = False
+
+    @property
+    def key(self) -> tuple[int, str]:
+        return id(self.owner), self.name
+
+    def get(self) -> Any:
+        if not self.is_cell:
+            return (self.owner if isinstance(self.owner, dict) else vars(self.owner)).get(self.name)
+        with suppress(ValueError):  # a variable that has no value yet
+            return self.owner.cell_contents
+        return None
+
+    def set(self, value: object) -> None:
+        if isinstance(self.owner, dict):
+            self.owner[self.name] = value
+        else:
+            setattr(self.owner, "cell_contents" if self.is_cell else self.name, value)
+
+
+def _variable(function: FunctionType, name: str) -> _Binding:
+    cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
+    return _Binding(cells.get(name, function.__globals__), name, is_cell=name in cells)
+
+
+@lru_cache(maxsize=1)
+def _built_in_calls(_loaded_modules: int) -> dict[str, list[_Binding]]:
+    """Return the methods of services, agents and the engine whose calls must be started."""
+    classes = [
+        value
+        for name, module in list(sys.modules.items())
+        if name.startswith(_MODULES_WITH_CALLS)
+        for value in vars(module).values()
+        if isinstance(value, type) and value.__module__ == name
+    ]
+    found: dict[str, list[_Binding]] = {}
+    for cls in classes:
+        for name, method in vars(cls).items():
+            if not name.startswith("_") and _is_built_in_call(method):
+                found.setdefault(name, []).append(_Binding(cls, name))
+    return found
+
+
+def _is_built_in_call(function: object) -> bool:
+    if type(function) is not FunctionType:
+        return False
+    if not str(function.__module__).startswith(_MODULES_WITH_CALLS):
+        return False
+    returned = str(function.__annotations__.get("return"))
+    return returned.startswith(("Generator[", "Coroutine[")) or _has_flag(function, CO_COROUTINE)
+
+
+def _makes_calls(value: Any) -> bool:
+    """Return whether something returns a generator or a coroutine, as far as its code shows."""
+    while type(value) in {MethodType, partial}:
+        value = value.func if type(value) is partial else value.__func__
+    if type(value) is not FunctionType:
+        return False
+    if str(value.__globals__.get("__name__")).startswith(f"{PRODUCT}.testing"):
+        return False  # the fixture `sim` follows these calls itself
+    if _has_flag(value, CO_GENERATOR | CO_COROUTINE) or _is_built_in_call(value):
+        return True
+    passed_on = call_sites(value.__code__).returned
+    return any(site.name in _built_in_calls(len(sys.modules)) for site in passed_on)
+
+
+def _has_flag(function: object, flag: int) -> bool:
+    return type(function) is FunctionType and bool(function.__code__.co_flags & flag)
+
+
+# -- Wrappers --------------------------------------------------------------------------------------
+
+
+class _Thread(threading.local):
+    watch: CallWatch | None = None
+
+
+_THREAD: Final = _Thread()
+_LOCK: Final = threading.Lock()
+_WRAPPERS: Final[dict[tuple[int, str], Any]] = {}
+_USERS: Final[Counter[tuple[int, str]]] = Counter()
+
+
+@contextmanager
+def _wrapped(binding: _Binding) -> Iterator[None]:
+    """Wrap a function in the block. Runs that are nested or in other threads share the wrapper."""
+    key = binding.key
+    with _LOCK:
+        if key not in _WRAPPERS and _makes_calls(binding.get()):
+            _WRAPPERS[key] = _noting(binding.get(), binding.name)
+            binding.set(_WRAPPERS[key])
+        _USERS[key] += 1
+    try:
+        yield
+    finally:
+        with _LOCK:
+            _USERS[key] -= 1
+            if not _USERS[key]:
+                del _USERS[key]
+                wrapper = _WRAPPERS.pop(key, None)
+                if wrapper is not None and binding.get() is wrapper:  # the model may have set it
+                    binding.set(wrapper.__wrapped__)
+
+
+def _noting(function: Any, name: str) -> Any:
+    @wraps(function, assigned=(*WRAPPER_ASSIGNMENTS, "__self__"))
+    def call(*args: Any, **kwargs: Any) -> Any:
+        __tracebackhide__ = True
+        result = function(*args, **kwargs)
+        if _THREAD.watch is not None:
+            _THREAD.watch.note(name, result, sys._getframe(1))
+        return result
+
+    return call

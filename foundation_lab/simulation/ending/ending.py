@@ -1,0 +1,173 @@
+"""What happens at the end of every run. It emits no event, so it changes no digest."""
+
+# ruff: noqa: PLC0415  (recordings and asyncio are slow to load, and most runs have no defect)
+
+from __future__ import annotations
+
+from contextlib import nullcontext
+from typing import TYPE_CHECKING, Any, Final, Protocol
+
+from foundation_lab.errors import ModelDefect, warn
+from foundation_lab.simulation.ending.model_call import current_call
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Sequence
+    from contextlib import AbstractContextManager
+
+    from foundation_lab.recording.schema import Defect
+    from foundation_lab.simulation.ending.call_watch import CallWatch
+    from foundation_lab.simulation.ending.model_call import Purpose
+    from foundation_lab.simulation.engine import Simulation
+
+_MOST_OF_A_KIND: Final = 10
+"""The defects of each kind that are kept; one mistake can break each of a thousand components."""
+
+
+class Checker(Protocol):
+    """A monitor, as far as the ending needs it."""
+
+    def end_run(self, *, warns: bool) -> list[str]:
+        """Return a sentence on each violation that the program has not read."""
+
+
+class Ending:
+    """The ending of one simulation.
+
+    Attributes:
+        purpose: Why the simulation runs.
+        monitors: The monitors that were attached.
+        unsent: For each watch of alerts that is not finished, the function that sends them.
+        defects: What `conclude` has found.
+    """
+
+    def __init__(self, sim: Simulation) -> None:
+        call = current_call()
+        self.purpose: Purpose = "run" if call is None else call.purpose
+        self.monitors: list[Checker] = []
+        self.unsent: list[Callable[[], None]] = []
+        self.defects: tuple[Defect, ...] = ()
+        self._sim = sim
+        self._calls: CallWatch | None = None if call is None else call.calls
+        self._has_looked = False
+
+    def watch_calls(self) -> None:
+        """Watch for unstarted calls in later runs, as the simulation of a model function does."""
+        from foundation_lab.simulation.ending.call_watch import CallWatch
+
+        self._calls = self._calls or CallWatch()
+        self._has_looked = False
+
+    def running(self) -> AbstractContextManager[None]:
+        """Return the block in which the simulation runs."""
+        if (call := current_call()) is not None:
+            call.last_run = self._sim
+        if self._calls is None:
+            return nullcontext()
+        if not self._has_looked:  # only once, because a model may run in thousands of steps
+            self._has_looked = True
+            self._calls.look_at(self._sim)
+        return self._calls.watching()
+
+    def conclude(self) -> tuple[Defect, ...]:
+        """Look for defects and send the alerts; return the defects that were not known before."""
+        found = [
+            *as_defects("bug", self._dead_tasks()),
+            *as_defects("violation", [*self._violated_rules(), *self._violated_invariants()]),
+            *as_defects("unstarted", self._calls.unstarted.values() if self._calls else ()),
+        ]
+        new = tuple(defect for defect in found if defect not in self.defects)
+        self.defects += new
+        if (call := current_call()) is not None:
+            call.defects += new
+        while self.unsent and self.purpose == "run":
+            self.unsent.pop(0)()
+        return new
+
+    def _dead_tasks(self) -> Iterable[str]:
+        """Return a sentence on each line at which tasks or callbacks died of a bug."""
+        loop = self._sim._coroutines.loop
+        if loop is None:
+            return ()
+        deaths = [
+            (each.get("task") or each.get("future"), each.get("exception"))
+            for each in loop.unhandled
+        ]
+        deaths += [(task, task._exception) for task in loop._unseen()]
+        sentences: dict[str, str] = {}
+        for task, error in deaths:
+            bug = _bug_in(error, self._sim.endings)
+            if bug is None:
+                continue
+            is_task = hasattr(task, "get_name")
+            if is_task:
+                task.exception()  # otherwise asyncio reports it again, at some later time
+            who = f"The task {task.get_name()!r}" if is_task else "A callback"
+            where = _where(bug)
+            sentences.setdefault(where, f"{who} died of a bug{where}: {_error_text(bug)}")
+        return sentences.values()
+
+    def _violated_rules(self) -> Iterator[str]:
+        while self.monitors:
+            try:
+                yield from self.monitors.pop(0).end_run(warns=self.purpose == "run")
+            except Warning:  # the user has turned warnings into errors
+                raise
+            except Exception as error:  # noqa: BLE001  (a bug in a rule must not lose the run)
+                yield f"A rule could not be checked{_where(error)}: {_error_text(error)}"
+
+    def _violated_invariants(self) -> Iterator[str]:
+        if self._sim.failure is not None:  # the exception may have left a change half done
+            return
+        for component in list(self._sim.components.values()):
+            name = f"{component.kind} {component.name!r}"
+            try:
+                for violation in getattr(component, "violations", list)() or ():
+                    yield f"An invariant of {name} is violated at the end: {violation}"
+            except Exception as error:  # noqa: BLE001  (a bug in a check must not lose the run)
+                yield f"The invariants of {name} could not be checked: {_error_text(error)}"
+
+
+def warn_of_defects(defects: Sequence[Defect]) -> None:
+    """Give one warning for a run. Inside a model function, that is left to its caller."""
+    if defects and current_call() is None:
+        lines = "".join(f"\n  {defect.text}" for defect in defects)
+        warn(
+            f"the model is defective, so the figures of this run may be wrong:{lines}", ModelDefect
+        )
+
+
+def as_defects(kind: str, sentences: Iterable[str]) -> Iterator[Defect]:
+    """Yield the first sentences as defects, each on one line and without secrets."""
+    for sentence in list(dict.fromkeys(sentences))[:_MOST_OF_A_KIND]:
+        from foundation_lab.recording.schema import Defect
+        from foundation_lab.recording.texts.secrets import without_secrets
+
+        line = " ".join(sentence.encode(errors="replace").decode().split())
+        yield Defect(kind, without_secrets(line).removesuffix(".") + ".")
+
+
+def _bug_in(error: Any, failures: tuple[type[Exception], ...]) -> Exception | None:
+    """Return an exception, or the first of a group, unless it is a simulated failure."""
+    if isinstance(error, BaseExceptionGroup):
+        bugs = (_bug_in(each, failures) for each in error.exceptions)
+        return next((bug for bug in bugs if bug is not None), None)
+    return error if isinstance(error, Exception) and not isinstance(error, failures) else None
+
+
+def _error_text(error: Exception) -> str:
+    return f"{type(error).__name__}: {error}".removesuffix(": ")
+
+
+def _where(error: Exception) -> str:
+    """Return the words for the last line of the user's code that an exception passed, if any."""
+    from traceback import walk_tb
+
+    from foundation_lab._own_code import is_installed_file
+    from foundation_lab.simulation.ending.call_watch import place_text
+
+    places = [
+        place_text(frame.f_code, line)
+        for frame, line in walk_tb(error.__traceback__)
+        if not is_installed_file(frame.f_code.co_filename)
+    ]
+    return f" in {places[-1]}" if places else ""

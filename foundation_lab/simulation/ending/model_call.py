@@ -1,0 +1,70 @@
+"""The call of a model function, which the simulations that it creates know about."""
+
+from __future__ import annotations
+
+import threading
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final, Literal
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.recording.schema import Defect
+    from foundation_lab.simulation.ending.call_watch import CallWatch
+    from foundation_lab.simulation.engine import Simulation
+
+Purpose = Literal["run", "experiment", "repeat"]
+"""Why a model runs, which decides what becomes of its alerts.
+
+A ``run`` sends them. In an ``experiment``, notifiers receive them, as the model may count them,
+but the ending sends nothing to servers. In a ``repeat``, no notifier receives anything.
+"""
+
+
+@dataclass
+class ModelCall:
+    """One call of a model function, with the run of what it returns.
+
+    Attributes:
+        purpose: Why it is called.
+        calls: The watch for its unstarted calls.
+        last_run: The simulation that ran last; the function may return only its recording.
+        defects: What the endings of its simulations have found.
+    """
+
+    purpose: Purpose
+    calls: CallWatch
+    last_run: Simulation | None = None
+    defects: list[Defect] = field(default_factory=list)
+
+
+@contextmanager
+def calling(function: object, purpose: Purpose, package: str | None) -> Iterator[ModelCall]:
+    """Mark the block as the call of a model function, which is defined in `package`."""
+    from foundation_lab.simulation.ending.call_watch import CallWatch  # noqa: PLC0415  (fast start)
+
+    outer = _THREAD.call
+    if outer is not None and (purpose == "run" or outer.purpose == "repeat"):
+        purpose = outer.purpose
+    call = _THREAD.call = ModelCall(purpose, CallWatch(package))
+    try:
+        call.calls.look_at(function)
+        with call.calls.watching():
+            yield call
+    finally:
+        _THREAD.call = outer
+        if outer is not None:
+            outer.defects += call.defects
+
+
+def current_call() -> ModelCall | None:
+    """Return the call of the model function that this thread is in, if any."""
+    return _THREAD.call
+
+
+class _Thread(threading.local):
+    call: ModelCall | None = None
+
+
+_THREAD: Final = _Thread()

@@ -1,0 +1,125 @@
+"""Finds the calls in a function whose result is never used, other than to test or print it.
+
+If such a call returns a generator, nothing can ever start it. A result that is stored in an object
+or passed on counts as used, so a call that is prepared and then not needed is never suspected.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from types import CodeType
+from typing import Final, NamedTuple
+
+from foundation_lab._bytecode import ATTRIBUTE_LOADS, steps_of, subject_of
+
+_CALLS: Final = ("CALL", "CALL_KW", "CALL_FUNCTION_EX")
+_CONSTANTS: Final = ("LOAD_CONST", "LOAD_SMALL_INT", "LOAD_COMMON_CONSTANT")
+_COMPARISONS: Final = ("COMPARE_OP", "IS_OP")
+_DISCARDS: Final = ("POP_TOP", "POP_JUMP", "TO_BOOL", "UNARY_NOT", "FORMAT_", *_COMPARISONS)
+_ONLY_LOOK: Final = frozenset({"len", "print", "str", "repr", "bool"})
+
+
+class CallSite(NamedTuple):
+    """A call in a function.
+
+    Attributes:
+        name: The name of the function or method that is called.
+        is_method: Whether the name follows a dot.
+        text: The name with the one before the dot, such as ``db.request``.
+        offsets: The values that the frame's `f_lasti` may have during the call.
+    """
+
+    name: str
+    is_method: bool
+    text: str
+    offsets: range
+
+
+class CallSites(NamedTuple):
+    """The calls of a function whose results are unused, and those whose results it returns."""
+
+    unused: tuple[CallSite, ...]
+    returned: tuple[CallSite, ...]
+
+
+@lru_cache(maxsize=4096)
+def call_sites(code: CodeType) -> CallSites:
+    """Return the calls in a function, without those of its inner functions."""
+    reader = _Reader(code)
+    calls = {index: site for index in range(len(reader.steps)) if (site := reader.site_at(index))}
+    return CallSites(
+        unused=tuple(site for index, site in calls.items() if reader.is_unused(index)),
+        returned=tuple(site for index, site in calls.items() if reader.is_returned(index)),
+    )
+
+
+class _Reader:
+    """Follows the value that a step of a function produces."""
+
+    def __init__(self, code: CodeType) -> None:
+        self.steps = steps_of(code)
+        self._code = code
+
+    def site_at(self, index: int) -> CallSite | None:
+        """Return the call that a step makes, if it calls something by name."""
+        steps = self.steps
+        subject = subject_of(steps, index) if steps[index].opname in _CALLS else None
+        if subject is None:
+            return None
+        name, owner = str(steps[subject].argval), steps[subject - 1].argval
+        is_method = steps[subject].opname in ATTRIBUTE_LOADS
+        text = f"{owner}.{name}" if is_method and isinstance(owner, str) else name
+        return CallSite(name, is_method, text, range(steps[index].offset, steps[index + 1].offset))
+
+    def is_returned(self, index: int) -> bool:
+        """Return whether the function returns the value of a step."""
+        return self.steps[index + 1].opname == "RETURN_VALUE"
+
+    def is_unused(self, index: int, followed: tuple[str, ...] = ()) -> bool:
+        """Return whether the value of a step is unused; `followed` are the variables it was in."""
+        taker = self.steps[index + 1]
+        if taker.opname in _CONSTANTS:
+            return self.steps[index + 2].opname in _COMPARISONS
+        if taker.opname == "STORE_FAST":
+            return self._is_unused_variable(taker.argval, followed)
+        call = self.site_at(index + 1)
+        if call is None:
+            return taker.opname.startswith(_DISCARDS)
+        if call.name == "append":
+            variable = self._own_list(index + 1)
+            return variable is not None and self._is_unused_variable(variable, followed)
+        return not call.is_method and call.name in _ONLY_LOOK
+
+    def _is_unused_variable(self, name: str, followed: tuple[str, ...]) -> bool:
+        if name in followed or "locals" in self._code.co_names:
+            return False
+        return all(
+            self.steps[index].argval == name  # and not one of two variables of a joint step
+            and (self._is_appended_to(index) or self.is_unused(index, (*followed, name)))
+            for index in self._steps_with(name, "LOAD_FAST")
+        )
+
+    def _is_appended_to(self, index: int) -> bool:
+        following = self.steps[index + 1]
+        return following.opname in ATTRIBUTE_LOADS and following.argval == "append"
+
+    def _own_list(self, append: int) -> str | None:
+        """Return the variable to which a step appends, if the function has created that list."""
+        method = subject_of(self.steps, append)
+        if method is None or not self.steps[method - 1].opname.startswith("LOAD_FAST"):
+            return None
+        name: str = self.steps[method - 1].argval
+        is_new = all(
+            self.steps[index - 1].opname == "BUILD_LIST" and not self.steps[index].is_jump_target
+            for index in self._steps_with(name, "STORE_FAST")
+        )
+        parameters = self._code.co_varnames[: self._code.co_argcount + self._code.co_kwonlyargcount]
+        return name if is_new and name not in parameters else None
+
+    def _steps_with(self, variable: str, operation: str) -> list[int]:
+        return [
+            index
+            for index, step in enumerate(self.steps)
+            if operation in step.opname
+            and variable in (step.argval if isinstance(step.argval, tuple) else [step.argval])
+        ]
