@@ -7,7 +7,7 @@ for each request. The last line shows what wrappers cost in a model that does la
 
 import time
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 
 from foundation_lab import Backend, CircuitBreaker, Simulation, Workload, exponential, lab, poisson
@@ -30,7 +30,7 @@ def library() -> Simulation:
     db = Backend(sim, "db", service_time=exponential(0.4 / RATE))
     breaker = CircuitBreaker(sim, "breaker")
 
-    def page():
+    def page() -> Iterator[object]:
         yield from db.request()
         yield from breaker.call(db.request)
 
@@ -47,7 +47,7 @@ def defective() -> Simulation:
     sim = Simulation(seed=1)
     db = Backend(sim, "db", service_time=exponential(0.8 / RATE))
 
-    def page():
+    def page() -> Iterator[object]:
         yield from db.request()
         db.request()
 

@@ -9,6 +9,7 @@ from typing import Final
 
 _WITHOUT_MEANING: Final = frozenset({"EXTENDED_ARG", "NOP", "PRECALL", "KW_NAMES", "PUSH_NULL"})
 
+CALLS: Final = ("CALL", "CALL_KW", "CALL_FUNCTION_EX")
 ATTRIBUTE_LOADS: Final = ("LOAD_ATTR", "LOAD_METHOD", "LOAD_SUPER_ATTR")
 VARIABLE_LOADS: Final = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_DEREF", "LOAD_FAST")
 
@@ -36,7 +37,7 @@ def subject_of(steps: Sequence[dis.Instruction], index: int) -> int | None:
         if _start_of(steps[earlier]) == start:
             if steps[earlier].opname.startswith(ATTRIBUTE_LOADS + VARIABLE_LOADS):
                 return earlier
-            if steps[earlier].positions != steps[index].positions:
+            if steps[earlier].opname.startswith("BINARY_") or steps[earlier].opname in CALLS:
                 break  # an expression, as in ``handlers[name](x)``
     return None
 

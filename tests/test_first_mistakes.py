@@ -2,6 +2,7 @@
 
 import pickle
 import re
+from contextlib import nullcontext
 
 import pytest
 
@@ -18,7 +19,7 @@ from foundation_lab import (
     lab,
     reporting,
 )
-from foundation_lab.errors import SimulationFailed, UnknownName
+from foundation_lab.errors import ModelDefect, SimulationFailed, UnknownName
 from foundation_lab.reporting import charts, summarise
 from foundation_lab.reporting.answer import answer
 from foundation_lab.reporting.views.evidence import Evidence
@@ -42,7 +43,8 @@ def forgetful(db, _):
 
 @pytest.mark.parametrize("order", [forgetful, guarded])
 def test_the_answer_names_a_forgotten_yield_from(order):
-    run = lab.run(shop(order), until=5)
+    with pytest.warns(ModelDefect) if order is forgetful else nullcontext():
+        run = lab.run(shop(order), until=5)
     found = answer(Evidence(run), summarise(run))
     assert ("'yield from'" in found.sentence) == (order is forgetful)
 

@@ -390,7 +390,7 @@ def _concluded(result: Any, call: ModelCall) -> Any:
     sim = call.last_run
     if sim is not None:
         _conclude_once(sim)
-    found = [*call.defects, *as_defects("unstarted", call.calls.unstarted.values())]
+    found = [*call.defects, *as_defects("unstarted", call.calls.unstarted())]
     if not isinstance(result, Recording | Aggregates):
         return WithDefects(result, tuple(dict.fromkeys(found))) if found else result
     defects = tuple(dict.fromkeys([*result.facts.defects, *found]))

@@ -13,7 +13,14 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import WRAPPER_ASSIGNMENTS, lru_cache, partial, wraps
-from inspect import CO_COROUTINE, CO_GENERATOR
+from inspect import (
+    CO_COROUTINE,
+    CO_GENERATOR,
+    CORO_CREATED,
+    GEN_CREATED,
+    getcoroutinestate,
+    getgeneratorstate,
+)
 from pathlib import PurePath
 from types import CodeType, CoroutineType, FrameType, FunctionType, GeneratorType, MethodType
 from typing import Any, Final, NamedTuple
@@ -32,18 +39,19 @@ _MODULES_WITH_CALLS: Final = tuple(
 )  # fmt: skip
 
 
+_FIRST_CALLS: Final = 100
+"""The calls of a line that are kept until the end, to see that really none of them has started."""
+
+
 class CallWatch:
     """The calls of one model that were made, but could never start.
 
     Args:
         package: A package that counts as the user's own, even if it is installed.
-
-    Attributes:
-        unstarted: A sentence on each such call by its place, in the order of their first calls.
     """
 
     def __init__(self, package: str | None = None) -> None:
-        self.unstarted: dict[tuple[str, int], str] = {}
+        self._first_calls: dict[tuple[str, int], tuple[str, list[object]]] = {}
         self._package = package
         # A code object is slow to hash. It is kept here so that no other one gets its id.
         self._suspects: dict[int, tuple[CodeType, tuple[CallSite, ...]]] = {}
@@ -85,11 +93,26 @@ class CallWatch:
             is_this_call = site.name == name and caller.f_lasti in site.offsets
             if is_this_call and isinstance(result, GeneratorType | CoroutineType):
                 place = code.co_filename, caller.f_lineno
-                if place not in self.unstarted:
-                    self.unstarted[place] = (
+                if place not in self._first_calls:
+                    sentence = (
                         f"The call {site.text}() in {place_text(code, caller.f_lineno)} never "
                         f"started, so it did nothing. {_remedy(result, code)}."
                     )
+                    self._first_calls[place] = sentence, []
+                _, calls = self._first_calls[place]
+                if len(calls) < _FIRST_CALLS:
+                    calls.append(result)
+
+    def unstarted(self) -> list[str]:
+        """Return a sentence on each line whose calls never started."""
+        return [text for text, calls in self._first_calls.values() if all(map(is_unstarted, calls))]
+
+
+def is_unstarted(work: object) -> bool:
+    """Return whether something is a generator or a coroutine that has taken no step."""
+    if isinstance(work, GeneratorType):
+        return getgeneratorstate(work) == GEN_CREATED
+    return isinstance(work, CoroutineType) and getcoroutinestate(work) == CORO_CREATED
 
 
 def place_text(code: CodeType, line: int) -> str:

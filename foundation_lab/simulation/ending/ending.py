@@ -73,7 +73,7 @@ class Ending:
         found = [
             *as_defects("bug", self._dead_tasks()),
             *as_defects("violation", [*self._violated_rules(), *self._violated_invariants()]),
-            *as_defects("unstarted", self._calls.unstarted.values() if self._calls else ()),
+            *as_defects("unstarted", self._calls.unstarted() if self._calls else ()),
         ]
         new = tuple(defect for defect in found if defect not in self.defects)
         self.defects += new

@@ -1,22 +1,24 @@
 """Finds the calls in a function whose result is never used, other than to test or print it.
 
-If such a call returns a generator, nothing can ever start it. A result that is stored in an object
-or passed on counts as used, so a call that is prepared and then not needed is never suspected.
+If such a call returns a generator, nothing will start it. The same goes for one that a process
+takes for an answer, and returns or emits. A result that is stored in an object or passed to another
+function counts as used, so a call that is prepared and then not needed is never suspected.
 """
 
 from __future__ import annotations
 
 from functools import lru_cache
+from inspect import CO_COROUTINE, CO_GENERATOR
 from types import CodeType
 from typing import Final, NamedTuple
 
-from foundation_lab._bytecode import ATTRIBUTE_LOADS, steps_of, subject_of
+from foundation_lab._bytecode import ATTRIBUTE_LOADS, CALLS, steps_of, subject_of
 
-_CALLS: Final = ("CALL", "CALL_KW", "CALL_FUNCTION_EX")
 _CONSTANTS: Final = ("LOAD_CONST", "LOAD_SMALL_INT", "LOAD_COMMON_CONSTANT")
 _COMPARISONS: Final = ("COMPARE_OP", "IS_OP")
 _DISCARDS: Final = ("POP_TOP", "POP_JUMP", "TO_BOOL", "UNARY_NOT", "FORMAT_", *_COMPARISONS)
 _ONLY_LOOK: Final = frozenset({"len", "print", "str", "repr", "bool"})
+_TAKE_DATA: Final = frozenset({"emit", "reply", "complete"})
 
 
 class CallSite(NamedTuple):
@@ -63,7 +65,7 @@ class _Reader:
     def site_at(self, index: int) -> CallSite | None:
         """Return the call that a step makes, if it calls something by name."""
         steps = self.steps
-        subject = subject_of(steps, index) if steps[index].opname in _CALLS else None
+        subject = subject_of(steps, index) if steps[index].opname in CALLS else None
         if subject is None:
             return None
         name, owner = str(steps[subject].argval), steps[subject - 1].argval
@@ -78,17 +80,23 @@ class _Reader:
     def is_unused(self, index: int, followed: tuple[str, ...] = ()) -> bool:
         """Return whether the value of a step is unused; `followed` are the variables it was in."""
         taker = self.steps[index + 1]
-        if taker.opname in _CONSTANTS:
-            return self.steps[index + 2].opname in _COMPARISONS
+        if taker.opname in _CONSTANTS:  # the other side of a comparison, or the names of keywords
+            is_taken_next = self.steps[index + 2].opname in {*_COMPARISONS, "CALL_KW"}
+            return is_taken_next and self.is_unused(index + 1, followed)
+        if self.is_returned(index):
+            return bool(self._code.co_flags & (CO_GENERATOR | CO_COROUTINE))
         if taker.opname == "STORE_FAST":
             return self._is_unused_variable(taker.argval, followed)
         call = self.site_at(index + 1)
         if call is None:
             return taker.opname.startswith(_DISCARDS)
+        return self._is_unused_argument(call, index + 1, followed)
+
+    def _is_unused_argument(self, call: CallSite, index: int, followed: tuple[str, ...]) -> bool:
         if call.name == "append":
-            variable = self._own_list(index + 1)
+            variable = self._own_list(index)
             return variable is not None and self._is_unused_variable(variable, followed)
-        return not call.is_method and call.name in _ONLY_LOOK
+        return call.name in (_TAKE_DATA if call.is_method else _ONLY_LOOK)
 
     def _is_unused_variable(self, name: str, followed: tuple[str, ...]) -> bool:
         if name in followed or "locals" in self._code.co_names:
@@ -106,7 +114,7 @@ class _Reader:
     def _own_list(self, append: int) -> str | None:
         """Return the variable to which a step appends, if the function has created that list."""
         method = subject_of(self.steps, append)
-        if method is None or not self.steps[method - 1].opname.startswith("LOAD_FAST"):
+        if method is None or self.steps[method - 1].opname not in {"LOAD_FAST", "LOAD_FAST_BORROW"}:
             return None
         name: str = self.steps[method - 1].argval
         is_new = all(

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import gc
-import inspect
 import math
 from functools import partial
-from types import CellType, FunctionType, GeneratorType, MethodType, ModuleType
+from types import CellType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.services import Service
+from foundation_lab.simulation.ending.call_watch import is_unstarted
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import STARTING
 from foundation_lab.testing.guarding.subject import INTRODUCTIONS, is_of_this_package
@@ -102,13 +102,6 @@ def unstarted(sim: Simulation) -> list[Any]:
     loop = sim._coroutines.loop
     coroutines = [task.get_coro() for task in loop.pending_tasks()] if loop is not None else []
     return found + [each for each in coroutines if is_unstarted(each)]
-
-
-def is_unstarted(work: object) -> bool:
-    """Return whether something is a generator or a coroutine that has taken no step."""
-    if isinstance(work, GeneratorType):
-        return inspect.getgeneratorstate(work) == inspect.GEN_CREATED
-    return inspect.iscoroutine(work) and inspect.getcoroutinestate(work) == inspect.CORO_CREATED
 
 
 def unstarted_users(

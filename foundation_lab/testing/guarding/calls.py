@@ -2,7 +2,8 @@
 
 A call such as ``db.request()`` only makes a generator, which does nothing until a process runs it.
 Python warns of a coroutine that was never awaited, but not of such a generator. So the fixture
-`sim` wraps these methods of each component; other simulations do not pay for that.
+`sim` wraps these methods of each component; other simulations do not pay for that. Unlike the
+ending of a run, it also sees the calls that a test makes between runs, or stores and forgets.
 """
 
 from __future__ import annotations
@@ -17,8 +18,9 @@ from typing import Any, NamedTuple
 
 from foundation_lab.services import Server
 from foundation_lab.simulation.component import Component
+from foundation_lab.simulation.ending.call_watch import is_unstarted
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.testing.guarding.activity import is_unstarted, unstarted
+from foundation_lab.testing.guarding.activity import unstarted
 from foundation_lab.testing.guarding.vacuous import VacuousWait
 
 

@@ -284,6 +284,17 @@ def calls_that_are_not_needed(sim, db):
     return page
 
 
+def call_that_a_process_chooses(sim, db):
+    def choose():
+        yield 0.1
+        return db.request()
+
+    def page():
+        yield from (yield from choose())
+
+    return page
+
+
 def namesake(sim, db):
     class Counter:
         def request(self, call):
@@ -312,7 +323,13 @@ def rules_that_are_cut_off(sim, db):
 
 @pytest.mark.parametrize(
     "part",
-    [calls_that_are_not_needed, namesake, simulated_failure_of_a_task, rules_that_are_cut_off],
+    [
+        calls_that_are_not_needed,
+        call_that_a_process_chooses,
+        namesake,
+        simulated_failure_of_a_task,
+        rules_that_are_cut_off,
+    ],
 )
 def test_sound_model_has_no_defect(part) -> None:
     assert lab.run(partial(shop, part), until=END).facts.defects == ()

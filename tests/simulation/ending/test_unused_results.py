@@ -16,6 +16,8 @@ UNUSED = [
     "super().request()",
     "request(lambda: 1)",
     "row = db.request()",
+    "yield 1\nreturn db.request()",
+    "row = db.request()\nflag.emit('shop.read', row=row)",
     "row = db.request()\nif row is None:\n    yield 1",
     "row = db.request()\nif row == 'ok':\n    print(row)",
     "if not db.request():\n    yield 1",
