@@ -35,7 +35,7 @@ class Ending:
 
     Attributes:
         purpose: Why the simulation runs.
-        monitors: The monitors that were attached.
+        monitors: The monitors that may have a violation to report.
         unsent: For each watch of alerts that is not finished, the function that sends them.
         defects: What `conclude` has found.
     """
@@ -88,7 +88,7 @@ class Ending:
         loop = self._sim._coroutines.loop
         if loop is None:
             return ()
-        deaths = [
+        deaths: list[tuple[Any, Any]] = [
             (each.get("task") or each.get("future"), each.get("exception"))
             for each in loop.unhandled
         ]

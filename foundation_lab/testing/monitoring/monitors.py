@@ -147,6 +147,8 @@ class Monitor:
             unread = _unread(verdicts, self._read)
             self._gathered = gather(one for one in verdicts if one.holds or one in unread)
             self._sim.telemetry.detach(self._id)
+            if self in self._sim._ending.monitors and all(one.holds for one in unread):
+                self._sim._ending.monitors.remove(self)
             was_cut_short = sys.exception() is not None or self._broken is not None
             if self._period is not None and self._last is not None and not was_cut_short:
                 self._guard(self._period.why_idle())
