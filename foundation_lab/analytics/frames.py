@@ -278,7 +278,9 @@ class Timed(Generic[Frame]):
 
     def of_rows(self, rows: pl.DataFrame) -> Timed[Frame]:
         """Return the frame with only those of its rows that an analysis has chosen."""
-        return replace(self, rows=rows, _given=dataframes.with_facts_of(self._given, rows))
+        given = dataframes.with_facts_of(self._given, rows)
+        dataframes.beside_overdue(given, dataframes.overdue_beside(self._given))
+        return replace(self, rows=rows, _given=given)
 
     def noting(self, *notes: str) -> Timed[Frame]:
         """Return the frame with further notes for the caption of its results."""

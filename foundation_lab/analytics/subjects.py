@@ -18,7 +18,13 @@ from foundation_lab.analytics.display import about_of
 from foundation_lab.errors import warn
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.calls import has_consumers, incoming_among, requests_among
-from foundation_lab.recording.dataframes import events_instead, leaves_out_consumers, like
+from foundation_lab.recording.dataframes import (
+    beside_overdue,
+    events_instead,
+    leaves_out_consumers,
+    like,
+    overdue_beside,
+)
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.sessions.table import are_sessions
@@ -174,10 +180,16 @@ def warn_of_rows(source: object, groups: Sequence[str] = ()) -> tuple[str, ...]:
     """Warn if a recording has no calls, or if the groups mix nested calls; return the warning."""
     if note := lack_of_calls(source):
         warn(note)
-        return (note,)
+        return (note, *note_on_overdue(source))
     if note := _mixture(source, groups) if isinstance(source, Recording) else None:
         warn(note)
-    return (*filter(None, [note]), *note_on_other_work(source))
+    return (*filter(None, [note]), *note_on_overdue(source), *note_on_other_work(source))
+
+
+def note_on_overdue(source: object) -> list[str]:
+    """Return a note on the overdue work that is missing from a recording's ended work."""
+    overdue = _overdue_in(source) if isinstance(source, Recording) else overdue_beside(source)
+    return [f"this leaves out overdue work: {overdue} that never ended"] if overdue else []
 
 
 def note_on_other_work(source: object) -> list[str]:
@@ -312,7 +324,12 @@ def _chosen(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
     """Return rows that keep the facts of their recording, and the note on its other work."""
     chosen: pl.DataFrame = like(recording, rows)
     setattr(chosen, _OTHER_WORK, note_on_other_work(recording))
-    return chosen
+    return beside_overdue(chosen, _overdue_in(recording))
+
+
+def _overdue_in(recording: Recording) -> str | None:
+    main = kinds.main_work(recording)
+    return None if main is None else main.overdue_text
 
 
 def _mixture(recording: Recording, groups: Sequence[str]) -> str | None:

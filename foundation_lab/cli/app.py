@@ -334,6 +334,14 @@ Until = Annotated[
         metavar="TIME",
     ),
 ]
+WarmUp = Annotated[
+    float | None,
+    typer.Option(
+        help="Leave out the work that ended before this virtual time, such as 30s or 5m.",
+        parser=_seconds,
+        metavar="TIME",
+    ),
+]
 EventPattern = Annotated[
     str,
     typer.Argument(

@@ -22,6 +22,7 @@ from foundation_lab.cli.app import (
     Seed,
     Until,
     Variant,
+    WarmUp,
     app,
     examples,
     print_json,
@@ -118,6 +119,7 @@ def sweep(
     at_least: AtLeast = None,
     seed: Seed = None,
     until: Until = None,
+    warm_up: WarmUp = None,
     overrides: Overrides = None,
     workers: Workers = None,
     scheduler: Scheduler = None,
@@ -139,7 +141,9 @@ def sweep(
     from foundation_lab.output.ownership import VIEW
     from foundation_lab.output.reservation import reserved
 
-    options = execution(context, scenario, overrides, seed, until, workers, scheduler, out)
+    options = execution(
+        context, scenario, overrides, seed, until, workers, scheduler, out, warm_up=warm_up
+    )
     output = None if page is None else context.with_resource(reserved(page, VIEW, cli=True))
     if page is not None:
         options["keep"] = "events"
@@ -186,6 +190,7 @@ def find(
     max_runs: Annotated[int, typer.Option(metavar="N", help="The most runs in total.")] = 200,
     seed: Seed = None,
     until: Until = None,
+    warm_up: WarmUp = None,
     overrides: Overrides = None,
     workers: Workers = None,
     scheduler: Scheduler = None,
@@ -204,7 +209,9 @@ def find(
     ((key, text),) = _pairs("the argument", [values]).items()
     if not (at_most or at_least):
         refuse("give a limit, such as --at-most p99=200ms or --at-least success=0.99")
-    options = execution(context, scenario, overrides, seed, until, workers, scheduler, out)
+    options = execution(
+        context, scenario, overrides, seed, until, workers, scheduler, out, warm_up=warm_up
+    )
     with reported() as problems:
         found = lab.find(
             scenario,
@@ -246,6 +253,7 @@ def sensitivity(
     ] = 10,
     seed: Seed = None,
     until: Until = None,
+    warm_up: WarmUp = None,
     overrides: Overrides = None,
     workers: Workers = None,
     scheduler: Scheduler = None,
@@ -259,7 +267,9 @@ def sensitivity(
     from foundation_lab.experiments.comparison import tables
 
     given = _pairs("the argument", ranges)
-    options = execution(context, scenario, overrides, seed, until, workers, scheduler, out)
+    options = execution(
+        context, scenario, overrides, seed, until, workers, scheduler, out, warm_up=warm_up
+    )
     try:
         with reported() as problems:
             effects = lab.sensitivity(
@@ -293,6 +303,7 @@ def gate(
     variant: Variant = None,
     seed: Seed = None,
     until: Until = None,
+    warm_up: WarmUp = None,
     overrides: Overrides = None,
     markdown: Annotated[
         Path | None, typer.Option(metavar="FILE", help="Write a summary as Markdown.")
@@ -320,7 +331,9 @@ def gate(
         for text_of, path in ((lab.Verdicts.markdown, markdown), (lab.Verdicts.junit, junit))
         if path is not None
     }
-    options = execution(context, scenario, overrides, seed, until, workers, scheduler)
+    options = execution(
+        context, scenario, overrides, seed, until, workers, scheduler, warm_up=warm_up
+    )
     with reported():
         verdicts = lab.gate(
             scenario,
@@ -362,6 +375,7 @@ def execution(
     workers: int | None,
     scheduler: str | None,
     out: Path | None = None,
+    warm_up: float | None = None,
 ) -> dict[str, Any]:
     """Return the arguments of `lab.sweep` for the options that all experiments have."""
     changes = list(overrides or ())
@@ -370,6 +384,7 @@ def execution(
     return {
         "overrides": changes,
         "until": until,
+        "warm_up": warm_up,
         "workers": workers,
         "executor": None if scheduler is None else context.with_resource(dask_client(scheduler)),
         "out": out or Path("runs", f"{scenario.stem}-sweep"),

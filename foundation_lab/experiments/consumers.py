@@ -9,19 +9,26 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.recording.aggregates.aggregates import latency_of_merged, merged
+from foundation_lab.recording.aggregates.aggregates import (
+    Aggregates,
+    latency_of_merged,
+    merged,
+    recount,
+)
+from foundation_lab.recording.work.counted import open_messages, open_work
+from foundation_lab.recording.work.kinds import MESSAGES, Work
 from foundation_lab.summary.measures import latency_of
-from foundation_lab.summary.requests import Client, client_of
+from foundation_lab.summary.requests import Account, Client, client_of
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator
 
     from foundation_lab.experiments.layout import Layout
-    from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.aggregates.moments import Moments
     from foundation_lab.recording.aggregates.sketch import Sketch
     from foundation_lab.recording.aggregates.summaries import ServiceSummary
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.event import Event
 
 FROM_PUBLISHING: Final = (
@@ -51,9 +58,20 @@ def consumer_name(service: str, clients: Container[str]) -> str:
 
 
 def consumers_of(
-    aggregates: Aggregates, layout: Layout, clients: Container[str]
+    run: Recording | Aggregates, layout: Layout, clients: Container[str]
 ) -> Iterator[Consumer]:
     """Yield the consumers of a run that has these clients."""
+    server, queue, warm_up = events.server, events.queue, run.facts.warm_up
+    aggregates = whole = run if isinstance(run, Aggregates) else Aggregates.of(run)
+    # No event ties the end of a server's job to its start, so their ages are always estimated.
+    of_servers = open_work(whole, [server.Called], [server.Finished], layout.name_of)
+    if isinstance(run, Aggregates):
+        of_queues = open_messages(run)
+    else:
+        queues = Account(Work(MESSAGES, run), warm_up).groups
+        of_queues = {each.name: each.open_work for each in queues}
+        if warm_up is not None:
+            aggregates = Aggregates.counted(recount(run, since=warm_up), run.facts)
 
     def groups(event: type[Event], service: str) -> list[ServiceSummary]:
         every = aggregates.groups(event.event_name)
@@ -71,11 +89,11 @@ def consumers_of(
             started,
             {**ended, "finished": ended.total()},
             latency_of(latency_of_merged(sketch, moments)),
-            aggregates.facts.until,
+            run.facts.until - (warm_up or 0),
+            open_work=(of_servers if timed is server.Finished else of_queues).get(service),
         )
         return Consumer(jobs, sketch, moments)
 
-    server, queue = events.server, events.queue
     for name in layout.in_background:
         ended = Counter[str]()
         for each in groups(server.Finished, name):

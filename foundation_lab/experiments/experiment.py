@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, Self, cast
 
 import numpy as np
 
-from foundation_lab.errors import warn
+from foundation_lab.errors import ModelDefect, warn
 from foundation_lab.experiments.failures import UnusableModel, warn_of_failure
 from foundation_lab.experiments.forecasts.ranges import run_with_ends
 from foundation_lab.experiments.metrics import MET, Limit, metric_named
@@ -35,10 +35,10 @@ from foundation_lab.formatting import count_text
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import expanded, uninterrupted
 from foundation_lab.output.scratch import DiskFull
+from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import Keep
 from foundation_lab.recording.storage.parquet_folder import versions
 from foundation_lab.simulation.arguments import whole_or_none
-from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 
 class TableNotWritten(RuntimeWarning):
@@ -74,6 +74,7 @@ class Experiment:
     _: KW_ONLY
     overrides: Overrides = ()
     until: float | str | timedelta | None = None
+    warm_up: float | str | timedelta | None = None
     keep: Keep | None = None
     measure: Callable[[Any], Any] | None = None
     workers: int | None = None
@@ -98,6 +99,10 @@ class Experiment:
         self.results = Results(self.name, [])
 
         self._function = self.source.function
+        self._warm_up = None if self.warm_up is None else seconds(self.warm_up, "warm_up")
+        if self._warm_up is not None and not 0 <= self._warm_up < math.inf:
+            raise ValueError(f"warm_up={self.warm_up!r}; give a time from 0, such as '30s'")
+        self._warm_up = self._warm_up or None
         self._runs_users_code = self._function is not None or self.measure is not None
         self._package = package_of(self._function or self.measure)
         needs_inputs = self.out is not None or self.executor is not None
@@ -116,15 +121,16 @@ class Experiment:
         """Check a setting and return its runs, of which there are none yet."""
         if "seed" in setting:
             raise ValueError("the seed cannot be varied like a setting; give seeds instead")
-        model = self.source.model(setting, needs_events=self.measure is not None)
+        needs_events = self.measure is not None or self._warm_up is not None
+        model = self.source.model(setting, needs_events=needs_events)
         is_unchanged = self.source.is_unchanged(model)
         if not self.with_ranges:
             model.basis = None
         run: Callable[..., Outcome] = run_once if model.basis is None else run_with_ends
-        found = self._fingerprint(model.values)
+        found = self._fingerprint((model.values, self._warm_up))
         # The user's code may crash its process, so by default it never runs in this one.
         volume = math.inf if self._runs_users_code else model.volume
-        job = Job(partial(run, model, self.measure), volume, found)
+        job = Job(partial(run, model, self.measure, warm_up=self._warm_up), volume, found)
         origin = None
         if self.out is not None:
             origin = store.Origin(product_digest(), self._packages, found.digest)
@@ -192,6 +198,7 @@ class Experiment:
             self._warn_of_same_runs()
         if kind is None:
             self._warn_of_collisions()
+            self._warn_of_first_defect()
         return self.results.interrupted
 
     def _pass_on(self, of_worker: Iterable[forwarding.Forwarded]) -> None:
@@ -207,6 +214,14 @@ class Experiment:
             self._has_warned_of_failure = True
             warn_of_failure(self.name, runs.setting, seed, failed)
 
+    def _warn_of_first_defect(self) -> None:
+        for runs, entry in self._entries.items():
+            for seed in runs.seeds:
+                if seed in runs.outcomes and (defects := runs.outcomes[seed].defects):
+                    run = f"{self.name} ({entry.label}, seed {seed})"
+                    warn(printable(f"{run}: {defects[0].text}"), ModelDefect)
+                    return
+
     def _warn_of_collisions(self) -> None:
         outcomes = (outcome for runs in self._entries for outcome in runs.finished)
         if found := dict.fromkeys(text for each in outcomes for text in collisions(each)):
@@ -214,7 +229,7 @@ class Experiment:
 
     def _warn_of_same_runs(self) -> None:
         repeated = [runs for runs in self._entries if len(runs.finished) > 1]
-        if not repeated or not all(map(_are_the_same_run, repeated)):
+        if not repeated or not all(runs.are_all_the_same for runs in repeated):
             return
         remedy = (
             "If the model sets a seed of its own, as in random.seed(42), remove it or use the "
@@ -315,18 +330,6 @@ class Experiment:
             folder.write_table(self.results.frame)
         except DiskFull as error:
             warnings.warn(f"{error}; the runs are saved", TableNotWritten, stacklevel=1)
-
-
-def _are_the_same_run(runs: Runs) -> bool:
-    """Return whether outcomes are equal in a way that different runs are not by chance.
-
-    Flags, counts and shares of 0 or 1 may well be the same in all of them.
-    """
-    outcomes = runs.finished
-    first = outcomes[0]
-    has_fraction = any(isinstance(each, float) and each % 1 > 0 for each in first.figures.values())
-    is_telling = has_fraction or is_simpy_model(first.events) or not runs.model.takes_seed
-    return is_telling and first.error is None and all(each == first for each in outcomes)
 
 
 def next_seeds(runs: Runs, count: int, skip: int = 0) -> list[int]:

@@ -13,12 +13,12 @@ from foundation_lab.experiments import intervals
 from foundation_lab.experiments.intervals import Interval
 from foundation_lab.experiments.outcome import BUILT_IN, LATENCY, RESULT, Outcome
 from foundation_lab.experiments.resources import is_further, too_few_granted
-from foundation_lab.experiments.unfinished import Backlog, too_few_ended
 from foundation_lab.formatting import duration_text, number_text, share_text
 from foundation_lab.instants import equal
 from foundation_lab.quantities import as_seconds
-from foundation_lab.recording.work.kinds import only_publish
-from foundation_lab.summary.objectives import LATENCIES, LEAST_SUCCESS
+from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, only_publish
+from foundation_lab.summary.judge import Judgement, Reading, is_within, judge, objection
+from foundation_lab.summary.objectives import LATENCIES
 from foundation_lab.telemetry import catalogue
 from foundation_lab.telemetry.events.queue import Published
 from foundation_lab.telemetry.events.simpy import is_simpy_model
@@ -42,6 +42,9 @@ _SHARES: Final = ("success", "share", ".utilisation")
 """The endings of the names of metrics that are shares, if all their values are from 0 to 1."""
 _ROUNDING: Final = 1e-9
 """The relative rounding error of a figure. A millisecond, measured after an hour, has 5e-10."""
+_NOT_GRANTED: Final = "too few requests were granted"
+_MOST_OTHER_KINDS: Final = 3
+"""The further kinds of work that are shown by default; a run may have dozens of own events."""
 _PERCENTAGE: Final = re.compile(r"(\d+(?:\.\d+)?) ?%")
 
 
@@ -212,6 +215,8 @@ def usual_metrics(outcomes: Sequence[Outcome]) -> list[str]:
     names = _numeric_names(outcomes)
     if not _are_simulations(outcomes):
         return names
+    of_kinds = names_of_kinds(outcomes)
+    names = [name for name in names if name.rpartition(".")[0] not in of_kinds]
     # The figures of requests come first and end with `in_flight`; those of `measure` follow.
     measured: list[str] = []
     for name in names:
@@ -229,6 +234,34 @@ def usual_metrics(outcomes: Sequence[Outcome]) -> list[str]:
         return list(dict.fromkeys(["success", "mean", "p99", *measured]))
     events = {name.removeprefix("foundation.") for each in outcomes for name in each.events}
     return measured or sorted(events)
+
+
+def names_of_kinds(outcomes: Sequence[Outcome]) -> set[str]:
+    """Return the names with which the metrics of whole kinds of work begin, such as `sessions`."""
+    names = {work.name for each in outcomes for _, work in each.kinds}
+    if any(f"{REQUESTS.name}.{LATENCY}" in each.samples for each in outcomes):
+        names.add(REQUESTS.name)
+    return names - {one.name for each in outcomes for one in each.clients + each.consumers}
+
+
+def metrics_of_other_kinds(outcomes: Sequence[Outcome]) -> list[str]:
+    """Return the metrics that are shown by default for the work beside the main one."""
+    shown: dict[str, set[str]] = {}
+    has_main_queues = bool(queues_behind_publishers(outcomes))
+    for outcome in outcomes:
+        for kind, work in outcome.other_kinds:
+            has_queues = kind == MESSAGES and bool(outcome.consumers)  # each has its own p99
+            figures = shown.setdefault(work.name, set())
+            if work.success is not None and not (has_queues and has_main_queues):
+                figures.add("success")
+            if work.latency.p99 is not None and not has_queues:
+                figures.add("p99")
+    return [
+        f"{name}.{figure}"
+        for name in list(shown)[:_MOST_OTHER_KINDS]
+        for figure in ("success", "p99")
+        if figure in shown[name]
+    ]
 
 
 def queues_behind_publishers(outcomes: Sequence[Outcome]) -> list[str]:
@@ -252,6 +285,7 @@ def note_on_limits(limits: Sequence[Limit], outcomes: Sequence[Outcome]) -> str 
     """Return `note_on_work`, if it concerns one of the limited metrics."""
     metrics = [metric_named(limit.metric, outcomes) for limit in limits]
     of_jobs = {jobs.name for each in outcomes for jobs in each.consumers}
+    of_jobs |= names_of_kinds(outcomes) - {REQUESTS.name}
     is_concerned = any(each.whose is not None and each.whose not in of_jobs for each in metrics)
     return note_on_work(outcomes) if is_concerned else None
 
@@ -347,11 +381,17 @@ class Limit(NamedTuple):
 
     def allows(self, value: float | None) -> bool:
         """Return whether there is a value, and it is within the limit."""
-        if value is None:
-            return False
-        if math.isfinite(value) and equal(value, self.value):  # apart from rounding
-            return True
-        return value < self.value if self.is_upper else value > self.value
+        return value is not None and is_within(value, *self._bounds)
+
+    def judge(self, metric: Metric, outcome: Outcome) -> Judgement:
+        """Return whether a run meets the limit."""
+        if too_few_granted(metric.name, outcome.figures):
+            return Judgement(met=False, undecided=_NOT_GRANTED)
+        return judge(_reading(metric, outcome), *self._bounds)
+
+    @property
+    def _bounds(self) -> tuple[float | None, float | None]:
+        return (None, self.value) if self.is_upper else (self.value, None)
 
     def text(self, metric: Metric) -> str:
         """Return the limit in words."""
@@ -381,29 +421,23 @@ def limits_of(at_most: Limits | None, at_least: Limits | None) -> list[Limit]:
 
 
 def why_no_limit_is_met(metric: Metric, outcome: Outcome) -> str | None:
-    """Return why a metric rests on too little of a run's work to meet a limit, if it does."""
-    work = outcome.work.plural if outcome.work else "requests"
-    is_open = leaves_out_open_work(metric, outcome)
-    if _too_few_succeeded(metric, outcome) and not (is_open and outcome.work):
-        return f"too few {work} succeeded" if metric.is_latency else "too few requests were granted"
-    return f"too many {work} never ended" if is_open else None
+    """Return why a run does not support a metric, whatever its value is."""
+    if too_few_granted(metric.name, outcome.figures):
+        return _NOT_GRANTED
+    return objection(_reading(metric, outcome))
 
 
-def leaves_out_open_work(metric: Metric, outcome: Outcome) -> bool:
-    """Return whether a latency or a success rate ignores much work that never ended."""
-    if metric.whose is None:
-        return False
-    if outcome.backlog and not (metric.whose or metric.is_latency):
-        # This success rate counts overdue work, so only the rest is unknown.
-        started, still_open, overdue = outcome.backlog
-        return Backlog(started, still_open - overdue, 0).is_mostly_open
-    return too_few_ended(metric.whose, outcome)
-
-
-def _too_few_succeeded(metric: Metric, outcome: Outcome) -> bool:
-    if not metric.is_latency:
-        return too_few_granted(metric.name, outcome.figures)
-    success = outcome.figures.get(metric.success_name([outcome]))
-    if success is None and outcome.work and outcome.figures["finished"]:
-        return False  # own events need not state an outcome
-    return not isinstance(success, float) or success < LEAST_SUCCESS
+def _reading(metric: Metric, outcome: Outcome) -> Reading:
+    named = {work.name: (work, kind.plural) for kind, work in outcome.kinds}
+    named |= {each.name: (each, "jobs") for each in outcome.consumers}
+    named |= {each.name: (each, REQUESTS.plural) for each in outcome.clients}
+    main = outcome.total, (outcome.work or REQUESTS).plural
+    work, plural = named.get(metric.name.removeprefix(BUILT_IN).rpartition(".")[0], main)
+    return Reading(
+        metric.value(outcome),
+        work,
+        outcome.defects,
+        plural,
+        is_success=metric.whose is not None and not metric.is_latency,
+        quantile=LATENCIES.get(_last_key(metric.name), metric.q) if metric.is_latency else None,
+    )

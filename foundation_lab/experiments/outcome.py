@@ -7,20 +7,21 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping
+from copy import copy
 from datetime import timedelta
 from itertools import product
-from typing import TYPE_CHECKING, Any, Final, Protocol, Self
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, Self
 
 import msgspec
 import numpy as np
+import polars as pl
 
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.consumers import consumer_name, consumers_of, has_consumers
 from foundation_lab.experiments.failures import Line, UnusableModel, WithDefects, line_of
-from foundation_lab.experiments.load import Load, load_of
+from foundation_lab.experiments.load import Load, cannot_have_settled, has_not_settled, load_of
 from foundation_lab.experiments.resources import resource_figures
 from foundation_lab.experiments.settings import scalar
-from foundation_lab.experiments.unfinished import Backlog, overdue_in_aggregates
 from foundation_lab.output.reservation import interrupts
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sketch
@@ -28,12 +29,18 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Defect
 from foundation_lab.recording.work.counted import counted_work
 from foundation_lab.recording.work.kinds import (
+    AGENT_MESSAGES,
+    KINDS,
     MESSAGES,
     REQUESTS,
+    RESOURCE_USES,
+    SESSIONS,
     Kind,
     Work,
+    has_clients,
     main_work,
     only_publish,
+    work_of,
 )
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.summary import aggregate_summary, objectives, requests, spans
@@ -52,6 +59,9 @@ LATENCY: Final = "latency"
 
 WINDOWS: Final = 60
 """The number of windows into which a run is divided; enough for the small charts of a page."""
+
+FINAL_WINDOWS: Final = WINDOWS // 10
+"""The end of a run is its last tenth."""
 
 MOST_FAULTS: Final = WINDOWS
 """The number of faults that an outcome keeps; a chart could not show more."""
@@ -138,15 +148,19 @@ class Outcome(msgspec.Struct, omit_defaults=True):
             successful ones.
         faults: If it kept events, the start, end and kind of the first faults.
         consumers: The jobs of each consumer, whose figures are named like those of a client.
-        load: For a learned model, how busy its services were.
+        load: How busy its services were.
         ends: For a learned model, the outcomes with faster and with slower work.
         verdicts: The verdict on each objective of the scenario.
         work: If it has no clients, the kind of work that `success`, `p99` and the like describe.
-        backlog: How much of that work had not ended.
+        total: The figures of that work, or else of all requests.
         line: The line of the user's code at which it failed.
         is_refusal: Whether the error is an `UnusableModel`.
         measured: The names of the figures that the user's function or `measure` returned.
-        defects: The mistakes in the model that the ending of the run found.
+        kinds: Each kind of work but the requests of clients. Its figures are named like those of a
+            client, as in ``sessions.success``.
+        defects: The bugs and violated rules that were found at its end.
+        is_too_short: Whether its latencies had no time to settle.
+        final_overdue: The overdue requests of each client that count in the `FINAL_WINDOWS`.
     """
 
     error: str | None = None
@@ -162,14 +176,33 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     ends: tuple[Outcome, ...] = ()
     verdicts: tuple[objectives.Verdict, ...] = ()
     work: Kind | None = None
-    backlog: Backlog | None = None
+    total: requests.Client | None = None
     line: Line | None = None
     is_refusal: bool = False
     measured: tuple[str, ...] = ()
+    kinds: tuple[tuple[Kind, requests.Client], ...] = ()
     defects: tuple[Defect, ...] = ()
+    is_too_short: bool = False
+    final_overdue: dict[str, int] = {}
+
+    @property
+    def other_kinds(self) -> list[tuple[Kind, requests.Client]]:
+        """The `kinds` that plain `success` does not describe."""
+        return [(kind, work) for kind, work in self.kinds if kind != self.work]
 
 
-def run_once(model: Model, measure: Callable[[Any], Any] | None, seed: int) -> Outcome:
+class _KindOfWork(NamedTuple):
+    """All work of one kind in a run, with the durations of its successes if it kept events."""
+
+    kind: Kind
+    total: requests.Client
+    sample: Sample
+    durations: Floats | None = None
+
+
+def run_once(
+    model: Model, measure: Callable[[Any], Any] | None, seed: int, warm_up: float | None = None
+) -> Outcome:
     """Run a model and return its outcome, also if it raises an exception.
 
     Raises:
@@ -178,16 +211,9 @@ def run_once(model: Model, measure: Callable[[Any], Any] | None, seed: int) -> O
     pressed = len(interrupts)
     try:
         result = model.run(seed)
-        outcome = Outcome()
-        if isinstance(result, WithDefects):
-            result, outcome.defects = result
-        _add(outcome, result)
-        if isinstance(result, Aggregates | Recording):
-            outcome.defects = result.facts.defects
-            _add_main_work(outcome, result)
-            _add_services(outcome, result, model)
-        if measure is not None:
-            _add(outcome, measure(result))
+        if warm_up is not None:
+            result = _with_warm_up(result, warm_up)
+        outcome = _outcome_of(result, model, measure)
     except SimulationFailed as error:
         outcome = Outcome(str(error), line=line_of(error))
     except UnusableModel as error:
@@ -212,7 +238,7 @@ def without_requests(clients: Sequence[str], consumers: Iterable[str] = ()) -> O
     """Return an outcome with the names of all metrics of a scenario with these parts."""
     outcome = Outcome()
     _add(outcome, Simulation(0, keep="aggregates").aggregates)
-    names = [*clients, *(consumer_name(each, clients) for each in consumers)]
+    names = [*clients, *(consumer_name(each, clients) for each in consumers), *KINDS]
     for client, name in product(names, list(outcome.figures)):
         outcome.figures[f"{client}.{name}"] = None
         outcome.samples[f"{client}.{LATENCY}"] = outcome.samples[LATENCY]
@@ -232,6 +258,46 @@ def collisions(outcome: Outcome) -> Iterator[str]:
                 f"The measured list {name!r} has the name of a client, so '{name}.p99' and the "
                 "like describe that client's latency."
             )
+
+
+def _with_warm_up(result: Any, warm_up: float) -> Recording:
+    """Return a copy of a recording whose figures count from a time on."""
+    if isinstance(result, Aggregates):
+        raise UnusableModel("warm_up needs the times of events; let the model have keep='events'")
+    if not isinstance(result, Recording):
+        raise UnusableModel(
+            "warm_up cannot act on the numbers that a function returns; return the simulation, or "
+            "leave out the early values inside the function"
+        )
+    if warm_up >= result.facts.until:
+        end = f"{result.facts.until:g}"
+        raise UnusableModel(f"warm_up={warm_up:g} leaves nothing of a run that ends at {end}")
+    warmed = copy(result)
+    warmed.facts = msgspec.structs.replace(result.facts, warm_up=warm_up)
+    return warmed
+
+
+def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None) -> Outcome:
+    outcome, kinds = Outcome(), []
+    if isinstance(result, WithDefects):
+        result, outcome.defects = result
+    _add(outcome, result)
+    if isinstance(result, Aggregates | Recording):
+        outcome.defects = result.facts.defects
+        if not is_simpy_model(result.counts):  # each SimPy resource has its own figures
+            kinds = _counted_kinds(result) if isinstance(result, Aggregates) else _kinds(result)
+        if kinds and not outcome.clients:
+            outcome.work, outcome.total, outcome.samples[LATENCY], _ = kinds[0]
+            outcome.figures |= _figures(outcome.total)
+        _add_consumers(outcome, result, model.layout)
+        _add_load(outcome, result, model.layout, kinds)
+    if measure is not None:
+        _add(outcome, measure(result))
+    for each in kinds:
+        _add_kind(outcome, each)
+    if outcome.clients and outcome.total and _is_free(REQUESTS.name, outcome):
+        _add_named(outcome, REQUESTS.name, outcome.total, outcome.samples[LATENCY])
+    return outcome
 
 
 def _add(outcome: Outcome, result: Any) -> None:
@@ -295,51 +361,95 @@ def _add_recording(outcome: Outcome, recording: Recording) -> None:
     if is_simpy_model(recording.counts):  # it has no requests, and its times are not seconds
         outcome.digest, outcome.events = recording.digest, recording.counts
         return
-    outcome.clients = requests.clients(recording)
-    verdicts = objectives.objectives(recording)
-    total = outcome.clients[0] if len(outcome.clients) == 1 else requests.total(recording)
-    _add_requests(outcome, recording, total, verdicts)
+    account = (
+        requests.Account(Work(REQUESTS, recording), recording.facts.warm_up)
+        if has_clients(recording)
+        else None
+    )
+    outcome.clients = account.groups if account else ()
+    total = account.total if account else requests.total(recording)
+    _add_requests(outcome, recording, total, objectives.objectives(recording))
+    if (warm_up := recording.facts.warm_up) is not None:
+        later = recording.lazy().filter(pl.col("time") >= warm_up).group_by("event").len()
+        outcome.events = dict.fromkeys(outcome.events, 0) | dict(later.collect().iter_rows())
 
     edges = np.linspace(*recording.horizon, WINDOWS + 1).tolist()
     if fault.Injected.event_name in recording.counts:
         faults = spans.merge_spans(spans.fault_spans(recording), ["kind"], edges[1] - edges[0])
         outcome.faults = faults.select("start", "end", "kind").head(MOST_FAULTS).rows()
 
+    outcome.samples[LATENCY] = Sample.of(np.empty(0))
+    if account is None:
+        return
     # Arrays are filtered here, because each query of polars costs as much as 50 requests.
-    finished = requests.FinishedRequests(recording).rows
+    finished = account.work.timings
     times, durations = finished["time"].to_numpy(), finished["duration"].to_numpy()
     is_ok = finished["outcome"].eq_missing("ok").to_numpy()
-    outcome.samples[LATENCY] = Sample.of(durations[is_ok])
+    is_timed = is_ok & (np.arange(len(finished)) >= len(finished) - len(account.ended))
+    outcome.samples[LATENCY] = Sample.of(durations[is_timed])
     for client in outcome.clients:
-        is_own = finished["client"].eq_missing(client.name).to_numpy()
-        outcome.samples[f"{client.name}.{LATENCY}"] = Sample.of(durations[is_own & is_ok])
+        is_own = finished["group"].eq_missing(client.name).to_numpy()
+        own = durations[is_own & is_timed]
+        outcome.samples[f"{client.name}.{LATENCY}"] = Sample.of(own)
         outcome.windows[client.name] = _windows(times[is_own], times[is_own & is_ok], edges)
+        outcome.is_too_short |= has_not_settled(own)
+    if total.overdue:
+        for client in requests.clients(recording, start=edges[-FINAL_WINDOWS - 1]):
+            # Users who hang begin no more requests, but are not served either.
+            outcome.final_overdue[client.name] = client.overdue or int(
+                client.standstill is not None
+            )
 
 
-def _add_main_work(outcome: Outcome, run: Recording | Aggregates) -> None:
-    """Let the figures of a run without clients describe its main work, such as its votes."""
-    if outcome.clients or is_simpy_model(run.counts):  # each SimPy resource has its own figures
-        return
-    if isinstance(run, Recording):
-        if (work := _work_of_a_sweep(run)) is None:
-            return
-        kind, total, has_outcomes = work.kind, requests.work_total(work), work.has_outcomes
-        sample = Sample.of(work.ended.filter(outcome="ok")["duration"].drop_nulls().to_numpy())
-        overdue = len(work.overdue) if total.in_flight else 0
-    else:
-        if (counted := counted_work(run)) is None:
-            return
-        kind, has_outcomes = counted.kind, counted.ok is not None
-        total = aggregate_summary.work_total_of(run, counted)
-        sketch, moments = merged(counted.durations)
+def _kinds(run: Recording) -> list[_KindOfWork]:
+    """Return each kind of work but the requests of clients; without clients, the main one first."""
+    every = {each.kind.name: each for each in work_of(run)}
+    main = None if has_clients(run) else _work_of_a_sweep(run)
+    first = [] if main is None else [main]
+    # Resources have figures of their own, and sessions tell what became of their messages.
+    left_out = {REQUESTS.name, RESOURCE_USES.name, *(each.kind.name for each in first)}
+    left_out |= {AGENT_MESSAGES.name} if SESSIONS.name in every else set()
+    found = []
+    for work in [*first, *(each for name, each in every.items() if name not in left_out)]:
+        account = requests.Account(work, run.facts.warm_up)
+        durations = account.ended.filter(outcome="ok")["duration"].drop_nulls().to_numpy()
+        total = account.total if work.has_outcomes else _without_success(account.total)
+        found.append(_KindOfWork(work.kind, total, Sample.of(durations), durations))
+    return found
+
+
+def _counted_kinds(run: Aggregates) -> list[_KindOfWork]:
+    found = []
+    for work in counted_work(run):
+        total = aggregate_summary.work_total_of(run, work)
+        sketch, moments = merged(work.durations)
         sample = Sample.of_sketch(sketch, moments.low, moments.high)
-        overdue = overdue_in_aggregates(total, [run.facts.until - e.last for e in counted.starts])
-    outcome.work, outcome.samples[LATENCY] = kind, sample
-    outcome.backlog = Backlog(total.started, total.in_flight, overdue)
-    # Such work often has no time limit, so that never to end is its only way to fail.
-    due = total.finished + overdue
-    success = total.ok / due if has_outcomes and due else None
-    outcome.figures |= _figures(total) | {"success": success}
+        total = _without_success(total) if work.ok is None else total
+        found.append(_KindOfWork(work.kind, total, sample))
+    return found
+
+
+def _without_success(total: requests.Client) -> requests.Client:
+    return msgspec.structs.replace(total, success=None)
+
+
+def _add_kind(outcome: Outcome, work: _KindOfWork) -> None:
+    """Add the figures of a kind of work; a client or a measure of its name keeps that name."""
+    name = work.kind.name if _is_free(work.kind.name, outcome) else f"work.{work.kind.name}"
+    outcome.kinds += ((work.kind, msgspec.structs.replace(work.total, name=name)),)
+    _add_named(outcome, name, work.total, work.sample)
+
+
+def _is_free(name: str, outcome: Outcome) -> bool:
+    """Return whether no metric of a run begins with a name."""
+    is_list = name in outcome.samples
+    return not is_list and not any(each.rpartition(".")[0] == name for each in outcome.figures)
+
+
+def _add_named(outcome: Outcome, name: str, work: requests.Client, sample: Sample) -> None:
+    figures = {f"{name}.{figure}": value for figure, value in _figures(work).items()}
+    outcome.figures |= {key: value for key, value in figures.items() if key not in outcome.events}
+    outcome.samples[f"{name}.{LATENCY}"] = sample
 
 
 def _work_of_a_sweep(run: Recording) -> Work | None:
@@ -354,19 +464,30 @@ def _work_of_a_sweep(run: Recording) -> Work | None:
     return Work(MESSAGES, run) if only_publish(durations, len(durations), published) else work
 
 
-def _add_services(outcome: Outcome, run: Recording | Aggregates, model: Model) -> None:
-    """Add the jobs of consumers, and the load of a learned model."""
-    if model.basis is None and not has_consumers(run.counts, model.layout):
+def _add_consumers(outcome: Outcome, run: Recording | Aggregates, layout: Layout) -> None:
+    if not has_consumers(run.counts, layout):
         return
-    aggregates = run if isinstance(run, Aggregates) else Aggregates.of(run)
-    if model.basis is not None:
-        outcome.load = load_of(aggregates, model.layout)
     clients = [each.name for each in outcome.clients]
-    for jobs, sketch, moments in consumers_of(aggregates, model.layout, clients):
+    for jobs, sketch, moments in consumers_of(run, layout, clients):
         outcome.consumers += (jobs,)
-        outcome.figures |= {f"{jobs.name}.{name}": value for name, value in _figures(jobs).items()}
-        sample = Sample.of_sketch(sketch, moments.low, moments.high)
-        outcome.samples[f"{jobs.name}.{LATENCY}"] = sample
+        _add_named(outcome, jobs.name, jobs, Sample.of_sketch(sketch, moments.low, moments.high))
+
+
+def _add_load(
+    outcome: Outcome, run: Recording | Aggregates, layout: Layout, kinds: list[_KindOfWork]
+) -> None:
+    """Add how busy the resources were, and whether the run was long enough for their queues."""
+    outcome.load = load_of(run, layout)
+    for name, value in outcome.figures.items():  # those of SimPy resources
+        if name.endswith(".utilisation") and isinstance(value, float):
+            outcome.load.utilisation[name.removesuffix(".utilisation")] = value
+    if fault.Injected.event_name in run.counts:  # such a run is not about a steady state
+        outcome.is_too_short = False
+    elif isinstance(run, Recording):
+        series = (each.durations for each in kinds if each.kind != AGENT_MESSAGES)
+        outcome.is_too_short |= any(has_not_settled(each) for each in series if each is not None)
+    elif outcome.total is not None:
+        outcome.is_too_short = cannot_have_settled(outcome.load, outcome.total.finished)
 
 
 def _windows(
@@ -383,7 +504,7 @@ def _add_requests(
     total: requests.Client,
     verdicts: Sequence[objectives.Verdict],
 ) -> None:
-    outcome.digest = run.digest
+    outcome.digest, outcome.total = run.digest, total
     outcome.events = dict(run.counts)
     if verdicts:
         outcome.verdicts = tuple(verdicts)
@@ -395,11 +516,10 @@ def _add_requests(
 
 
 def _figures(client: requests.Client) -> dict[str, Figure]:
-    rate = client.throughput
     return {
         "success": client.success,
-        "throughput": rate,
-        "goodput": rate * client.ok / client.finished if rate else rate,
+        "throughput": client.throughput,
+        "goodput": client.goodput,
         **{name: getattr(client.latency, name) for name in objectives.LATENCIES},
         "started": client.started,
         "finished": client.finished,

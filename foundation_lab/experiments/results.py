@@ -14,6 +14,8 @@ import polars as pl
 from foundation_lab._guesses import refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
+from foundation_lab.experiments.cautions import cautions_of
+from foundation_lab.experiments.cautions.broken import bad_news
 from foundation_lab.experiments.comparison import tables
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.failures import shortfall
@@ -24,13 +26,13 @@ from foundation_lab.experiments.metrics import (
     MET,
     Metric,
     metric_named,
+    metrics_of_other_kinds,
+    names_of_kinds,
     note_on_work,
     usual_metrics,
-    why_no_limit_is_met,
 )
 from foundation_lab.experiments.outcome import LATENCY, RESULT, RUN_COLUMNS
 from foundation_lab.experiments.settings import column, labels, printable
-from foundation_lab.experiments.unfinished import cautions_of
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
@@ -96,6 +98,21 @@ class Runs:
         """The outcomes in the order of the seeds, whichever run ended first."""
         return [self.outcomes[seed] for seed in self.seeds if seed in self.outcomes]
 
+    @property
+    def are_all_the_same(self) -> bool:
+        """Whether several outcomes are equal in a way that different runs are not by chance.
+
+        Flags, counts and shares of 0 or 1 may well be the same in all of them.
+        """
+        if len(self.finished) <= 1:
+            return False
+        first, *others = self.finished
+        if first.error or any(each != first for each in others):
+            return False
+        figures = first.figures.values()
+        has_fraction = any(isinstance(each, float) and each % 1 > 0 for each in figures)
+        return has_fraction or first.digest is not None or not self.model.takes_seed
+
     def paired_with(self, other: Runs) -> list[tuple[Outcome, Outcome]]:
         """Return pairs of a run of this setting and the corresponding run of another."""
         return [
@@ -144,7 +161,8 @@ class Results:
         The columns are the varied names, seed, status (``complete`` or ``failed``), error, digest,
         met (if there are objectives or limits) and the metrics. A varied name that is also the
         name of another column gets the prefix ``setting.``. The metrics of consumers are among
-        them only if they were chosen or have a limit.
+        them only if they were chosen or have a limit. Further kinds of work have their success rate
+        and p99, as in ``sessions.success``.
         """
         rows = []
         for _, seed, outcome in self._rows:
@@ -196,9 +214,10 @@ class Results:
 
     @property
     def cautions(self) -> list[str]:
-        """The cautions on a learned model or on work that never ended, with their settings."""
+        """The cautions on broken runs, and on figures that the runs cannot support."""
         if self.trusts:
-            return caution_lines(self.trusts, self.labels)
+            broken = map(printable, bad_news(self._by_label))
+            return [*broken, *caution_lines(self.trusts, self.labels)]
         return list(map(printable, cautions_of(self._by_label)))
 
     def trust(self) -> pl.DataFrame:
@@ -217,12 +236,13 @@ class Results:
         return self._table(list(range(len(rows))), rows, _TRUST)
 
     def metrics(self, *names: str, of_consumers: bool = True) -> list[Metric]:
-        """Return the metrics with these names, or the default ones, with or without consumers."""
+        """Return the metrics with these names, or the default ones, with or without other work."""
         wanted = names or self.chosen
         if not wanted:
             limited = [limit.metric for limit in self.limits]
             of_jobs = [f"{name}.p99" for name in self.consumers if of_consumers]
-            wanted = usual_metrics(self._outcomes) + of_jobs + limited
+            of_kinds = metrics_of_other_kinds(self._outcomes) if of_consumers else []
+            wanted = usual_metrics(self._outcomes) + of_jobs + of_kinds + limited
         return [self._metric(name) for name in dict.fromkeys(wanted)]
 
     def summary(
@@ -240,8 +260,8 @@ class Results:
         the estimate comes from the other values.
 
         Args:
-            *metrics: By default success, mean and p99 of requests, p99 of consumers, and all
-                results of a function.
+            *metrics: By default success, mean and p99 of requests, p99 of consumers, success and
+                p99 of further kinds of work, and all results of a function.
             baseline: The setting with which the others are compared: its values or its position.
             confidence: The confidence level of each interval, and of all marks together.
 
@@ -252,7 +272,8 @@ class Results:
             value of any run; the difference from the baseline, with difference_low, difference_high
             and p_value; the flag `significant`; and the number of runs that completed without a
             value or with NaN in their list (missing). The flag uses Holm's correction over all
-            rows; the intervals do not. Intervals are null if there is only one run.
+            rows; the intervals do not. Intervals are null if there is only one run. If all seeds
+            gave the same run, there is no test, so p_value and `significant` are null.
 
             A learned model also has range_low and range_high, which include the error of the model:
             they span the interval and the estimates with own work 5 % faster and 10 % slower.
@@ -504,8 +525,9 @@ class Results:
             (client,) = self.clients
             hidden |= {f"{client}.{name}" for name in self._figure_names}
         wanted = {*self.chosen, *(limit.metric for limit in self.limits)}
-        for consumer in self.consumers:
-            hidden |= {f"{consumer}.{name}" for name in self._figure_names} - wanted
+        wanted.update(metrics_of_other_kinds(self._outcomes))
+        for whose in (*self.consumers, *names_of_kinds(self._outcomes)):
+            hidden |= {f"{whose}.{name}" for name in self._figure_names} - wanted
         return [name for name in self._figure_names if name not in hidden]
 
     @cached_property
@@ -527,10 +549,7 @@ class Results:
         """Return whether a run met the objectives of its scenario and all limits."""
         if outcome.error or not outcome.figures.get("met", True):
             return False
-        return all(
-            limit.allows(metric.value(outcome)) and not why_no_limit_is_met(metric, outcome)
-            for limit, metric in self._limited
-        )
+        return all(limit.judge(metric, outcome).met for limit, metric in self._limited)
 
     def _summary(
         self, metrics: Sequence[Metric], baseline: int | Setting, confidence: float
@@ -561,6 +580,8 @@ class Results:
             estimate = Interval(values[0])
             if len(base.finished) == 1 and difference.estimate is not None:
                 difference = Interval(values[0] - metric.value(base.finished[0]))
+        if runs.are_all_the_same and base.are_all_the_same:
+            difference = difference._replace(p_value=None)
         met, share_met = None, Interval()
         if self._has_objectives:
             met = sum(map(self._met, outcomes))

@@ -20,6 +20,8 @@ import polars as pl
 
 from foundation_lab._guesses import explains_options
 from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.experiments.cautions import cautions_of
+from foundation_lab.experiments.cautions.broken import bad_news, on_other_kinds
 from foundation_lab.experiments.comparison import tables
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.failures import shortfall
@@ -30,7 +32,6 @@ from foundation_lab.experiments.metrics import (
     Limit,
     Limits,
     Metric,
-    leaves_out_open_work,
     limits_of,
     note_on_limits,
     why_no_limit_is_met,
@@ -46,7 +47,6 @@ from foundation_lab.experiments.settings import (
     listed,
     printable,
 )
-from foundation_lab.experiments.unfinished import cautions_of
 from foundation_lab.quantities import whole
 
 FIRST_RUNS: Final = 5
@@ -133,9 +133,12 @@ class Found:
                 "lower loads are, give the values in reverse order."
             )
         trust = self._trust()
-        if trust is None and self._judged is not None:
-            label = f"{self.name}={as_text(self._judged.setting[self.name])}"
-            remarks += map(printable, cautions_of({label: self._judged.finished}))
+        if self._judged is not None:
+            runs = self._judged.finished
+            setting = {f"{self.name}={as_text(self._judged.setting[self.name])}": runs}
+            cautions = cautions_of(setting) if trust is None else bad_news(setting)
+            cautions += on_other_kinds(runs, [limit.metric for limit in self.results.limits])
+            remarks += map(printable, cautions)
         if trust is None:
             return remarks
         subject = f"With {as_text(self.value)}" if self else "With the best value that was tried"
@@ -164,8 +167,8 @@ class Found:
             parts.append("some runs gave no value, which counts as a miss")
         if self._has_overload:
             parts.append("a value counts as a miss if most requests of a run were not granted")
-        if self._misses_for_open_work:
-            parts.append("a value counts as a miss if much of the work of a run never ended")
+        elif objection := self._objection:
+            parts.append(objection)
         parts += filter(None, [note_on_limits(results.limits, results._outcomes)])
         if results.interrupted:
             parts.append("interrupted")
@@ -185,14 +188,15 @@ class Found:
         return any(too_few_granted(name, each.figures) for each in outcomes for name in limited)
 
     @property
-    def _misses_for_open_work(self) -> bool:
-        """Whether a value has an estimate within a limit, but only from the work that ended."""
-        return any(
-            limit.allows(metric.estimate(runs.finished).estimate)
-            for limit, metric in self.results._limited
-            for runs in self.results.runs
-            if any(leaves_out_open_work(metric, each) for each in runs.finished)
-        )
+    def _objection(self) -> str | None:
+        """Why a value was rejected although its estimate is within a limit, if one was."""
+        for limit, metric in self.results._limited:
+            for label, runs in self.results._by_label.items():
+                reasons = (why_no_limit_is_met(metric, each) for each in runs if not each.error)
+                reason = next(filter(None, reasons), None)
+                if reason and limit.allows(metric.estimate(runs).estimate):
+                    return f"{label} counts as a miss, because {reason}"
+        return None
 
     def _trust(self) -> Trust | None:
         """Return the trust in the answer, or else in the best value that was judged."""
@@ -230,10 +234,10 @@ def find(
 
     The search assumes that no later value is worse: give pool sizes in ascending order to find the
     smallest pool, and rates in descending order to find the highest load. Limits apply to the
-    estimates of `Results.summary`, not to each run. A value is rejected if one of its runs fails or
-    gives no value for a limited metric. It is also rejected if a limited latency or success rate
-    leaves out much work that never ended, or if most requests never got the resource of a SimPy
-    model whose waits are limited.
+    estimates of `Results.summary`, not to each run. A value is rejected if one of its runs fails,
+    has a bug, violates a rule, stands still, or gives no value for a limited metric. It is also
+    rejected if a limited latency or success rate leaves out much work that never ended, or if most
+    requests never got the resource of a SimPy model whose waits are limited.
 
     Args:
         model: A scenario or a function, as for `sweep`.
@@ -459,8 +463,7 @@ class _Search:
         (metric,) = self.experiment.so_far().metrics(limit.metric)
         error = error_of_look(len(outcomes), self.max_runs, self.confidence)
         interval = metric.estimate(outcomes, confidence=1 - 2 * error)
-        usable = [each for each in outcomes if not why_no_limit_is_met(metric, each)]
-        met = sum(map(limit.allows, metric.values(usable)))
+        met = sum(limit.judge(metric, each).met for each in outcomes)
         verdict = _verdict_on_runs(metric, outcomes) or _verdict_on_interval(limit, interval)
         return _Check(limit, metric, interval, len(outcomes), met, verdict)
 

@@ -49,6 +49,7 @@ def sweep(
     at_least: Limits | None = None,
     overrides: Overrides = (),
     until: float | str | timedelta | None = None,
+    warm_up: float | str | timedelta | None = None,
     keep: Keep | None = None,
     measure: Callable[[Any], Any] | None = None,
     workers: int | None = None,
@@ -91,9 +92,12 @@ def sweep(
             arguments of the function.
         until: The end of each run, which replaces a scenario's horizon. A function that returns its
             simulation before it has run needs it.
+        warm_up: The time from which figures count, such as ``"1m"``. Work that ended earlier is
+            left out, also of objectives without a period. `measure` gets the whole recording, with
+            this time as ``facts.warm_up``. The runs must keep events.
         keep: What the scenario keeps during a run. The default is ``aggregates``, or ``events`` if
-            `measure` or the period of an objective needs events. Each result row has the digest of
-            the data that was kept.
+            `measure`, `warm_up` or the period of an objective needs events. Each result row has the
+            digest of the data that was kept.
         measure: A function that returns further metrics, given the recording of a run.
         workers: The number of worker processes; 0 uses this process. By default one per core, or
             none for a very short sweep. With `executor`, this is the maximum number of runs
@@ -136,6 +140,7 @@ def sweep(
         model,
         overrides=overrides,
         until=until,
+        warm_up=warm_up,
         keep=keep,
         measure=measure,
         workers=workers,

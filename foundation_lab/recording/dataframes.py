@@ -26,6 +26,7 @@ _SOURCE: Final = "foundation_lab"
 _SAMPLE_RATE: Final = "_foundation_lab_sample_rate"
 _START: Final = "_foundation_lab_start"
 _INSTEAD: Final = "_foundation_lab_events"
+_OVERDUE: Final = "_foundation_lab_overdue"
 _CONSUMERS: Final = "_foundation_lab_consumers"
 """The attributes in which a frame keeps facts of its recording; polars does not pass them on."""
 
@@ -172,6 +173,17 @@ def in_place_of(rows: pl.DataFrame, counts: dict[str, int]) -> pl.DataFrame:
 def events_instead(source: Any) -> dict[str, int] | None:
     """Return the numbers of events that `in_place_of` gave to a frame, if any."""
     return getattr(source, _INSTEAD, None) if isinstance(source, pl.DataFrame) else None
+
+
+def beside_overdue(ended: pl.DataFrame, words: str | None) -> pl.DataFrame:
+    """Return a frame of ended work that knows how much more is overdue, as in "3 votes"."""
+    setattr(ended, _OVERDUE, words)
+    return ended
+
+
+def overdue_beside(source: Any) -> str | None:
+    """Return the words that `beside_overdue` gave to a frame, if any."""
+    return getattr(source, _OVERDUE, None) if isinstance(source, pl.DataFrame) else None
 
 
 def beside_consumers(requests: pl.DataFrame) -> pl.DataFrame:

@@ -38,7 +38,7 @@ from foundation_lab.recording.storage.parquet_folder import (
 )
 from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts_of
 from foundation_lab.recording.traces.attributes import with_attributes
-from foundation_lab.recording.work.kinds import main_work, work_named
+from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, work_named
 from foundation_lab.telemetry.event import catalogue, fields_of, is_dotted
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import dotted, matcher, resolve
@@ -337,6 +337,7 @@ class Recording:
         """
         if "foundation.request.finished" in self.counts or not self.calls.is_empty():
             requests = dataframes.with_facts_of(self, requests_of(self))
+            dataframes.beside_overdue(requests, Work(REQUESTS, self).overdue_text)
             is_beside = imported_calls(self) and has_consumers(self.calls)
             return dataframes.beside_consumers(requests) if is_beside else requests
         if not self.sessions.is_empty():
@@ -370,7 +371,8 @@ class Recording:
             >>> sessions.select("protocol", "outcome").rows()
             [('majority_vote', 'ok'), ('majority_vote', 'ok')]
         """
-        return dataframes.with_facts_of(self, ended_sessions(self))
+        ended = dataframes.with_facts_of(self, ended_sessions(self))
+        return dataframes.beside_overdue(ended, Work(SESSIONS, self).overdue_text)
 
     @cached_property
     def open_sessions(self) -> pl.DataFrame:
@@ -427,7 +429,9 @@ class Recording:
             True
         """
         work = main_work(self) if kind is None else work_named(self, kind)
-        return self.requests if work is None else work.ended
+        if work is None:
+            return self.requests
+        return dataframes.beside_overdue(work.ended, work.overdue_text)
 
     def lazy_calls(self) -> pl.LazyFrame:
         """Return `calls` as a lazy frame; of an import, for more calls than the memory holds.

@@ -122,12 +122,14 @@ class Facts(msgspec.Struct, frozen=True):
         sample_rate: The share of all traces that the recording has, if it is known to be below 1.
         revision: The `REVISION` of the events of a run; 0 if the recording does not state it.
         since: The time at which a result of `Recording.between` begins, in seconds.
-        warm_up: The time from which the figures of a SimPy model's resources count, if one was set.
+        warm_up: The time from which the figures of SimPy resources or of an experiment count.
         keep_fields: The fields that an import was told to keep; pages show their values.
         function: The call of the model function that made the run, if one did.
         before_what_if: The sections of `scenario` that its what-ifs changed, as they were before.
         has_run: False for the snapshot of a simulation that was only built.
         defects: The mistakes in the model that make the figures of the run unreliable.
+        capacities: The calls that services can handle at once, by their kind and name. For a queue,
+            it is the number of messages that its consumers can hold.
     """
 
     name: str = "simulation"
@@ -152,6 +154,7 @@ class Facts(msgspec.Struct, frozen=True):
     before_what_if: dict[str, Any] | None = None
     has_run: bool = True
     defects: tuple[Defect, ...] = ()
+    capacities: dict[str, dict[str, int]] = {}
 
     @property
     def doubts(self) -> tuple[str, ...]:

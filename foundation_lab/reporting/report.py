@@ -42,7 +42,7 @@ from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.of_agents.tables import for_agents
 from foundation_lab.reporting.tables import MAX_ROWS, cell_text, tables
 from foundation_lab.reporting.workbook import workbook
-from foundation_lab.summary.objectives import LEAST_SUCCESS
+from foundation_lab.summary.judge import LEAST_SUCCESS
 from foundation_lab.summary.summary import service_kinds, summarise
 
 if TYPE_CHECKING:

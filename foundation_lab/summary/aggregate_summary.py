@@ -13,14 +13,15 @@ import msgspec
 import polars as pl
 
 from foundation_lab.recording.aggregates.aggregates import latency_of_merged, merged
+from foundation_lab.recording.work.counted import open_work
 from foundation_lab.summary.incidents import of_kind
 from foundation_lab.summary.measures import Latency, latency_of
 from foundation_lab.summary.objectives import Verdict, objectives_of_totals
 from foundation_lab.summary.requests import (
     ERROR_FIELDS,
-    OUTCOMES,
     Client,
     client_of,
+    total_of,
 )
 from foundation_lab.summary.summary import WITH_OWN_TABLES, Run, run_of
 from foundation_lab.telemetry import events
@@ -123,16 +124,18 @@ def requests_of(aggregates: Aggregates) -> tuple[Client, tuple[Client, ...]]:
     """Return the requests of all clients together and of each, without using a data frame."""
     run = _run(aggregates)
     clients = _clients(aggregates, run.end - run.begin)
-    return _total(clients, aggregates, run.end - run.begin), clients
+    return total_of(clients, latency_of(aggregates.latency()), run.end - run.begin), clients
 
 
 def work_total_of(aggregates: Aggregates, work: CountedWork) -> Client:
-    """Return the main work of a run without clients, as `requests.work_total` does of events."""
+    """Return one kind of work, as `Account.total` does of events."""
     run = _run(aggregates)
     ok = work.finished if work.ok is None else work.ok
     ended = {"finished": work.finished, "ok": ok, "error": work.finished - ok}
     latency = latency_of(latency_of_merged(*merged(work.durations)))
-    return client_of("all", work.started, ended, latency, run.end - run.begin)
+    return client_of(
+        "all", work.started, ended, latency, run.end - run.begin, open_work=work.open_work
+    )
 
 
 class _Frames(NamedTuple):
@@ -166,6 +169,7 @@ def _clients(aggregates: Aggregates, seconds: float) -> tuple[Client, ...]:
         str(each.service): {**each.labels.get("outcome", {}), "finished": each.count}
         for each in ended
     }
+    still_open = open_work(aggregates, [events.request.Started], [events.request.Finished])
     return tuple(
         client_of(
             name,
@@ -173,18 +177,10 @@ def _clients(aggregates: Aggregates, seconds: float) -> tuple[Client, ...]:
             finished.get(name, {}),
             latency_of(aggregates.latency(name)),
             seconds,
+            open_work=still_open.get(name),
         )
         for name in dict.fromkeys((*started, *finished))
     )
-
-
-def _total(clients: tuple[Client, ...], aggregates: Aggregates, seconds: float) -> Client:
-    """Return the requests of all clients together, under the name ``all``."""
-    finished = sum(client.finished for client in clients)
-    latency = latency_of(aggregates.latency())
-    ended = {name: sum(getattr(client, name) for client in clients) for name in OUTCOMES}
-    started = sum(client.started for client in clients)
-    return client_of("all", started, {"finished": finished, **ended}, latency, seconds)
 
 
 def _services(frames: _Frames) -> tuple[CountedService, ...]:

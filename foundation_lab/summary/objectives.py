@@ -3,23 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from functools import cache
+from functools import cache, partial
 from typing import Any, ClassVar, Final
 
 import msgspec
 
 from foundation_lab.formatting import duration_text, moment_text, number_text, share_text
-from foundation_lab.instants import equal, passed, reached
+from foundation_lab.instants import passed, reached
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.summary.description import Description
-from foundation_lab.summary.requests import ONLY_SUCCESSFUL, Client, FinishedRequests
+from foundation_lab.summary.judge import Judgement, Reading, judge
+from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.requests import ONLY_SUCCESSFUL, Client, clients, total_of
 
-LATENCIES: Final = ("mean", "p50", "p95", "p99", "max")
-"""The metrics that are latencies of successful requests, in seconds."""
-
-LEAST_SUCCESS: Final = 0.1
-"""The share of successful requests below which their latency gets no verdict."""
+LATENCIES: Final = {"mean": 0, "p50": 0.5, "p95": 0.95, "p99": 0.99, "max": 1}
+"""The metrics that are latencies of successful requests, each with its `Reading.quantile`."""
 
 
 class Verdict(msgspec.Struct, frozen=True):
@@ -80,18 +79,18 @@ class Verdict(msgspec.Struct, frozen=True):
 
 def objectives(recording: Recording) -> tuple[Verdict, ...]:
     """Return for each objective of the scenario whether the recorded run met it."""
-    between = cache(FinishedRequests(recording).between)
+    between = cache(partial(clients, recording))
     return tuple(
         _in_period(objective, recording, between) for objective in _declared(recording.facts)
     )
 
 
-def objectives_of_totals(facts: Facts, clients: Sequence[Client]) -> tuple[Verdict, ...]:
+def objectives_of_totals(facts: Facts, totals: Sequence[Client]) -> tuple[Verdict, ...]:
     """Return the verdicts of a run that kept aggregates only, which have no periods."""
     return tuple(
-        _verdict(objective, _observed(objective, clients))
+        _verdict(objective, _judged(objective, totals, facts))
         if objective.get("from") is None and objective.get("until") is None
-        else _verdict(objective, "a period needs keep: events")
+        else _verdict(objective, Judgement(met=False, undecided="a period needs keep: events"))
         for objective in _declared(facts)
     )
 
@@ -103,45 +102,41 @@ def _declared(facts: Facts) -> list[Mapping[str, Any]]:
 def _in_period(
     objective: Mapping[str, Any],
     recording: Recording,
-    between: Callable[[float, float], Sequence[Client]],
+    between: Callable[[float | None, float | None], Sequence[Client]],
 ) -> Verdict:
     begin, end = recording.horizon
-    start = begin if objective.get("from") is None else objective["from"]
-    until = end if objective.get("until") is None else objective["until"]
-    if not (passed(start, now=end) and reached(until, now=end)):
-        return _verdict(objective, f"the run ended at {moment_text(end)}")
-    return _verdict(objective, _observed(objective, between(start, until)))
+    start, until = objective.get("from"), objective.get("until")
+    if start is None and until is None:
+        start = recording.facts.warm_up
+    has_begun = passed(begin if start is None else start, now=end)
+    if not (has_begun and reached(end if until is None else until, now=end)):
+        reason = f"the run ended at {moment_text(end)}"
+        return _verdict(objective, Judgement(met=False, undecided=reason))
+    return _verdict(objective, _judged(objective, between(start, until), recording.facts))
 
 
-def _observed(objective: Mapping[str, Any], clients: Sequence[Client]) -> float | str:
-    """Return the value of an objective's metric, or the reason why there is none."""
+def _judged(objective: Mapping[str, Any], every: Sequence[Client], facts: Facts) -> Judgement:
     metric = objective["metric"]
-    client = next((each for each in clients if each.name == objective["client"]), None)
-    if client is None or client.success is None or client.throughput is None:
-        return 0.0 if metric in {"throughput", "goodput"} else "no request finished"
-    if metric == "goodput":
-        return client.throughput * client.success
-    if metric in LATENCIES and client.success < LEAST_SUCCESS:
-        return f"only {share_text(client.success)} succeeded" if client.ok else "none succeeded"
-    value: float | None = getattr(client.latency if metric in LATENCIES else client, metric)
-    return "not in these aggregates" if value is None else value
+    idle = total_of((), Latency(), seconds=1)
+    client = next((each for each in every if each.name == objective["client"]), idle)
+    value = getattr(client.latency if metric in LATENCIES else client, metric)
+    reading = Reading(
+        value, client, facts.defects, is_success=metric == "success", quantile=LATENCIES.get(metric)
+    )
+    if value is None and client.ok:
+        return Judgement(met=False, undecided="not in these aggregates")
+    return judge(reading, objective.get("at_least"), objective.get("at_most"))
 
 
-def _verdict(objective: Mapping[str, Any], observed: float | str) -> Verdict:
-    low, high = objective.get("at_least"), objective.get("at_most")
-    value = None if isinstance(observed, str) else observed
+def _verdict(objective: Mapping[str, Any], judgement: Judgement) -> Verdict:
     return Verdict(
         objective["client"],
         objective["metric"],
-        low,
-        high,
-        value,
-        met=value is not None
-        and (low is None or value >= low or equal(value, low))
-        and (high is None or value <= high or equal(value, high)),
+        objective.get("at_least"),
+        objective.get("at_most"),
         start=objective.get("from"),
         until=objective.get("until"),
-        undecided=observed if isinstance(observed, str) else None,
+        **judgement._asdict(),
     )
 
 

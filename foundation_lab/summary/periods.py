@@ -9,10 +9,11 @@ import msgspec
 import polars as pl
 
 from foundation_lab.instants import passed
+from foundation_lab.recording.calls import finished_requests
 from foundation_lab.summary.description import Description, Share, Time
 from foundation_lab.summary.incidents import fault_plans
 from foundation_lab.summary.measures import Latency
-from foundation_lab.summary.requests import ONLY_SUCCESSFUL, FinishedRequests
+from foundation_lab.summary.requests import ONLY_SUCCESSFUL, clients
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -39,7 +40,7 @@ class Period(msgspec.Struct, frozen=True):
         start: The start of the period in virtual seconds.
         end: Its end.
         finished: Number of requests.
-        success: The share of successful requests; ``None`` if no request finished.
+        success: As in `Client`; an overdue request counts in the period in which it began.
         latency: Latency of successful requests.
     """
 
@@ -64,8 +65,7 @@ def periods(
 ) -> tuple[Period, ...]:
     """Return the requests by client and period; nothing if the whole run is one period."""
     begin, end = recording.horizon
-    finished = FinishedRequests(recording)
-    short = [] if recording.facts.files else _short_workloads(finished.rows)
+    short = [] if recording.facts.files else _short_workloads(recording)
     spans = [*_of_faults(faults), *short]
     known = {(span.start, span.end) for span in spans} | {(begin, end)}
     wanted = {
@@ -74,16 +74,16 @@ def periods(
     }
     spans += [_Span("objective", *times) for times in sorted(wanted - known)]
     by_period = {
-        part: {client.name: client for client in finished.between(part.start, part.end)}
+        part: {client.name: client for client in clients(recording, part.start, part.end)}
         for part in _parts(spans, begin, end)
     }
-    names = {name for clients in by_period.values() for name in clients}
+    names = {name for found in by_period.values() for name in found}
     return tuple(
         Period(name, *part, client.finished, client.success, client.latency)
-        if (client := clients.get(name))
+        if (client := found.get(name))
         else Period(name, *part)
         for name in sorted(names - {span.name for span in short})
-        for part, clients in by_period.items()
+        for part, found in by_period.items()
     )
 
 
@@ -99,8 +99,9 @@ def _of_faults(faults: Sequence[Fault]) -> Iterator[_Span]:
         yield _Span(f"{plan.kind} {plan.service}{repeated}", plan.start, plan.end)
 
 
-def _short_workloads(finished: pl.DataFrame) -> list[_Span]:
+def _short_workloads(recording: Recording) -> list[_Span]:
     """Return the clients that were active for less than half as long as another one."""
+    finished = finished_requests(recording, ["time", "client", "duration"])
     time, length = pl.col("time"), pl.col("end") - pl.col("start")
     active = finished.group_by("client", maintain_order=True).agg(
         start=(time - pl.col("duration")).min(), end=time.max()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter, defaultdict
+from collections.abc import Sequence
 from functools import cached_property
 from typing import ClassVar
 
@@ -14,7 +15,8 @@ from foundation_lab.instants import reached
 from foundation_lab.recording import calls
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import shown_errors
-from foundation_lab.recording.work.kinds import Work
+from foundation_lab.recording.work.kinds import REQUESTS, Work, has_clients
+from foundation_lab.recording.work.overdue import OpenWork, together
 from foundation_lab.summary.description import Description, Share, Time
 from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.spans import with_service
@@ -40,17 +42,22 @@ class Client(msgspec.Struct, frozen=True):
         timeout: Requests that timed out.
         rejected: Rejected requests.
         cancelled: Cancelled requests.
-        success: Success rate: `ok` / `finished`; ``None`` if no request finished.
+        success: Success rate: `ok` / (`finished` + `overdue`); ``None`` if there are none.
         throughput: Finished requests per second; ``None`` if the recording has a duration of 0.
         latency: Latency of successful requests. Others are left out, because requests that are
             rejected at once would make an outage look fast.
+        overdue: Requests in flight that should have ended long ago.
+        doubtful: Requests in flight that are unusually old, but not clearly overdue.
+        standstill: The time from which no request ended any more, if the client stood still. For
+            several clients together, it is the earliest of any.
+        mean_age: The mean age of the requests in flight.
     """
 
     about: ClassVar = Description(
         "Requests by client",
         "client = name, started, finished, in_flight, ok, error, timeout, rejected, cancelled, "
         "success, per second = throughput, mean = latency.mean, p50 = latency.p50, "
-        "p95 = latency.p95, p99 = latency.p99, max = latency.max",
+        "p95 = latency.p95, p99 = latency.p99, max = latency.max, overdue",
         note=ONLY_SUCCESSFUL,
     )
 
@@ -66,118 +73,169 @@ class Client(msgspec.Struct, frozen=True):
     success: Share | None
     throughput: float | None
     latency: Latency
+    overdue: int = 0
+    doubtful: int = 0
+    standstill: Time | None = None
+    mean_age: float = 0.0
+
+    @property
+    def goodput(self) -> float | None:
+        """Successful requests per second."""
+        return self.throughput * self.ok / self.finished if self.throughput else self.throughput
+
+    @property
+    def open_work(self) -> OpenWork:
+        """The verdict on the requests in flight."""
+        total_age = self.mean_age * self.in_flight
+        return OpenWork(self.overdue, self.standstill, total_age, self.doubtful)
 
 
-def clients(recording: Recording) -> tuple[Client, ...]:
-    """Return the requests of each client, in order of the first request."""
-    return _clients(*_requests(recording), _seconds(recording))
+class Account:
+    """The figures of one kind of work, in a whole run or in a period.
 
+    A period has the work that ended in it, and the work that began in it and never ended. It
+    reaches from `start` to before `end`, but includes the end of the recording.
 
-class FinishedRequests:
-    """The finished requests of a recording, read once for several periods."""
+    Attributes:
+        ended: The `Work.timings` of the period.
+    """
 
-    def __init__(self, recording: Recording) -> None:
-        self._recording = recording
+    def __init__(self, work: Work, start: float | None = None, end: float | None = None) -> None:
+        first, last = work.recording.horizon
+        self.work = work
+        self._start = start
+        self._end = None if end is None or reached(last, now=end) else end
+        self._seconds = (last if end is None else end) - (first if start is None else start)
+        self.ended = self._within(work.timings, "time")
 
     @cached_property
-    def rows(self) -> pl.DataFrame:
-        """The time, client, outcome and duration of each request, sorted by time."""
-        columns = ["time", "client", "outcome", "duration"]
-        return calls.finished_requests(self._recording, columns)
+    def groups(self) -> tuple[Client, ...]:
+        """The work of each client, queue, protocol, model or resource."""
+        # Frames are split instead of grouped: a query costs as much as 50 simulated requests.
+        ended: dict[str, Counter[str]] = defaultdict(Counter)
+        latency: dict[str, Latency] = defaultdict(Latency)
+        for part in self.ended.partition_by("group", "outcome"):
+            name, outcome = part["group"][0], part["outcome"][0]
+            ended[name]["finished"] += part.height
+            if outcome in OUTCOMES:
+                ended[name][outcome] = part.height
+            if outcome == "ok":
+                latency[name] = Latency.of(part["duration"])
+        started = self._started({name: each["finished"] for name, each in ended.items()})
+        still_open = self._open_work(latency)
+        return tuple(
+            client_of(
+                name,
+                started[name],
+                ended[name],
+                latency[name],
+                self._seconds,
+                open_work=still_open.get(name),
+            )
+            for name in dict.fromkeys((*started, *ended, *still_open))
+        )
 
-    def between(self, start: float, end: float) -> tuple[Client, ...]:
-        """Return for each client the requests that finished from `start` to before `end`.
+    @property
+    def total(self) -> Client:
+        """The work of all groups together, with the name ``all``."""
+        if len(self.groups) == 1:
+            return msgspec.structs.replace(self.groups[0], name="all")
+        durations = self.ended.filter(outcome="ok")["duration"]
+        latency = Latency.of(durations) if len(durations) else Latency()
+        return total_of(self.groups, latency, self._seconds)
 
-        A period that reaches the end of the recording includes it. Starts are not counted.
-        """
-        times = self.rows["time"]
-        last = None if reached(self._recording.horizon[1], now=end) else _rows_before(times, end)
-        inside = self.rows[_rows_before(times, start) : last]
-        return _clients(inside.clear(), inside, end - start)
+    def _within(self, rows: pl.DataFrame, column: str) -> pl.DataFrame:
+        """Return the rows of the period, given the column of times by which they are sorted."""
+        first, last = (
+            None if edge is None else _rows_before(rows[column], edge)
+            for edge in (self._start, self._end)
+        )
+        return rows[first:last]
+
+    def _counted(self, unfinished: pl.DataFrame) -> Counter[str]:
+        return Counter(self.work.groups_of(self._within(unfinished, "start")))
+
+    def _started(self, finished: dict[str, int]) -> Counter[str]:
+        recording, is_whole = self.work.recording, self._start is None and self._end is None
+        if is_whole and self.work.kind == REQUESTS and has_clients(recording):
+            sent = recording.frame(events.request.Started, ["client"]).partition_by("client")
+            return Counter({part["client"][0]: part.height for part in sent})
+        return Counter(finished) + self._counted(self.work.unfinished)
+
+    def _open_work(self, latency: dict[str, Latency]) -> dict[str, OpenWork]:
+        if self._start is None and self._end is None:
+            return self.work.open_work
+        overdue, found = self._counted(self.work.overdue), {}
+        for name, verdict in self.work.open_work.items():
+            since = verdict.standstill
+            if self._end is None:
+                found[name] = verdict._replace(overdue=overdue[name])
+            # A period is not to blame for a standstill that began with its very last work.
+            elif since is not None and since + (latency[name].max or 0) < self._end:
+                found[name] = OpenWork(overdue[name], since)
+            else:
+                found[name] = OpenWork(overdue[name])
+        return found
+
+
+def clients(
+    recording: Recording, start: float | None = None, end: float | None = None
+) -> tuple[Client, ...]:
+    """Return the requests of each client, in order of the first request; see `Account`."""
+    return Account(Work(REQUESTS, recording), start, end).groups if has_clients(recording) else ()
 
 
 def total(recording: Recording) -> Client:
     """Return the requests of all clients together, with the name ``all``."""
-    started, finished = (frame.with_columns(client=pl.lit("all")) for frame in _requests(recording))
-    found = _clients(started, finished, _seconds(recording))
-    return found[0] if found else client_of("all", 0, {}, Latency(), _seconds(recording))
-
-
-def work_total(work: Work) -> Client:
-    """Return all work of one kind, with the name ``all``, as `total` returns the requests."""
-    found, seconds = _of_work(work, pl.lit("all")), _seconds(work.recording)
-    return found[0] if found else client_of("all", 0, {}, Latency(), seconds)
-
-
-def work_groups(work: Work) -> tuple[Client, ...]:
-    """Return the work of one kind for each client, queue, protocol, model or resource."""
-    return _of_work(work, pl.col(work.kind.group).fill_null(work.kind.name))
-
-
-def _of_work(work: Work, name: pl.Expr) -> tuple[Client, ...]:
-    ended = work.ended.select("outcome", "duration", client=name)
-    still_open = work.unfinished.with_columns(client=name)
-    started = pl.concat([ended.select("client"), still_open.select("client")])
-    return _clients(started, ended, _seconds(work.recording))
-
-
-def _requests(recording: Recording) -> tuple[pl.DataFrame, pl.DataFrame]:
-    """Return the started and the finished requests."""
-    return (
-        recording.frame(events.request.Started, ["client"]),
-        calls.finished_requests(recording, ["client", "outcome", "duration"]),
-    )
-
-
-def _rows_before(times: pl.Series, edge: float) -> int:
-    return bisect_left(times, 1, key=lambda time: int(reached(edge, now=time)))
-
-
-def _seconds(recording: Recording) -> float:
+    if has_clients(recording):
+        return Account(Work(REQUESTS, recording)).total
     begin, end = recording.horizon
-    return end - begin
+    return total_of((), Latency(), end - begin)
 
 
-def _clients(started: pl.DataFrame, finished: pl.DataFrame, seconds: float) -> tuple[Client, ...]:
-    # Frames are split instead of grouped, because a query costs as much as 50 simulated requests.
-    sent = {part["client"][0]: part.height for part in started.partition_by("client")}
-    ended: dict[str, Counter[str]] = defaultdict(Counter)
-    latency = {}
-    for part in finished.partition_by("client", "outcome"):
-        name, outcome = part["client"][0], part["outcome"][0]
-        ended[name]["finished"] += part.height
-        if outcome in OUTCOMES:
-            ended[name][outcome] = part.height
-        if outcome == "ok":
-            latency[name] = Latency.of(part["duration"])
-    return tuple(
-        client_of(
-            name, sent.get(name, 0), ended.get(name, {}), latency.get(name, Latency()), seconds
-        )
-        for name in dict.fromkeys((*sent, *ended))
-    )
+def total_of(groups: Sequence[Client], latency: Latency, seconds: float) -> Client:
+    """Return several groups as one with the name ``all``, given their common latency."""
+    ended = {name: sum(getattr(each, name) for each in groups) for name in ("finished", *OUTCOMES)}
+    started = sum(each.started for each in groups)
+    still_open = together(each.open_work for each in groups)
+    return client_of("all", started, ended, latency, seconds, open_work=still_open)
 
 
 def client_of(
-    name: str, started: int, ended: dict[str, int], latency: Latency, seconds: float
+    name: str,
+    started: int,
+    ended: dict[str, int],
+    latency: Latency,
+    seconds: float,
+    *,
+    open_work: OpenWork | None = None,
 ) -> Client:
     """Return the summary of a client.
 
     `ended` has the number of requests that ended in total, as ``finished``, and by outcome.
     `seconds` is the duration of the recording; the other arguments are fields of `Client`.
     """
-    finished = ended.get("finished", 0)
+    finished, still_open = ended.get("finished", 0), open_work or OpenWork()
     counts = {outcome: ended.get(outcome, 0) for outcome in OUTCOMES}
+    due, in_flight = finished + still_open.overdue, max(0, started - finished)
     return Client(
         name=name,
         started=started,
         finished=finished,
-        in_flight=max(0, started - finished),
+        in_flight=in_flight,
         **counts,
-        success=counts["ok"] / finished if finished else None,
+        success=counts["ok"] / due if due else None,
         throughput=finished / seconds if seconds > 0 else None,
         latency=latency,
+        overdue=still_open.overdue,
+        doubtful=still_open.doubtful,
+        standstill=still_open.standstill,
+        mean_age=round(still_open.total_age / in_flight, 6) if in_flight else 0.0,
     )
+
+
+def _rows_before(times: pl.Series, edge: float) -> int:
+    return bisect_left(times, 1, key=lambda time: int(reached(edge, now=time)))
 
 
 # -- Errors ----------------------------------------------------------------------------------------

@@ -251,6 +251,7 @@ def run_of(source: Recording | Aggregates, begin: float, end: float) -> Run:
         is_imported=bool(facts.files),
         is_simpy_model=events.simpy.is_simpy_model(source.counts),
         warm_up=facts.warm_up,
+        defects=tuple(each.text for each in facts.defects),
     )
 
 
@@ -302,6 +303,7 @@ class Run(msgspec.Struct, frozen=True):
         is_imported: Whether the events were read from files; seed and status then mean nothing.
         is_simpy_model: Whether times are in the unknown unit of a SimPy model, and not seconds.
         warm_up: The time from which the figures of a SimPy model count, if one was set.
+        defects: The bugs and violated rules that were found at its end, as sentences.
     """
 
     name: str
@@ -316,6 +318,7 @@ class Run(msgspec.Struct, frozen=True):
     is_imported: bool = False
     is_simpy_model: bool = False
     warm_up: float | None = None
+    defects: tuple[str, ...] = ()
 
     @property
     def length(self) -> str:

@@ -1,5 +1,7 @@
 """Outcomes and results with chosen values, for which nothing is simulated."""
 
+from types import SimpleNamespace
+
 import numpy as np
 from scipy import stats
 
@@ -16,7 +18,12 @@ def shifted(p_value, seed):
 def results_of(*settings, chosen=()):
     """Return results from a list of outcomes for each setting."""
     runs = [
-        Runs({"n": n}, None, list(range(len(outcomes))), dict(enumerate(outcomes)))
+        Runs(
+            {"n": n},
+            SimpleNamespace(takes_seed=True),
+            list(range(len(outcomes))),
+            dict(enumerate(outcomes)),
+        )
         for n, outcomes in enumerate(settings)
     ]
     return Results("shop", runs, chosen=chosen)

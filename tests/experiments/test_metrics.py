@@ -15,7 +15,8 @@ from foundation_lab.experiments.metrics import (
     why_no_limit_is_met,
 )
 from foundation_lab.experiments.outcome import Outcome, Sample
-from foundation_lab.summary.objectives import LEAST_SUCCESS
+from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.requests import client_of
 
 SAMPLE = Sample.of(np.arange(1.0, 1001))
 OF_FUNCTION = Outcome(
@@ -104,13 +105,15 @@ def test_limit_includes_its_value_apart_from_rounding():
         limits_of({"p99": math.inf}, None)
 
 
-@pytest.mark.parametrize(
-    ("success", "expected"), [(LEAST_SUCCESS, False), (LEAST_SUCCESS / 2, True), (None, True)]
-)
-def test_latency_needs_enough_successes_of_its_own_client(success, expected):
-    outcome = Outcome(figures={"success": 1.0, "web.success": success})
+def test_latency_needs_enough_successes_of_its_own_client():
+    web, app = (
+        client_of(name, 100, {"finished": 100, "ok": ok}, Latency(), 1)
+        for name, ok in (("web", 5), ("app", 100))
+    )
+    outcome = Outcome(clients=(web, app), total=app)
     latency = Metric("web.mean", "mean", "web.mean", is_latency=True)
-    assert bool(why_no_limit_is_met(latency, outcome)) is expected
+    assert why_no_limit_is_met(latency, outcome) == "only 5 % succeeded"
+    assert not why_no_limit_is_met(latency._replace(name="app.mean"), outcome)
     assert not why_no_limit_is_met(latency._replace(is_latency=False), outcome)
 
 

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from foundation_lab import Backend, Server, Simulation, Timeout, Workload, constant, poisson
 from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.reporting import summarise
-from foundation_lab.summary.requests import work_total
+from foundation_lab.summary.requests import Account
 from foundation_lab.summary.services.abandoned import wasted_seconds
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import play
@@ -132,5 +132,5 @@ def test_call_within_another_of_its_route_adds_no_time_even_if_it_is_very_short(
 
 
 def test_work_of_which_none_has_begun_has_a_total_of_nothing():
-    total = work_total(work_named(play([], until=1), "messages"))
+    total = Account(work_named(play([], until=1), "messages")).total
     assert (total.name, total.started, total.finished, total.in_flight) == ("all", 0, 0, 0)

@@ -28,6 +28,7 @@ from foundation_lab.analytics.subjects import (
     lack_of_calls,
     lack_of_trees,
     messages_instead,
+    note_on_overdue,
     require_calls,
     rows_of,
     rows_text,
@@ -289,7 +290,7 @@ def service_map(calls: Frame, pools: Any = None) -> Frame:
         busy = pools.select("utilisation", service=pl.format("server:{}", "service"))
         result = result.join(busy, on="service", how="left")
     lack = lack_of_trees(calls) or lack_of_calls(calls)
-    notes = (lack or "durations are those of the successful calls",)
+    notes = (lack or "durations are those of the successful calls", *note_on_overdue(calls))
     about = About("service_map", "Which service calls which", rows_text(rows, ["kind"]))
     return back(result.sort("caller", "service", nulls_last=False), replace(about, notes=notes))
 
@@ -329,7 +330,7 @@ def _described(
         seconds=["duration", "self_time"] if is_seconds else [],
         groups=("service",),
         start=start_of(given),
-        notes=()
+        notes=tuple(note_on_overdue(given))
         if len(rows)
         else tuple(filter(None, [lack_of_trees(given) or lack_of_calls(given)])),
     )

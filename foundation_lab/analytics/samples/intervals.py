@@ -10,6 +10,9 @@ import numpy as np
 from foundation_lab.analytics.autocorrelation import INDEPENDENT, correlation_time
 from foundation_lab.analytics.floats import Numbers, magnitude
 
+FEWEST_INDEPENDENT: Final = 28
+"""The independent values without skewness whose mean is about normal, by Cochran's rule."""
+
 _FEW_CLUSTERS: Final = 30
 """An estimate from fewer clusters is too low; 30 is the conventional size of a large sample."""
 
@@ -77,7 +80,7 @@ def is_too_short(values: Numbers) -> bool:
     inflation = correlation_time(values)
     if inflation <= _CLEARLY_CORRELATED:
         return False
-    needed = 28 + 25 * _skewness(values) ** 2
+    needed = FEWEST_INDEPENDENT + 25 * _skewness(values) ** 2
     return len(values) / inflation < needed
 
 

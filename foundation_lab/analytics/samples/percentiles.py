@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any, Final, cast
 
 import numpy as np
@@ -18,7 +19,7 @@ from foundation_lab.analytics.frames import (
     sorted_by_time,
     values_of,
 )
-from foundation_lab.analytics.samples.intervals import clustered_interval
+from foundation_lab.analytics.samples.intervals import clustered_interval, is_too_short
 from foundation_lab.analytics.subjects import messages_instead
 
 
@@ -46,7 +47,8 @@ def percentiles(
             interval lies between two of the sorted values (order statistics), whose ranks follow
             from the binomial distribution: Conover, "Practical Nonparametric Statistics" (1999),
             section 3.2. If the frame has a column `time`, `start` or `timestamp`, the interval is
-            widened for autocorrelation, as in `compare_samples`.
+            widened for autocorrelation, as in `compare_samples`. The caption says if the series
+            is too short for that, as that of a busy queue often is.
 
     Returns:
         One row per group, in order of first appearance: the columns of `by`, `count` (values that
@@ -103,11 +105,24 @@ def percentiles(
         if is_series:
             found = in_order(_widened(found, lists[VALUE], q, confidence), original, groups)
     about = describe("percentiles", "Percentiles of {}", frame, rows, column, groups=groups)
+    if is_series and (short := sum(map(_is_too_short, lists[VALUE]))):
+        where = f" in {short:,} of {len(lists):,} groups" if groups else ""
+        note = (
+            f"the series is too short for its autocorrelation{where}, so the intervals may be too "
+            "narrow; make the run longer, or use several seeds"
+        )
+        about = replace(about, notes=(*about.notes, note))
     return back(found, about)
 
 
 _SORTED: Final = "__sorted"
 _SHORTEST_SERIES: Final = 20  # fewer values say nothing about their autocorrelation
+
+
+def _is_too_short(series: pl.Series) -> bool:
+    values = series.to_numpy()
+    values = values[np.isfinite(values)]
+    return len(values) >= _SHORTEST_SERIES and is_too_short(values)
 
 
 def _with_intervals(found: pl.DataFrame, q: Sequence[float], confidence: float) -> pl.DataFrame:

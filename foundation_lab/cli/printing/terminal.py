@@ -19,7 +19,9 @@ from foundation_lab.formatting import (
 from foundation_lab.reporting.tables import cell_text, descriptions, tables as summary_tables
 from foundation_lab.summary.description import times
 from foundation_lab.summary.incidents import fault_plans
+from foundation_lab.summary.judge import stood_still
 from foundation_lab.summary.objectives import LATENCIES
+from foundation_lab.summary.summary import Summary
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -29,7 +31,6 @@ if TYPE_CHECKING:
     from foundation_lab.summary.aggregate_summary import AggregateSummary, CountedError
     from foundation_lab.summary.measures import Latency
     from foundation_lab.summary.requests import Client, Failure
-    from foundation_lab.summary.summary import Summary
 
 
 def render(summary: Summary) -> RenderableType:
@@ -76,6 +77,12 @@ def _headline(summary: Summary | AggregateSummary) -> Text:
     )
     if run.error is not None:
         text.append(f"\n{run.error}", "red")
+    if not isinstance(summary, Summary):  # a run with events says this in its answer
+        for defect in run.defects:
+            text.append(f"\n{defect}", "red")
+        for each in summary.clients:
+            if each.standstill is not None:
+                text.append(f"\nThe requests of {each.name} {stood_still(each.standstill)}.", "red")
     return text
 
 
@@ -113,6 +120,8 @@ def _requests(summary: Summary | AggregateSummary) -> Table:
         counts = (client.started, *ended, client.in_flight)
         numbers = (f"{count:,}" for count in (counts if has_starts else (client.finished, *ended)))
         table.add_row(Text(client.name), *numbers, share_text(client.success))
+    if overdue := summary.requests.overdue:
+        table.caption = f"Of those in flight, {overdue:,} were overdue, which counts as failed."
     return table
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from foundation_lab.experiments.cautions.broken import bad_news
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
 from foundation_lab.experiments.comparison.trends import Trend
-from foundation_lab.experiments.comparison.verdicts import FINAL_SUCCESS
+from foundation_lab.experiments.comparison.verdicts import FINAL_SUCCESS, SAME_RUNS
 from foundation_lab.experiments.settings import printable
-from foundation_lab.experiments.unfinished import ended_twice
 from foundation_lab.formatting import count_text
 
 if TYPE_CHECKING:
@@ -61,11 +61,12 @@ def conclusion(results: Results, columns: Sequence[Judged]) -> Conclusion:
             sentences = _of_alternatives(results, columns)
             kinds = {_kind(columns, place) for place in range(len(results.runs))}
             is_only_worse = "worse" in kinds and "better" not in kinds
-    if sentences and results.cautions:
+    broken = bad_news(results._by_label)
+    if sentences and len(results.cautions) > len(broken):
         sentences.append("Mind the cautions below.")
-    bad_news = list(filter(None, [results.shortfall, *ended_twice(results._by_label)]))
-    text = " ".join([*map(printable, bad_news), *sentences])
-    return Conclusion(text, bool(bad_news) or is_only_worse)
+    opening = list(filter(None, [results.shortfall, *broken]))
+    text = " ".join([*map(printable, opening), *sentences])
+    return Conclusion(text, bool(opening) or is_only_worse)
 
 
 def listed(names: Sequence[str]) -> str:
@@ -156,12 +157,20 @@ def _ratings(columns: Sequence[Judged], labels: list[str]) -> Iterator[str]:
         if places := [place for place in range(len(labels)) if _kind(columns, place) == kind]:
             first = max(places, key=lambda place: _distance(columns, place))
             yield f"{labels[first]} is {kind} than {labels[0]}: {_differences(columns, first)}."
-            if alike := [labels[place] for place in places if place != first]:
-                yield f"So {'are' if alike[1:] else 'is'} {listed(alike)}."
+            leading = next(each for each in columns if each.verdicts[first] in {"better", "worse"})
+            others = [place for place in places if place != first]
+            alike = [at for at in others if leading.verdicts[at] == leading.verdicts[first]]
+            if alike:
+                yield f"So {'are' if alike[1:] else 'is'} {listed([labels[at] for at in alike])}."
+            if rest := [labels[place] for place in others if place not in alike]:
+                verb = "are" if rest[1:] else "is"
+                yield f"{listed(rest)} {verb} {kind} only in other respects."
 
 
 def _on_seeds(results: Results, *, has_difference: bool) -> list[str]:
     seeds = max(len(runs.outcomes) for runs in results.runs)
+    if all(runs.are_all_the_same for runs in results.runs):
+        return [SAME_RUNS]
     if not has_difference:
         return [f"More than {count_text(seeds, 'seed')} may show a smaller difference."]
     return ["With one seed, this may be chance."] if seeds == 1 else []

@@ -23,14 +23,14 @@ from foundation_lab.experiments.comparison.plot import (
 from foundation_lab.experiments.comparison.sliders import MOST_SETTINGS, SCRIPT, Sliders
 from foundation_lab.experiments.comparison.verdicts import (
     FINAL_SUCCESS,
-    FINAL_WINDOWS,
     LARGE_DIFFERENCE,
+    SAME_RUNS,
     Course,
     judge,
 )
 from foundation_lab.experiments.forecasts.ranges import meaning
 from foundation_lab.experiments.forecasts.trust import COLLAPSE_MEANS
-from foundation_lab.experiments.outcome import WINDOWS
+from foundation_lab.experiments.outcome import FINAL_WINDOWS, WINDOWS
 from foundation_lab.experiments.settings import VARIANT
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.reporting.picture.page import picture
@@ -216,6 +216,8 @@ def _method(results: Results, *, has_rows: bool) -> str:
             f"{start} With one seed, a difference may be chance. A difference is marked if it is "
             f"{LARGE_DIFFERENCE}."
         )
+    if all(runs.are_all_the_same for runs in results.runs):
+        return f"{start} {SAME_RUNS} A difference is marked if it is {LARGE_DIFFERENCE}."
     if has_rows and not results.trusts:
         start += " Below a value in a row is its range over the seeds."
     return (

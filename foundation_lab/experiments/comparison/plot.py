@@ -15,7 +15,7 @@ from foundation_lab.experiments.comparison.parameters import (
     parameters_of,
     unit_of_parameter,
 )
-from foundation_lab.experiments.comparison.verdicts import own_first
+from foundation_lab.experiments.comparison.verdicts import in_order
 from foundation_lab.experiments.metrics import SECONDS
 from foundation_lab.formatting import count_text, unit_of
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
@@ -158,7 +158,7 @@ def shown_metrics(results: Results, names: Sequence[str]) -> tuple[list[Metric],
     if names or results.chosen:
         return metrics, []
     constants = [each for each in metrics if not each.is_measured and _constant(each, results)]
-    shown = own_first([each for each in metrics if each not in constants])
+    shown = in_order([each for each in metrics if each not in constants], results)
     return (shown, constants) if shown else (metrics, [])
 
 

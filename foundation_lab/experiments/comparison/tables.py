@@ -4,7 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.experiments.comparison.verdicts import LARGE_DIFFERENCE, is_marked, own_first
+from foundation_lab.experiments.comparison.verdicts import (
+    LARGE_DIFFERENCE,
+    SAME_RUNS,
+    in_order,
+    is_marked,
+)
 from foundation_lab.experiments.consumers import FROM_PUBLISHING
 from foundation_lab.experiments.forecasts.ranges import meaning, range_of
 from foundation_lab.experiments.forecasts.trust import COLLAPSE_MEANS
@@ -31,7 +36,7 @@ def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False
     """Return a table for each metric, with a row for each setting; `cli` selects the remedies."""
     summary, metrics = results.summary(*names), results.metrics(*names)
     tables = []
-    for metric in metrics if names or results.chosen else own_first(metrics):
+    for metric in metrics if names or results.chosen else in_order(metrics, results):
         rows = summary.filter(metric=metric.name).to_dicts()
         texts = (
             {"setting": label, **_cells(metric, row, baseline=rows[0])}
@@ -39,7 +44,9 @@ def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False
         )
         tables.append(Table.of(metric.name, texts))
 
-    if any(len(each.outcomes) > 1 for each in results.runs):
+    if all(each.are_all_the_same for each in results.runs):
+        notes, mark = [SAME_RUNS], _MARKED_BY_SIZE
+    elif any(len(each.outcomes) > 1 for each in results.runs):
         notes = ["The brackets hold 95 % confidence intervals."]
         mark = (
             "A * marks a significant difference from the first row, with Holm's correction for the "

@@ -73,7 +73,7 @@ class Trend:
         if _BASELINE in {one, other}:
             return max(one, other) in self._unlike_baseline
         pairs = self._runs[one].paired_with(self._runs[other])
-        if len(pairs) == 1:
+        if len(pairs) == 1 or all(self._runs[each].are_all_the_same for each in (one, other)):
             return is_large(self._metric, self._change(one, other), self._estimates[one])
         p_value = self._metric.difference(pairs, _CONFIDENCE).p_value
         # The settings were chosen by their results, so all pairs count as tested (Bonferroni).

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 import msgspec
 import numpy as np
 
-from foundation_lab.experiments.outcome import WINDOWS
+from foundation_lab.experiments.metrics import metrics_of_other_kinds
+from foundation_lab.experiments.outcome import FINAL_WINDOWS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -24,9 +25,6 @@ Row: TypeAlias = dict[str, Any]
 FINAL_SUCCESS: Final = "final success"
 """The success rate at the end of a run, which shows whether a system has recovered."""
 
-FINAL_WINDOWS: Final = WINDOWS // 10
-"""The end of a run is its last tenth."""
-
 LEAST_POINTS: Final = 0.05
 LEAST_CHANGE: Final = 0.2
 """With one seed there is no test. Differences count above these sizes, absolute for shares and
@@ -36,6 +34,11 @@ LARGE_DIFFERENCE: Final = (
     f"more than {100 * LEAST_POINTS:g} percentage points (shares) or {100 * LEAST_CHANGE:g} %"
     " (other values)"
 )
+
+SAME_RUNS: Final = "All seeds gave the same run, so there is no test of significance."
+
+_WEIGHT_OF_LATENCY: Final = 0.25
+"""However much a latency changes, it counts for less than failures of this share of the work."""
 
 MOST_SUCCEED: Final = 0.9
 """The success rate below which a low latency is not better: slow requests may have failed."""
@@ -74,13 +77,6 @@ class Course(NamedTuple):
     def failed_share(self) -> Floats:
         """The share of the finished requests that failed; NaN where none finished."""
         return 1 - self.ok / np.where(self.finished > 0, self.finished, np.nan)
-
-    @property
-    def final_success(self) -> float | None:
-        """The share of successful requests in the last windows; ``None`` if none finished."""
-        finished = self.finished[-FINAL_WINDOWS:].sum()
-        ok = self.ok[-FINAL_WINDOWS:].sum()
-        return float(ok / finished) if finished else None
 
 
 class Judged(NamedTuple):
@@ -124,8 +120,8 @@ def judge(
     extended = _with_final_success(results, client)
     whole = extended.summary(*in_table, *shown)
 
-    judged = []
-    for metric in extended.metrics(*shown):
+    judged, metrics = [], extended.metrics(*shown)
+    for metric in metrics if names or results.chosen or client else in_order(metrics, extended):
         summary = table if metric.name in in_table else whole
         rows = summary.filter(metric=metric.name).to_dicts()
         verdicts = [_verdict(metric, row, rows[0]) for row in rows]
@@ -139,7 +135,12 @@ def is_marked(metric: Metric, row: Row, baseline: Row) -> bool:
     """Return whether a row of `Results.summary` gets a mark, in tables and on pages alike."""
     if row["difference"] is None:
         return False
-    if row["runs"] > 1:
+    is_repeated = (
+        row["p_value"] is None
+        and row["lowest"] == row["highest"]
+        and not (row["failed"] or row["missing"])
+    )
+    if row["runs"] > 1 and not is_repeated:
         return bool(row["significant"])
     return is_large(metric, row["difference"], baseline["estimate"])
 
@@ -150,9 +151,24 @@ def is_large(metric: Metric, difference: float, baseline: float) -> bool:
     return bool(abs(difference) > least)
 
 
-def own_first(metrics: Sequence[Metric]) -> list[Metric]:
-    """Return metrics in the order in which they are shown by default."""
-    return sorted(metrics, key=lambda metric: not metric.is_measured)
+def in_order(metrics: Sequence[Metric], results: Results) -> list[Metric]:
+    """Return the user's own metrics first, and then those of the work that changed most."""
+    changes = {metric.whose or "": 0.0 for metric in metrics}
+    if len(changes) > 1:
+        for metric in metrics:
+            if metric.whose is not None:
+                changes[metric.whose] = max(changes[metric.whose], _change(metric, results))
+    return sorted(metrics, key=lambda each: (not each.is_measured, -changes[each.whose or ""]))
+
+
+def _change(metric: Metric, results: Results) -> float:
+    """Return the largest clear change of a success rate or a latency, from 0 to 1."""
+    baseline, *others = results.summary(metric.name).to_dicts()
+    marked = [row["estimate"] for row in others if is_marked(metric, row, baseline)]
+    if not marked:
+        return 0
+    low, high = (float(extreme(baseline["estimate"], *marked)) for extreme in (min, max))
+    return _WEIGHT_OF_LATENCY * (1 - low / high) if metric.is_latency and high else high - low
 
 
 def _usual_names(results: Results, client: str | None) -> list[str]:
@@ -162,6 +178,7 @@ def _usual_names(results: Results, client: str | None) -> list[str]:
     is_one_of_several = client is not None and len(results.clients) > 1
     prefix = f"{client}." if is_one_of_several else ""
     names = [f"{prefix}success", f"{prefix}p99", *(f"{each}.p99" for each in results.consumers)]
+    names += metrics_of_other_kinds(results._outcomes)
     has_windows = any(outcome.windows for runs in results.runs for outcome in runs.finished)
     return [FINAL_SUCCESS, *names] if has_windows else names
 
@@ -170,7 +187,7 @@ def _with_final_success(results: Results, client: str | None) -> Results:
     def of_outcome(outcome: Outcome) -> Outcome:
         if not outcome.windows:
             return outcome
-        figures = outcome.figures | {FINAL_SUCCESS: Course.of(outcome, client).final_success}
+        figures = outcome.figures | {FINAL_SUCCESS: final_success(outcome, client)}
         ends = tuple(map(of_outcome, outcome.ends))
         return msgspec.structs.replace(outcome, figures=figures, ends=ends)
 
@@ -179,6 +196,14 @@ def _with_final_success(results: Results, client: str | None) -> Results:
         return replace(runs, outcomes=outcomes)
 
     return replace(results, runs=[of_runs(runs) for runs in results.runs])
+
+
+def final_success(outcome: Outcome, client: str | None) -> float | None:
+    """Return the success rate in the last windows; ``None`` if they have no requests."""
+    course = Course.of(outcome, client)
+    overdue = sum(count for name, count in outcome.final_overdue.items() if client in {None, name})
+    due = course.finished[-FINAL_WINDOWS:].sum() + overdue
+    return float(course.ok[-FINAL_WINDOWS:].sum() / due) if due else None
 
 
 def _verdict(metric: Metric, row: Row, baseline: Row) -> Verdict | None:

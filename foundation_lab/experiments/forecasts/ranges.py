@@ -43,12 +43,17 @@ def meaning(basis: Basis | None) -> str:
     )
 
 
-def run_with_ends(model: ScenarioModel, measure: Callable[[Any], Any] | None, seed: int) -> Outcome:
+def run_with_ends(
+    model: ScenarioModel,
+    measure: Callable[[Any], Any] | None,
+    seed: int,
+    warm_up: float | None = None,
+) -> Outcome:
     """Return the outcome of a run like `run_once`, with those at the ends of its range."""
-    outcome = run_once(model, measure, seed)
+    outcome = run_once(model, measure, seed, warm_up)
     if outcome.error is None:
         models = (replace(model, work_factor=factor) for factor in work_factors(model.basis))
-        outcome.ends = tuple(run_once(each, measure, seed) for each in models)
+        outcome.ends = tuple(run_once(each, measure, seed, warm_up) for each in models)
     return outcome
 
 

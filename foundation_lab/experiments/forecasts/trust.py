@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from foundation_lab.experiments.cautions.unsettled import has_backlog
 from foundation_lab.experiments.settings import printable
 from foundation_lab.formatting import share_text
 from foundation_lab.telemetry import events
@@ -139,19 +140,10 @@ def caution_lines(trusts: Sequence[Trust], labels: Sequence[str]) -> list[str]:
     return lines
 
 
-class _Usual(NamedTuple):
-    """The success and the median latency of a client or consumer that has not collapsed."""
-
-    success: float
-    latency: float
-
-
-def _usual(runs: list[Client], observed_success: float | None) -> _Usual:
-    """Return what is usual; what the traces do not say is taken from the best run."""
+def _usual(runs: list[Client], observed_success: float | None) -> float:
+    """Return the usual success rate; if the traces do not say it, that of the best run."""
     best_success = max(each.success or 0.0 for each in runs)
-    latencies = [each.latency.p50 for each in runs if each.latency.p50 is not None]
-    success = best_success if observed_success is None else observed_success
-    return _Usual(success, min(latencies, default=0.0))
+    return best_success if observed_success is None else observed_success
 
 
 def _scaled(bases: list[Basis]) -> set[str]:
@@ -161,7 +153,7 @@ def _scaled(bases: list[Basis]) -> set[str]:
 
 
 def _trust(
-    basis: Basis, outcomes: list[Outcome], usual: Mapping[str, _Usual], scaled: set[str]
+    basis: Basis, outcomes: list[Outcome], usual: Mapping[str, float], scaled: set[str]
 ) -> Trust:
     loads = [each.load for each in outcomes if each.load is not None]
     utilisation = _means([each.utilisation for each in loads])
@@ -196,7 +188,7 @@ def _trust(
 
     busiest = max(utilisation, key=utilisation.__getitem__, default=None)
     collapsed = sum(
-        any(_has_collapsed(one, usual.get(one.name)) for one in run.clients + run.consumers)
+        any(_has_collapsed(one, usual.get(one.name, 1.0)) for one in run.clients + run.consumers)
         for run in every_run
     )
     highest = None if busiest is None else utilisation[busiest]
@@ -234,12 +226,7 @@ def _name_far_busier(in_progress: Mapping[str, float], observed: Mapping[str, fl
     return ", ".join(names[:_MOST_NAMED]) + (" and others" if names[_MOST_NAMED:] else "")
 
 
-def _has_collapsed(requests: Client, usual: _Usual | None) -> bool:
-    success, latency = usual or (1.0, 0.0)
-    # By Little's law, so many requests are in progress at the end of a run without a backlog.
-    arrival_rate = (requests.throughput or 0.0) * requests.started / max(requests.finished, 1)
-    under_way = arrival_rate * latency
-    backlog = max(requests.in_flight - under_way, 0.0)
-    expected = requests.finished * success
-    lost = expected - requests.ok + backlog
+def _has_collapsed(requests: Client, usual_success: float) -> bool:
+    left_waiting = requests.in_flight if has_backlog(requests) else requests.overdue
+    lost = requests.finished * usual_success - requests.ok + left_waiting
     return lost >= _LEAST_LOST and lost > _COLLAPSE * requests.started

@@ -10,6 +10,7 @@ from functools import cached_property
 from typing import Any, Final, Literal, NamedTuple
 
 from foundation_lab._guesses import explains_options
+from foundation_lab.experiments.cautions.broken import on_other_kinds
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.intervals import wilson
@@ -21,7 +22,6 @@ from foundation_lab.experiments.metrics import (
     metric_named,
     names_a_share,
     note_on_limits,
-    why_no_limit_is_met,
 )
 from foundation_lab.experiments.models.source import Runnable, source_of
 from foundation_lab.experiments.outcome import Outcome
@@ -30,6 +30,7 @@ from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, print
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.formatting import count_text
 from foundation_lab.reporting.text_tables import Table, Tables
+from foundation_lab.summary.judge import Reading, objection
 from foundation_lab.summary.objectives import Verdict
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL
 
@@ -91,7 +92,7 @@ def gate(
     if scenario := source_of(model, overrides, until).declared_for(setting):
         has_objectives = bool(scenario.objectives)
         # A sweep would keep aggregates, whose percentiles can be on the other side of a limit.
-        options = {"keep": scenario.keep} | options
+        options = {"keep": "events" if options.get("warm_up") else scenario.keep} | options
         for metric, value, _ in limits:
             if names_a_share(metric) and value > 1:
                 remedy = f"write {value / 100:g} or {value:g}%"
@@ -207,7 +208,7 @@ class Verdicts:
         objectives = count_text(len(self.objectives), "objective")
         if self:
             return f"passed: {objectives} met in {count_text(planned, 'run')}."
-        reasons = []
+        reasons = self._breakdowns()[:1]
         if self.errors:
             reasons.append(f"{planned - complete} of {count_text(planned, 'run')} did not complete")
         if unmet := sum(each.verdict != "met" for each in self.objectives):
@@ -221,8 +222,10 @@ class Verdicts:
 
     @property
     def notes(self) -> list[str]:
-        """What the result rests on."""
-        notes = [self._reach()] if self else []
+        """The cautions, and what the result rests on."""
+        limited = [limit.metric for limit in self.results.limits]
+        notes = [*self.results.cautions, *on_other_kinds(self._complete.values(), limited)]
+        notes += [self._reach()] if self else []
         if any(each.clients for each in self._complete.values()):
             notes.append(ONLY_SUCCESSFUL)
         if note := note_on_limits(self.results.limits, list(self._complete.values())):
@@ -231,7 +234,7 @@ class Verdicts:
             runs = count_text(missed, "run")
             of_range = meaning(self.results.runs[0].basis)
             notes.append(f"{of_range} With the slower services, {runs} would not pass.")
-        return [*notes, *self.results.cautions]
+        return notes
 
     def tables(self) -> Tables:
         """Return the texts for a terminal or a notebook, with a row for each objective."""
@@ -290,15 +293,19 @@ class Verdicts:
         metric = metric_named(limit.metric, list(self._complete.values()))
 
         def observation(outcome: Outcome) -> Observation:
-            if reason := why_no_limit_is_met(metric, outcome):
-                return Observation(None, reason, met=False)
-            value = metric.value(outcome)
-            if value is None:
-                return Observation(None, "no value", met=False)
-            return Observation(value, metric.text(value), limit.allows(value))
+            met, value, undecided = limit.judge(metric, outcome)
+            return Observation(value, undecided or metric.text(value), met)
 
         observations = {seed: observation(each) for seed, each in self._complete.items()}
         return Objective(limit.text(metric), observations)
+
+    def _breakdowns(self) -> list[str]:
+        """Return why runs could meet no limit at all, such as a bug or a standstill."""
+        readings = (
+            Reading(None, run.total, run.defects, "requests" if run.clients else "the work")
+            for run in self._complete.values()
+        )
+        return list(filter(None, map(objection, readings)))
 
     def _reach(self) -> str:
         """Return how many other seeds may miss an objective, although these did not."""

@@ -62,6 +62,7 @@ class Aggregates:
         facts: Facts about the run, such as its name and seed.
         versions: The package versions that the run used; the installed ones by default.
         successful: The durations of successful requests by client.
+        times: The sum of the times of the events that start or end work, by name and service.
 
     Examples:
         >>> from foundation_lab import Simulation
@@ -82,10 +83,12 @@ class Aggregates:
         facts: Facts,
         versions: dict[str, str] | None = None,
         successful: dict[str, Measured] | None = None,
+        times: dict[str, dict[str, float]] | None = None,
     ) -> None:
         self.facts = facts
         self._events = events
         self._successful = successful or {}
+        self._times = times or {}
         self._versions = versions
         self._digest: str | None = None
 
@@ -94,12 +97,24 @@ class Aggregates:
         """Return the aggregates of a recording."""
         tally = recount(recording)
         events = summaries.summarise(tally)
-        return cls(events, recording.facts, recording.versions, summaries.successful_of(tally))
+        return cls(
+            events,
+            recording.facts,
+            recording.versions,
+            summaries.successful_of(tally),
+            summaries.times_of(tally),
+        )
 
     @classmethod
     def counted(cls, tally: Tally, facts: Facts) -> Aggregates:
         """Return the current content of a tally; later counts do not change it."""
-        return cls(summaries.summarise(tally), facts, None, summaries.successful_of(tally))
+        return cls(
+            summaries.summarise(tally),
+            facts,
+            None,
+            summaries.successful_of(tally),
+            summaries.times_of(tally),
+        )
 
     # -- Frames --------------------------------------------------------------------------------
 
@@ -237,6 +252,8 @@ class Aggregates:
             self._events,
             self._successful,
             summaries.checksum(self._successful),
+            self._times,
+            summaries.checksum(self._times),
         )
         return summaries.write(content, output)
 
@@ -249,7 +266,9 @@ class Aggregates:
                 version.
         """
         content = summaries.read(expanded(path))
-        return Aggregates(content.events, content.facts, content.versions, content.successful)
+        return Aggregates(
+            content.events, content.facts, content.versions, content.successful, content.times
+        )
 
     # -- Display -------------------------------------------------------------------------------
 
@@ -345,15 +364,16 @@ AT_ONCE: Final = 2**18
 """The number of events counted at once."""
 
 
-def recount(recording: Recording) -> Tally:
-    """Return the tally of a recording."""
+def recount(recording: Recording, since: float | None = None) -> Tally:
+    """Return the tally of a recording, or of its events from a time on."""
     tally = Tally()
     spine = recording.lazy().select("event", "service").collect()
     for name, facts in recording.tables.items():
         frame = recording.frame(name)
         services = spine.filter(pl.col("event") == name)["service"]
         subject = _subject(name, frame) if services.count() else None
-        for begin in range(0, frame.height, AT_ONCE):
+        first = 0 if since is None else int((frame["time"] < since).sum())
+        for begin in range(first, frame.height, AT_ONCE):
             rows, their = frame.slice(begin, AT_ONCE), services.slice(begin, AT_ONCE)
             tally.add([_batch(name, facts, rows, their, subject)])
     return tally

@@ -1,16 +1,18 @@
 """Summaries of events by name and service, and their JSON format.
 
 ```
-{"format_version": 2, "digest": …, "facts": {…}, "versions": {…}, "events": {
+{"format_version": 3, "digest": …, "facts": {…}, "versions": {…}, "events": {
     "foundation.retry.backoff": {"deterministic": true, "units": {"delay": "s", …}, "services": [
         {"service": "db", "count": 3, "first": 0.5, "last": 7.0,
          "measurements": {"delay": {"moments": […], "sketch": [[places, …], [counts, …]]}, …},
          "labels": {"strategy": {"exponential": 3}}}]}},
- "successful": {"web": {"moments": […], "sketch": […]}}, "successful_digest": …}
+ "successful": {"web": {"moments": […], "sketch": […]}}, "successful_digest": …,
+ "times": {"foundation.request.started": {"web": 4512.5}}, "times_digest": …}
 ```
 
 `successful` has the durations of successful requests by client. Version 1 lacks it; there, they are
-known only for clients whose requests all succeeded.
+known only for clients whose requests all succeeded. `times` has the sum of the times of the events
+that start or end work, by service. Versions 1 and 2 lack it, so the age of open work is guessed.
 
 The moments are count, minimum, maximum, and the exact sums of the values and of their squares as
 integers in the units of `Moments`. ``3p1126`` is 3 followed by 1126 binary zeros, that is 3.0.
@@ -29,12 +31,12 @@ from foundation_lab.errors import InvalidRecording, too_deep
 from foundation_lab.output.reservation import Output
 from foundation_lab.recording.aggregates.moments import Moments
 from foundation_lab.recording.aggregates.sketch import Sketch
-from foundation_lab.recording.aggregates.tally import SUCCESSFUL, Group, Kind, Tally
+from foundation_lab.recording.aggregates.tally import SUCCESSFUL, TIMES, Group, Kind, Tally
 from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.storage.parquet_folder import require_version
 from foundation_lab.telemetry.events.request import Finished
 
-FORMAT_VERSION: Final = 2
+FORMAT_VERSION: Final = 3
 """Incremented when the content of the file changes."""
 
 _MAX_ZEROS: Final = 5000
@@ -97,6 +99,8 @@ class Summaries(msgspec.Struct, frozen=True):
     events: dict[str, EventSummary]
     successful: dict[str, Measured] = {}
     successful_digest: str = ""
+    times: dict[str, dict[str, float]] = {}
+    times_digest: str = ""
 
 
 def summarise(tally: Tally) -> dict[str, EventSummary]:
@@ -119,6 +123,18 @@ def successful_of(tally: Tally) -> dict[str, Measured]:
     return {
         str(client): Measured(*tally.measured(kind, kind.groups[client], SUCCESSFUL))
         for client in _sorted(kind.groups)
+    }
+
+
+def times_of(tally: Tally) -> dict[str, dict[str, float]]:
+    """Return the sum of the times of the events that start or end work, by name and service."""
+    return {
+        name: {
+            service or "": tally.measured(kind, kind.groups[service], TIMES)[0].sum
+            for service in _sorted(kind.groups)
+        }
+        for name, kind in sorted(tally.kinds.items())
+        if TIMES in kind.fields
     }
 
 
@@ -163,6 +179,8 @@ def read(source: Path) -> Summaries:
     if summaries.format_version == 1:
         return _from_version_1(summaries)
     _require_digest(source, checksum(summaries.successful), summaries.successful_digest)
+    if summaries.times or summaries.times_digest:
+        _require_digest(source, checksum(summaries.times), summaries.times_digest)
     return summaries
 
 

@@ -129,6 +129,14 @@ class Rows:
         rows = row_of_emitter[self._origin[self._tables[name].places]]
         return rows if rows.min() >= 0 else None
 
+    def without_same_emitter(self, name: str, other: str) -> pl.DataFrame:
+        """Return the rows of the spine for the events whose emitter has none of another name."""
+        has_other = np.zeros(len(self._correlation), dtype=bool)
+        has_other[self._origin[self._tables[other].places]] = True
+        places = self._tables[name].places
+        lone = places[~has_other[self._origin[places]]]
+        return self.spine(["time", "service", "correlation_id"], rows=lone)
+
     def tally(self) -> list[tuple[str, str, int]]:
         """Return service, event name and number of rows, in order of the first such row."""
         found = []

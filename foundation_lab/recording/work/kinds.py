@@ -12,15 +12,17 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
+import numpy as np
 import polars as pl
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.call_roles import call_parts, has_role
-from foundation_lab.recording.calls import imported_calls
+from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.dataframes import with_facts_of
-from foundation_lab.recording.sessions.table import are_sessions, sessions_of
+from foundation_lab.recording.sessions.table import are_sessions, ended_sessions, sessions_of
 from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.recording.work import own_events, rows, traced_messages
+from foundation_lab.recording.work.overdue import Ended, OpenWork, judge
 from foundation_lab.telemetry.events import coordination, model, queue, request, simpy
 
 if TYPE_CHECKING:
@@ -77,13 +79,6 @@ KINDS: Final = {
 }
 """The kinds of this package by name; every other name is that of an own event."""
 
-OVERDUE: Final = 2
-"""Open work is overdue if it is this many times as old as the longest work that ended.
-
-The end of a run also cuts off work that is going well, and such work may be a little slower than
-any before it. The factor is a convention.
-"""
-
 _ROWS: Final = {
     MESSAGES.name: rows.messages,
     MODEL_CALLS.name: rows.model_calls,
@@ -116,20 +111,57 @@ class Work:
         It has the columns of `rows.CORE`, and the `group` of its kind.
         """
         if self.kind.name == REQUESTS.name:
-            return rows.with_core(rows.unfinished_requests(self.recording))
+            return rows.unfinished_requests(self.recording)
         if self.kind.name == SESSIONS.name:
             still_open = sessions_of(self.recording).all.filter(pl.col("outcome").is_null())
-            return rows.with_core(still_open.select(self.ended.columns))
+            return rows.with_core(still_open.select(ended_sessions(self.recording).columns))
         return _rows_of(self.recording, self.kind.name).unfinished
 
     @property
     def overdue(self) -> pl.DataFrame:
-        """The rows of `unfinished` that should have ended long ago; all of them if none ended."""
-        longest = self.ended.select(pl.max("duration")).item()
-        if longest is None:
-            return self.unfinished
-        age = self.recording.horizon[1] - pl.col("start")
-        return self.unfinished.filter(age > OVERDUE * longest)
+        """The rows of `unfinished` that should have ended long ago; see the module `overdue`."""
+        return self._account.overdue
+
+    @property
+    def overdue_text(self) -> str | None:
+        """The amount of overdue work in words, such as ``3 votes``; ``None`` if there is none."""
+        return self.kind.counted(len(self.overdue)) if len(self.overdue) else None
+
+    @property
+    def open_work(self) -> dict[str, OpenWork]:
+        """The verdict on each group that has unfinished work, such as each client."""
+        return self._account.groups
+
+    @property
+    def standstill(self) -> float | None:
+        """The time from which none of this work ended any more, if it stood still as a whole."""
+        since = [each.standstill for each in self.open_work.values()]
+        latest = max((each for each in since if each is not None), default=None)
+        return None if latest is None or (self.timings["time"] > latest).any() else latest
+
+    @property
+    def timings(self) -> pl.DataFrame:
+        """The `group`, `time`, `duration` and `outcome` of `ended`, without loading the calls."""
+        columns = ["time", "duration", "outcome"]
+        if self.kind == REQUESTS and has_clients(self.recording):
+            ended = finished_requests(self.recording, ["client", *columns])
+        elif self.kind.name == SESSIONS.name:
+            ended = sessions_of(self.recording).ended
+        else:
+            ended = self.ended
+        return pl.DataFrame([self.groups_of(ended), *(ended[name] for name in columns)])
+
+    def groups_of(self, some: pl.DataFrame) -> pl.Series:
+        """Return the group of each row; work without one has the name of its kind."""
+        groups = some[self.kind.group].alias("group")
+        return groups.cast(pl.String).fill_null(self.kind.name) if groups.has_nulls() else groups
+
+    @property
+    def _account(self) -> _Account:
+        found = _ACCOUNTS.setdefault(self.recording, {})
+        if self.kind.name not in found:
+            found[self.kind.name] = _account_of(self)
+        return found[self.kind.name]
 
     @property
     def in_seconds(self) -> bool:
@@ -198,6 +230,11 @@ def kind_of_rows(frame: pl.DataFrame) -> Kind | None:
     return kind_named(names[0]) if len(names) == 1 else None
 
 
+def has_clients(recording: Recording) -> bool:
+    """Return whether clients sent the requests; otherwise these are the outermost calls."""
+    return bool(recording.counts.keys() & {request.Started.event_name, request.Finished.event_name})
+
+
 def only_publish(fastest: Iterable[float], succeeded: int, published: int) -> bool:
     """Return whether the requests of a run do nothing but publish messages.
 
@@ -220,9 +257,48 @@ class _Rows(NamedTuple):
     unfinished: pl.DataFrame
 
 
+class _Account(NamedTuple):
+    groups: dict[str, OpenWork]
+    overdue: pl.DataFrame
+
+
 # A `Work` refers to its recording, so keeping one here would keep the recording alive.
 _KINDS_FOUND: Final[WeakKeyDictionary[Recording, list[Kind]]] = WeakKeyDictionary()
 _ROWS_FOUND: Final[WeakKeyDictionary[Recording, dict[str, _Rows]]] = WeakKeyDictionary()
+_ACCOUNTS: Final[WeakKeyDictionary[Recording, dict[str, _Account]]] = WeakKeyDictionary()
+
+
+def _account_of(work: Work) -> _Account:
+    """Judge the unfinished work of each group."""
+    unfinished, horizon = work.unfinished, work.recording.horizon
+    if unfinished.is_empty():
+        return _Account({}, unfinished)
+    timings = work.timings
+    timings = timings.drop_nulls("duration") if timings["duration"].has_nulls() else timings
+    of_kind = Ended(timings["time"].to_numpy(), timings["duration"].to_numpy())
+    ended_in = _positions(timings["group"])
+    starts = unfinished["start"].to_numpy()
+    if work.kind == MESSAGES:  # nobody waits for a message before it is to be delivered
+        starts = starts + rows.delays(work.recording, unfinished).to_numpy()
+
+    groups, overdue = {}, []
+    open_in = _positions(work.groups_of(unfinished))
+    for name, positions in open_in.items():
+        oldest_first = positions[np.argsort(starts[positions], kind="stable")]
+        due = oldest_first[starts[oldest_first] <= horizon[1]]
+        own = ended_in.get(name, positions[:0])
+        ended = Ended(of_kind.times[own], of_kind.durations[own])
+        groups[name] = judge(starts[due], ended, horizon, of_kind=of_kind, groups=len(open_in))
+        overdue += due[: groups[name].overdue].tolist()
+    return _Account(groups, unfinished[sorted(overdue)] if overdue else unfinished.clear())
+
+
+def _positions(groups: pl.Series) -> dict[str, np.ndarray]:
+    """Return the positions of the rows of each group."""
+    if groups.n_unique() == 1:  # a query would cost as much as 50 simulated requests
+        return {groups[0]: np.arange(len(groups))}
+    lists = groups.to_frame().with_row_index().group_by("group", maintain_order=True).agg("index")
+    return {name: index.to_numpy() for name, index in zip(*lists, strict=True)}
 
 
 def _kinds_in(recording: Recording) -> Iterator[Kind]:
@@ -250,8 +326,7 @@ def _kinds_in(recording: Recording) -> Iterator[Kind]:
 
 def _has_requests(recording: Recording) -> bool:
     """Return whether there are clients or calls, if possible without loading the calls."""
-    of_clients = {request.Started.event_name, request.Finished.event_name}
-    if recording.counts.keys() & of_clients or imported_calls(recording):
+    if has_clients(recording) or imported_calls(recording):
         return True
     has_ends = any(part.completes for part in call_parts(recording).values())
     return has_ends and not recording.calls.is_empty()

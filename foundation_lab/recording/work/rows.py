@@ -49,11 +49,53 @@ def with_core(rows: pl.DataFrame) -> pl.DataFrame:
 
 def unfinished_requests(recording: Recording) -> pl.DataFrame:
     """Return the requests of clients that have not ended."""
-    started = recording.frame(request.Started, ["time", "client", "correlation_id"])
-    if not started.is_empty():
-        ended = recording.frame(request.Finished, ["correlation_id"])
-        started = started.join(ended, on="correlation_id", how="anti", maintain_order="left")
-    return started.select("client", "correlation_id", start="time", service="client")
+    times, clients, ids = _unanswered_starts(recording)
+    known = {"start": times, "service": clients, "correlation_id": ids, "client": clients}
+    return pl.DataFrame(pl.DataFrame(schema=CORE).clear(len(times)).to_dict() | known)
+
+
+def _unanswered_starts(recording: Recording) -> pl.DataFrame:
+    """Return the time, the client and the id of each request that has a start, but no end."""
+    events = request.Started.event_name, request.Finished.event_name
+    started, finished = (recording.counts.get(name, 0) for name in events)
+    if started and finished and recording._in_memory is not None:
+        lone = recording._in_memory.without_same_emitter(*events)
+        if len(lone) == started - finished:  # each request had an emitter of its own
+            return lone
+    starts = recording.frame(request.Started, ["time", "client", "correlation_id"])
+    if not started:
+        return starts
+    ends = recording.frame(request.Finished, ["time", "duration", "client", "correlation_id"])
+    if starts["correlation_id"].drop_nulls().n_unique() == started:
+        lone = starts.join(ends, on="correlation_id", how="anti", maintain_order="left")
+        if len(lone) == started - finished:
+            return lone
+    # Ids may be missing or shared, so each end takes the nearest start of its client.
+    answered = (
+        ends.select("client", began=pl.col("time") - pl.col("duration").fill_null(0))
+        .sort("began")
+        .join_asof(
+            starts,
+            left_on="began",
+            right_on="time",
+            by="client",
+            strategy="nearest",
+            check_sortedness=False,
+        )
+        .group_by("client", "time")
+        .len("ends")
+    )
+    counted = starts.join(answered, on=["client", "time"], how="left", maintain_order="left")
+    is_surplus = pl.int_range(pl.len()).over("client", "time") >= pl.col("ends").fill_null(0)
+    return counted.filter(is_surplus).drop("ends").tail(max(started - finished, 0))
+
+
+def delays(recording: Recording, waiting: pl.DataFrame) -> pl.Series:
+    """Return the delay with which each of some messages was published."""
+    if queue.Published.event_name not in recording.counts:
+        return pl.zeros(len(waiting), eager=True)
+    published = recording.frame(queue.Published, ["message_id", "delay"]).unique("message_id")
+    return waiting.join(published, on="message_id", how="left", maintain_order="left")["delay"]
 
 
 def messages(recording: Recording) -> pl.DataFrame:

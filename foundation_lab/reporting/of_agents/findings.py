@@ -17,7 +17,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import later_ends, open_sessions, sessions_of
 from foundation_lab.recording.sessions.words import ending_text, noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.recording.work.kinds import OVERDUE
+from foundation_lab.recording.work.kinds import SESSIONS, Work
 from foundation_lab.reporting.of_agents import idle_agents
 from foundation_lab.reporting.of_agents.models import failed_calls
 from foundation_lab.summary.summary import Summary
@@ -44,9 +44,13 @@ def key_figures(recording: Recording, summary: Summary) -> list[KeyFigure]:
         completed = sessions.filter(outcome="ok")["duration"]
         failed = len(sessions) - len(completed)
         running = sum(each.running for each in summary.protocols)
-        detail = f"{failed:,} failed" + (f", {running:,} still open" if running else "")
-        value = f"{len(completed):,} of {len(sessions):,}"
-        figures.append(KeyFigure(f"{noun.capitalize()}s completed", value, detail, failed > 0))
+        overdue = len(_overdue(recording))
+        others = {"overdue": overdue, "still open": running - overdue}
+        detail = f"{failed:,} failed"
+        detail += "".join(f", {count:,} {state}" for state, count in others.items() if count > 0)
+        value = f"{len(completed):,} of {len(sessions) + overdue:,}"
+        is_bad = failed + overdue > 0
+        figures.append(KeyFigure(f"{noun.capitalize()}s completed", value, detail, is_bad))
         if len(completed) and not summary.requests.started:  # or the row has too many cards
             p50, p99 = (duration_text(completed.quantile(q, "linear")) for q in (0.5, 0.99))
             figures.append(KeyFigure("Median time to a result", p50, f"p99 {p99}"))
@@ -161,9 +165,8 @@ def _left_open(recording: Recording) -> list[str]:
 
 def _overdue(recording: Recording) -> pl.DataFrame:
     """Return the rows of `open_sessions` that should have ended by now, the oldest first."""
-    longest = recording.sessions.group_by("protocol").agg(longest=pl.max("duration"))
-    rows = open_sessions(recording).join(longest, on="protocol", how="left", maintain_order="left")
-    return rows.filter(pl.col("age") > OVERDUE * pl.col("longest").fill_null(-1))
+    overdue, keys = Work(SESSIONS, recording).overdue, ["session_id", "start"]
+    return open_sessions(recording).join(overdue, on=keys, how="semi", maintain_order="left")
 
 
 def _ended_twice(recording: Recording) -> list[str]:

@@ -24,6 +24,7 @@ from foundation_lab.services.backend.warm_up import Warming, WarmUp
 from foundation_lab.services.lease import evict
 from foundation_lab.services.timeout import AbandonedWork
 from foundation_lab.simulation.arguments import one_of, renamed
+from foundation_lab.simulation.component import Capacity
 from foundation_lab.simulation.invocation import error_name
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.queues.disciplines import ticket_for
@@ -221,6 +222,9 @@ class Backend(QueueingResponder):
         self.fault_changed()
 
     # -- private -------------------------------------------------------------------------------
+
+    def _stated_capacity(self) -> Capacity:
+        return Capacity("backend", self.name, self._capacity)
 
     def _in_transit(self, way: Generator[Any, Any, None]) -> Generator[Any, Any, None]:
         """Take the way to the backend or back, and emit an event if a fault holds it up."""

@@ -9,7 +9,7 @@ from foundation_lab.errors import BulkheadFull, ServiceDown
 from foundation_lab.faults import CapacityLoss, Impairments
 from foundation_lab.quantities import Seconds, Whole, converts_arguments
 from foundation_lab.services.service import Health, Service
-from foundation_lab.simulation.component import Held
+from foundation_lab.simulation.component import Capacity, Held
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.telemetry import events
@@ -209,6 +209,9 @@ class Bulkhead(CallLimiter):
         self._slots.resize(self.impairments.places(self._capacity))
 
     # -- private -------------------------------------------------------------------------------
+
+    def _stated_capacity(self) -> Capacity:
+        return Capacity("bulkhead", self.name, self._capacity)
 
     def _rejected(self, reason: str, wait: float) -> None:
         self._emit(events.bulkhead.Rejected(self.name, reason, wait))

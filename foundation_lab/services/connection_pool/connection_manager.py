@@ -24,6 +24,7 @@ from foundation_lab.services.connection_pool.open_connections import OpenConnect
 from foundation_lab.services.connection_pool.options import Connecting, LinkCheck, PoolOptions
 from foundation_lab.services.lease import evict
 from foundation_lab.services.service import Health, Service
+from foundation_lab.simulation.component import Capacity
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.timer import Timer
@@ -551,6 +552,9 @@ class ConnectionManager(Service):
         self._created()
 
     # -- private -------------------------------------------------------------------------------
+
+    def _stated_capacity(self) -> Capacity:
+        return Capacity("pool", self.name, self.size + self.max_overflow)
 
     def _checkout(self) -> Generator[Any, Any, Connection]:
         if self.impairments.active:

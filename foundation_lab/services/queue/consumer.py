@@ -12,6 +12,7 @@ from foundation_lab.quantities import Many, converts_arguments
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.arguments import a_function
+from foundation_lab.simulation.component import Capacity
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.waiting import Changes
 from foundation_lab.simulation.queues.slots import Slots
@@ -168,6 +169,9 @@ class Consumer(Service):
         self._start_workers()
 
     # -- private -------------------------------------------------------------------------------
+
+    def _stated_capacity(self) -> Capacity:
+        return Capacity("queue", self.queue.name, self.prefetch)
 
     def _start_workers(self) -> None:
         for number in range(1, self.prefetch + 1):

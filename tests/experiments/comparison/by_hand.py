@@ -1,5 +1,7 @@
 """Results whose figures are written by hand, so that nothing has to run."""
 
+from types import SimpleNamespace
+
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.recording.work.kinds import REQUESTS
@@ -19,7 +21,7 @@ def served(success=1.0, mean=0.1, p99=0.5, **own):
 def results_of(settings, outcomes):
     """Return results from a list of outcomes for each setting."""
     runs = [
-        Runs(setting, None, list(range(len(own))), dict(enumerate(own)))
+        Runs(setting, SimpleNamespace(takes_seed=True), list(range(len(own))), dict(enumerate(own)))
         for setting, own in zip(settings, outcomes, strict=True)
     ]
     return Results("shop", runs)

@@ -157,7 +157,8 @@ def test_equal_settings_suggest_more_seeds():
     )
     assert (
         text(over_n(*[[served()] * 2] * 3))
-        == "No metric changes clearly with n. More than 2 seeds may show a smaller difference."
+        == "No metric changes clearly with n. All seeds gave the same run, so there is no test "
+        "of significance."
     )
     assert text(costs(10, 11, 9.5)) == (
         "cost does not change clearly with n (9.5 to 11). More than 1 seed may show a smaller "

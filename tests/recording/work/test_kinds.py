@@ -286,15 +286,15 @@ def test_uses_before_the_end_of_the_warm_up_are_left_out():
     assert (use["time_unit"], use["sequence"] > 0) == ("model", True)
 
 
-@pytest.mark.parametrize(("until", "overdue"), [(2, 0), (2.5, 1)])
-def test_open_work_is_overdue_at_twice_the_longest_that_ended(until, overdue):
+@pytest.mark.parametrize(("until", "overdue"), [(2.5, 0), (60, 1)])
+def test_open_work_is_overdue_far_beyond_the_longest_that_ended(until, overdue):
     sim = Simulation()
 
     def pack(seconds):
         with sim.telemetry.span("shop.pack"):
             yield seconds
 
-    for seconds in (1, 9):
+    for seconds in (1, 99):
         sim.process(pack(seconds))
     sim.run(until=0.5)
     assert len(main_work(sim.recording).overdue) == 2

@@ -43,8 +43,8 @@ def test_key_figures_count_completed_failed_and_open_sessions():
     ]
 
 
-@pytest.mark.parametrize(("longest", "is_overdue"), [(4.9, True), (5, False)])
-def test_open_session_is_overdue_at_twice_the_longest_that_ended(longest, is_overdue):
+@pytest.mark.parametrize(("longest", "is_overdue"), [(0.1, True), (5, False)])
+def test_open_session_is_overdue_far_beyond_the_longest_that_ended(longest, is_overdue):
     sim = sessions((longest, None), (None, None))
     overdue = "1 session of agents was still open at the end, 'probe-2' for 10 s"
     assert of(trouble, sim) == [overdue] * is_overdue

@@ -1,0 +1,85 @@
+"""Sentences on figures that depend on the length of the runs.
+
+A setting gets only the first that applies: a saturated resource, a backlog that still grows, or
+runs that are too short. Each of them implies the next.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final
+
+from foundation_lab.experiments.cautions.listing import Settings, in_runs, listed, work_in
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.formatting import share_text
+from foundation_lab.summary.requests import Client
+
+_NEAR_SATURATION: Final = 0.9
+"""From this utilisation on, a single server needs thousands of requests to settle."""
+
+_GROWTH: Final = 1.5
+"""At exactly full load, a queue grows with the root of the time, and so ends at this multiple of
+its mean length. An overloaded one ends at twice its mean."""
+
+_BY_CHANCE: Final = 10
+"""A single server at half its load has a longer queue than this in one of 2,000 runs."""
+
+_OLD_BACKLOG: Final = 0.01
+"""Open work that is younger than this share of the run is a burst, and has not built up."""
+
+
+def cautions(settings: Settings) -> Iterator[str]:
+    """Yield the cautions on the length of some runs."""
+    saturated: dict[str, dict[str, str]] = defaultdict(dict)
+    growing, short = {}, {}
+    for label, every in settings.items():
+        runs = [each for each in every if each.load is not None]
+        resource, utilisation = _busiest(runs)
+        if utilisation >= _NEAR_SATURATION:
+            saturated[resource][label] = share_text(utilisation)
+        elif count := _if_most(runs, lambda run: any(map(has_backlog, work_in(run).values()))):
+            growing[label] = count
+        elif count := _if_most(runs, lambda run: run.is_too_short):
+            short[label] = count
+
+    for resource, shares in saturated.items():
+        yield (
+            f"The utilisation of {resource} was {listed(shares, settings)}. So near saturation, a "
+            "queue settles slowly or never, and longer runs may give far higher latencies."
+        )
+    if growing:
+        yield (
+            f"A backlog was still growing or had not cleared at the end "
+            f"{in_runs(growing, settings)}, so longer runs may give higher latencies."
+        )
+    if short:
+        yield (
+            f"The latencies had not settled {in_runs(short, settings)}. These runs are too short "
+            "to show a steady state; make them longer, and give a warm-up."
+        )
+
+
+def _busiest(runs: Sequence[Outcome]) -> tuple[str, float]:
+    """Return the resource with the highest mean utilisation, and that utilisation."""
+    means: dict[str, float] = defaultdict(float)
+    for load in (each.load for each in runs if each.load is not None):
+        for resource, utilisation in load.utilisation.items():
+            means[resource] += utilisation / len(runs)
+    return max(means.items(), key=lambda item: item[1], default=("", 0.0))
+
+
+def _if_most(runs: Sequence[Outcome], applies: Callable[[Outcome], bool]) -> int:
+    """Return the number of runs to which something applies; 0 if that is less than half."""
+    count = sum(map(applies, runs))
+    return count if 2 * count >= len(runs) else 0
+
+
+def has_backlog(work: Client) -> bool:
+    """Return whether far more work was open at the end than on average, although none hung."""
+    if work.overdue or not work.throughput or work.latency.mean is None:
+        return False
+    seconds = work.finished / work.throughput
+    mean_open = work.throughput * work.latency.mean + work.in_flight * work.mean_age / seconds
+    is_large = work.in_flight > max(_GROWTH * mean_open, mean_open + _BY_CHANCE)
+    return is_large and work.mean_age > max(_OLD_BACKLOG * seconds, work.latency.mean / 2)

@@ -1,0 +1,131 @@
+"""Whether a figure of a run meets a limit. Objectives, `gate`, `find` and sweeps all ask here.
+
+A figure within its limit is not enough, because latencies and success rates look best when the
+worst work is missing from them. So the run must also support the figure.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from foundation_lab.formatting import number_text, share_text
+from foundation_lab.instants import equal
+from foundation_lab.recording.schema import Defect
+from foundation_lab.summary.requests import Client
+
+LEAST_SUCCESS: Final = 0.1
+"""The share of successful work below which its latency gets no verdict."""
+
+NOTABLE_SHARE: Final = 0.1
+"""The share of the work that a figure may leave out. The value is a convention; it is enough to
+hide all work beyond the true p90."""
+
+_MAJORITY: Final = 0.5
+
+_LAST_ARRIVALS: Final = 10
+"""The pieces of work that may arrive together just before the end, however short the run is."""
+
+
+class Reading(NamedTuple):
+    """A figure of one run, with all that decides whether the run supports it.
+
+    Attributes:
+        value: The figure, if the run has it.
+        work: The work that it describes, or else the main work of the run, if it has any.
+        defects: The bugs and violated rules of the run.
+        plural: The word for several pieces of that work.
+        is_success: Whether the figure is the success rate of that work.
+        quantile: If it is a latency of that work, its quantile; 0 for the mean.
+    """
+
+    value: float | None
+    work: Client | None = None
+    defects: Sequence[Defect] = ()
+    plural: str = "requests"
+    is_success: bool = False
+    quantile: float | None = None
+
+
+class Judgement(NamedTuple):
+    """Whether a limit is met, with the observed value or else the reason why there is none."""
+
+    met: bool
+    observed: float | None = None
+    undecided: str | None = None
+
+
+def judge(reading: Reading, at_least: float | None, at_most: float | None) -> Judgement:
+    """Return whether a figure meets its limits.
+
+    >>> judge(Reading(0.95), at_least=0.99, at_most=None)
+    Judgement(met=False, observed=0.95, undecided=None)
+    """
+    value, reason = reading.value, objection(reading)
+    if value is None:
+        return Judgement(met=False, undecided=reason or "no value")
+    is_met = is_within(value, at_least, at_most)
+    if reason and (is_met or _too_few_succeeded(reading)):
+        return Judgement(met=False, undecided=reason)
+    return Judgement(is_met, value)
+
+
+def is_within(value: float, at_least: float | None, at_most: float | None) -> bool:
+    """Return whether a value is within limits, apart from rounding."""
+
+    def is_at(limit: float) -> bool:
+        return math.isfinite(value) and equal(value, limit)
+
+    is_enough = at_least is None or value > at_least or is_at(at_least)
+    return is_enough and (at_most is None or value < at_most or is_at(at_most))
+
+
+def objection(reading: Reading) -> str | None:
+    """Return why a figure can meet no limit, whatever its value is; ``None`` if it can."""
+    work, plural = reading.work, reading.plural
+    if reading.defects:
+        is_violation = reading.defects[0].kind == "violation"
+        return "a rule was violated" if is_violation else "the model has a bug"
+    if work is None:
+        return None
+    if work.standstill is not None:
+        return f"{plural} {stood_still(work.standstill)}"
+    if not reading.is_success and reading.quantile is None:
+        return None
+    if not work.finished and not work.overdue:
+        return f"no {plural.removesuffix('s')} finished"
+    return _too_much_open(reading, work) or _too_few_succeeded(reading)
+
+
+def stood_still(since: float) -> str:
+    """Return the words for a standstill.
+
+    >>> stood_still(60.04)
+    'stood still from 60 s'
+    """
+    return f"stood still from {number_text(since)} s"
+
+
+def is_more_than(share: float, count: int, work: Client) -> bool:
+    """Return whether some open work is more than a share of all, and than the last arrivals."""
+    return count > share * work.started and count >= min(_LAST_ARRIVALS, work.started)
+
+
+def _too_much_open(reading: Reading, work: Client) -> str | None:
+    # Overdue work is slower than any that ended, so it may hold the whole of a high percentile.
+    if reading.quantile is not None:
+        tolerated = min(1 - reading.quantile, NOTABLE_SHARE)
+        if work.overdue > tolerated * (work.ok + work.overdue):
+            return f"too many {reading.plural} never ended"
+    is_mostly_open = is_more_than(_MAJORITY, work.in_flight - work.overdue, work)
+    if is_mostly_open or is_more_than(NOTABLE_SHARE, work.doubtful, work):
+        return f"too many {reading.plural} never ended"
+    return None
+
+
+def _too_few_succeeded(reading: Reading) -> str | None:
+    success = None if reading.work is None else reading.work.success
+    if reading.quantile is None or success is None or success >= LEAST_SUCCESS:
+        return None
+    return f"only {share_text(success)} succeeded" if success else "none succeeded"

@@ -1,0 +1,121 @@
+"""An experiment says when its figures depend on the length of its runs."""
+
+import polars as pl
+import pytest
+import simpy
+
+import foundation_lab as fl
+from foundation_lab import analytics, lab
+from foundation_lab.experiments.experiment import SameRuns
+
+KEEP = pytest.mark.parametrize("keep", ["events", "aggregates"])
+
+
+def queue(seed=1, load=0.5, keep="events", resource="backend"):
+    sim = fl.Simulation(seed, keep=keep)
+    slots = 1 if resource == "backend" else 1000
+    db = fl.Backend(sim, "db", concurrency=slots, service_time=fl.exponential(mean=load / 10))
+    if resource == "consumer":
+        jobs = fl.Queue(sim, "jobs")
+        fl.Consumer(sim, "worker", jobs, lambda message: db.request())
+        fl.Workload(sim, "web", fl.poisson(10), lambda: jobs.publish("job"))
+        return sim
+    lock = simpy.Resource(sim, 1 if resource == "own" else 1000)
+    pool = fl.ConnectionManager(sim, "pool", size=1) if resource == "pool" else None
+
+    def call():
+        with lock.request() as turn:
+            yield turn
+            yield from pool.call(db.request) if pool else db.request()
+
+    fl.Workload(sim, "web", fl.poisson(10), call)
+    return sim
+
+
+def cautions(until=60, **values):
+    return " ".join(lab.sweep(queue, seeds=4, until=until, overrides=values, workers=0).cautions)
+
+
+@KEEP
+@pytest.mark.parametrize(
+    ("resource", "name"), [("backend", "db"), ("pool", "pool"), ("consumer", "consumers of jobs")]
+)
+def test_saturated_resource_is_named_and_a_quiet_one_is_not(resource, name, keep):
+    assert f"The utilisation of {name} was 9" in cautions(load=1, keep=keep, resource=resource)
+    assert cautions(load=0.4, keep=keep, resource=resource) == ""
+
+
+@KEEP
+def test_backlog_at_an_own_resource_is_seen_to_grow(keep):
+    assert "still growing" in cautions(load=1.2, keep=keep, resource="own")
+
+
+@KEEP
+def test_busy_queue_needs_a_long_run(keep):
+    assert "too short" in cautions(load=0.75, keep=keep, until=30)
+    assert cautions(load=0.7, keep=keep, until=300) == ""
+
+
+@pytest.mark.parametrize(("load", "is_short"), [(0.9, True), (0.2, False)])
+def test_interval_of_a_percentile_says_if_its_series_is_too_short(load, is_short):
+    run = lab.run(queue, until=100, overrides={"load": load})
+    table = analytics.percentiles(run.requests, q=0.95, confidence=0.95)
+    assert ("too short" in table._repr_html_()) == is_short
+
+
+@pytest.mark.parametrize(
+    ("model", "values", "kind", "prefix"),
+    [
+        (queue, {}, "requests", ""),
+        ("first_run", {}, "requests", ""),
+        ("agents_vote", {}, "sessions", ""),
+        (queue, {"resource": "consumer"}, "messages", "jobs."),
+        (queue, {"resource": "consumer"}, "messages", "messages."),
+    ],
+)
+def test_figures_leave_out_the_warm_up(model, values, kind, prefix):
+    results = lab.sweep(model, seeds=1, until=40, warm_up="15s", overrides=values, workers=0)
+    later = results.recording(0).work(kind).filter(pl.col("time") >= 15)
+    durations = later.filter(outcome="ok")["duration"]
+    found = results.summary(f"{prefix}mean", f"{prefix}throughput")["estimate"].to_list()
+    assert found == pytest.approx([durations.mean(), len(later) / 25])
+    (outcome,) = results.runs[0].finished
+    assert sum(outcome.samples[f"{prefix}latency"].counts) == len(durations)
+
+
+def test_objectives_and_stored_runs_respect_the_warm_up(tmp_path):
+    changes = {
+        "faults": [{"kind": "outage", "service": "db", "start": 0, "duration": 0.01}],
+        "objectives": [{"client": "shop", "metric": "throughput", "at_least": 1}],
+    }
+    options = {"seeds": 1, "until": 4, "overrides": changes, "keep": "events", "out": tmp_path}
+    seen = set()
+    for warm_up in (None, 3):
+        verdicts = lab.gate("first_run", warm_up=warm_up, workers=0, **options)
+        (observed,) = verdicts.objectives[0].observations.values()
+        assert observed.value == verdicts.results.frame["throughput"].item()
+        seen.add(observed.value)
+    assert len(seen) == 2
+
+
+@pytest.mark.parametrize(
+    ("options", "remedy"),
+    [
+        ({"warm_up": 10}, "leaves nothing"),
+        ({"warm_up": -1}, "from 0"),
+        ({"warm_up": 1, "overrides": {"keep": "aggregates"}}, "keep='events'"),
+    ],
+)
+def test_warm_up_that_cannot_act_is_refused(options, remedy):
+    with pytest.raises(ValueError, match=remedy):
+        lab.sweep(queue, seeds=1, until=10, workers=0, **options)
+
+
+def test_nothing_is_significant_if_all_seeds_gave_the_same_run():
+    with pytest.warns(SameRuns):
+        results = lab.sweep(
+            lambda seed, load: queue(7, load), {"load": [0.2, 0.5]}, seeds=5, until=9, workers=0
+        )
+    assert not results.summary()["significant"].any()
+    assert "significant" not in results._repr_html_()
+    assert "load=0.5 is worse" in results.view().opening.sentence
