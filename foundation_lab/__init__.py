@@ -5,11 +5,20 @@ Public names are listed in `__init__.pyi` and loaded on first use, which keeps t
 
 import sys
 
+from foundation_lab import _repeats
 from foundation_lab._former_modules import FormerModules
 from foundation_lab._lazy_names import lazy_names
 
 __version__ = "0.4.0"
 
+
+def _twin_for_report(run):  # noqa: ANN001, ANN202  (`_repeats` has the types, which are slow to load)
+    from foundation_lab.experiments.replays.twins import twin_for_report  # noqa: PLC0415  (heavy)
+
+    return twin_for_report(run)
+
+
+_repeats.twin_for_report = _twin_for_report
 sys.meta_path.append(FormerModules())
 
 __getattr__, __dir__, __all__ = lazy_names(

@@ -411,7 +411,7 @@ def _print_summary(
 
     from foundation_lab.reporting.answer import answer
 
-    sentence = answer(evidence, summary).sentence
+    sentence = answer(evidence, summary).text
     if as_json:
         whole = {**msgspec.to_builtins(summary), "answer": sentence}
         print_json({**whole, "recording": _text(folder), "report": _text(page)})

@@ -5,6 +5,7 @@ from foundation_lab.analytics import Investigation as Investigation, investigate
 from foundation_lab.collecting import Collected as Collected, collect as collect
 from foundation_lab.experiments.forecasts.checked import Checked as Checked
 from foundation_lab.experiments.gating.gate import Verdicts as Verdicts, gate as gate
+from foundation_lab.experiments.replays.measuring import impact as impact
 from foundation_lab.experiments.results import Results as Results
 from foundation_lab.experiments.search import Found as Found, find as find
 from foundation_lab.experiments.sensitivity import sensitivity as sensitivity
@@ -29,5 +30,4 @@ from foundation_lab.lab.running import aggregate as aggregate, finish as finish,
 from foundation_lab.learning import Model as Model
 from foundation_lab.recording.aggregates.aggregates import Aggregates as Aggregates
 from foundation_lab.recording.recording import Recording as Recording
-from foundation_lab.reporting.impact.measuring import impact as impact
 from foundation_lab.reporting.impact.result import Impact as Impact

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import html
 import re
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
@@ -25,7 +26,7 @@ from foundation_lab.formatting import (
 from foundation_lab.recording import overview
 from foundation_lab.reporting.answer import Answer, answer
 from foundation_lab.reporting.of_agents.findings import key_figures
-from foundation_lab.reporting.palette import GREEN, RED
+from foundation_lab.reporting.palette import GREEN, GREY, RED
 from foundation_lab.reporting.tables import Table, tables
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
@@ -185,16 +186,22 @@ def _findings(recording: Recording) -> list[str]:
         is_quick = recording.counts.get("foundation.request.finished", 0) <= MOST_REQUESTS
         call = "lab.investigate(recording)" if recording.facts.files else "lab.report(run, path)"
         hint = f"With {len(recording):,} events, the answer takes a while: {call} gives it."
-        return [_figures(total(recording)) if is_quick else "", _note(hint)]
+        defects = [
+            _answer(Answer(each.text, is_trouble=True), RED) for each in recording.facts.defects
+        ]
+        return [*defects, _figures(total(recording)) if is_quick else "", _note(hint)]
     summary = summarise(recording)
     # To show a result must not run the user's code, which may have side effects.
-    found = answer(Evidence(recording, may_call_function=False), summary)
+    evidence = Evidence(recording, may_call_function=False)
+    found = answer(evidence, summary)
+    # Without a repeat, a fault that seems harmless may have done harm that only the report sees.
+    colour = RED if found.is_trouble else GREY if evidence.faults.obstacle else GREEN
     figures = [
         _figures(summary.requests),
         _figures_of_agents(recording, summary),
         *_main_tables(summary),
     ]
-    return [_answer(found), *figures, *_resources(recording, summary)]
+    return [_answer(found, colour), *figures, *_resources(recording, summary)]
 
 
 def _resources(recording: Recording, summary: Summary) -> list[str]:
@@ -203,17 +210,21 @@ def _resources(recording: Recording, summary: Summary) -> list[str]:
     return [] if view is None else [view.output(), *map(_note, summary.imported)]
 
 
-def _answer(found: Answer) -> str:
-    bar = f"border-left:4px solid {RED if found.is_trouble else GREEN}"
+def _answer(found: Answer, colour: str) -> str:
+    bar = f"border-left:4px solid {colour}"
     style = f"{bar};padding:2px 10px;margin:8px 0;max-width:60em;font-size:110%"
-    return f'<div style="{style}">{"<br>".join(map(_safe, found.lines))}</div>'
+    text = f'<div style="{style}">{"<br>".join(map(_safe, found.lines))}</div>'
+    if not found.table:
+        return text
+    headings, *rows = found.table
+    return text + _grid([Column(each, "text") for each in headings], rows, set(), longest=None)
 
 
 def _figures(requests: Client) -> str:
-    if not requests.finished:
+    if not (judged := requests.finished + requests.overdue):
         return ""
     figures = {
-        "requests": number_text(requests.finished),
+        "requests": number_text(judged),
         "succeeded": share_text(requests.success),
         "per second": number_text(requests.throughput),
     }
@@ -276,7 +287,12 @@ def _table(table: Table, names: Sequence[str] | None) -> str:
     return grid + (_note(f"and {hidden:,} more in the report") if hidden else "")
 
 
-def _grid(columns: Sequence[Column], rows: Iterable[Sequence[Any] | None], right: set[str]) -> str:
+def _grid(
+    columns: Sequence[Column],
+    rows: Iterable[Sequence[Any] | None],
+    right: set[str],
+    longest: int | None = _LONGEST_TEXT,
+) -> str:
     """Return a table; the columns in `right` are aligned to the right, and ``None`` is a gap."""
     alignments = ("right;white-space:nowrap" if each.name in right else "left" for each in columns)
     # The padding is that of Jupyter; other front ends, such as marimo, give cells none.
@@ -287,7 +303,10 @@ def _grid(columns: Sequence[Column], rows: Iterable[Sequence[Any] | None], right
         return "".join(f'<{tag} style="{style}">{_safe(text)}</{tag}>' for style, text in cells)
 
     head = line("th", (each.name for each in columns))
-    texts = (["…"] * len(columns) if row is None else map(_text, row, columns) for row in rows)
+    texts = (
+        ["…"] * len(columns) if row is None else map(partial(_text, longest=longest), row, columns)
+        for row in rows
+    )
     body = "".join(f"<tr>{line('td', each)}</tr>" for each in texts)
     return (
         '<div style="overflow-x:auto"><table style="margin:8px 0 4px;table-layout:auto">'
@@ -306,10 +325,10 @@ def _is_measure(name: str, dtype: pl.DataType) -> bool:
     return dtype.is_float() or (dtype.is_integer() and name == "count")
 
 
-def _text(value: Any, column: Column) -> str:
+def _text(value: Any, column: Column, longest: int | None) -> str:
     is_moment = column.kind == "text" and column.name in _MOMENTS and isinstance(value, float)
     text = f"{value:,.3f}" if is_moment else cell_text(value, column.kind)
-    return text if len(text) <= _LONGEST_TEXT else f"{text[: _LONGEST_TEXT - 1]}…"
+    return text if longest is None or len(text) <= longest else f"{text[: longest - 1]}…"
 
 
 def _folded(heading: str, content: str) -> str:

@@ -113,15 +113,17 @@ def write_report(
     """Write a report on a recording, a sweep or a comparison, as HTML, as PDF or for Excel.
 
     The report of a sweep, or of the result of `analytics.what_changed`, begins with a verdict in
-    plain words. That of a simulation, which may be partial or empty, opens with what each injected
-    fault did. To measure that, it repeats a short run as `lab.impact` does, and thus calls its
-    model function; otherwise it compares the periods before, during and after each fault. Without a
+    plain words. That of a simulation, which may be partial or empty, opens with its defects and
+    with what its faults did. To measure that, it repeats a short run once without any fault, and
+    thus calls its model function; otherwise it gives the figures during the faults. Without a
     fault, it gives the figures and the slowest period. The report of an import opens with the worst
     incident that `analytics.investigate` finds. Both name further trouble, such as failures,
     hanging requests, failed agent sessions, missed objectives and alerts.
 
-    The key figures and one picture of the main work (see `Recording.work`) complete the first
-    screen. Next come further findings, such as a trend or a correlation; the incidents of an
+    The key figures and one picture of the most harmed work, or else of the main work, complete the
+    first screen.
+
+    Next come further findings, such as a trend or a correlation; the incidents of an
     import; your own sections; tables; the services over time, the charts of components, and the
     slowest requests. Everything else is in a folded appendix. The page is readable without
     JavaScript. A click on an incident selects its period. To see a chart's values, hover over it or
@@ -307,7 +309,7 @@ def _workbook(
     if summary.run.status != "complete":
         cautions.append("This recording is partial.")
     rows = [
-        ("What went wrong" if found.is_trouble else "What happened", found.sentence),
+        ("What went wrong" if found.is_trouble else "What happened", found.text),
         *(("Caution", text) for text in cautions),
         *reasons(evidence, summary),
         *((each.name, f"{each.value} ({each.detail})") for each in _cards(evidence, summary)),
@@ -499,6 +501,12 @@ def _picture(evidence: Evidence, clock: Clock) -> list[Section]:
     work = evidence.work
     if evidence.is_searched and evidence.found.backlog is not None:  # requests may show nothing
         work = MESSAGES, evidence.imported_messages
+    for worst in evidence.faults.harms[:1]:
+        kind = worst.pair.kind
+        is_other_work = (work is None or kind != work[0]) and kind != RESOURCE_USES
+        if is_other_work and not worst.of_kind.after.is_open.all():
+            ended = work_named(evidence.recording, kind.name).timings
+            return [_drawn("overview", overview(evidence.recording, kind, ended), evidence, clock)]
     if work is None or work[0].name in {SESSIONS.name, RESOURCE_USES.name}:
         return []
     return [_drawn("overview", overview(evidence.recording, *work), evidence, clock)]
@@ -583,13 +591,17 @@ def _cards_of_work(
         rate = (
             f"in the sample; about {number_text(whole.total / share / seconds)} per second in all"
         )
-    if unfinished := summary.requests.in_flight if kind == REQUESTS else len(work.unfinished):
-        rate += f"; {unfinished:,} more had not ended"
-    cards = [Card(kind.plural[0].upper() + kind.plural[1:], f"{whole.total:,}", rate)]
-    success, failed = share_text(1 - whole.errors), round(whole.errors * whole.total)
+    overdue = len(work.overdue)
+    unfinished = summary.requests.in_flight if kind == REQUESTS else len(work.unfinished)
+    if unfinished > overdue:
+        rate += f"; {unfinished - overdue:,} more had not ended"
+    total, failed = whole.total + overdue, round(whole.errors * whole.total)
+    lost = (failed + overdue) / total
+    success = share_text(1 - lost)
+    cards = [Card(kind.plural[0].upper() + kind.plural[1:], f"{total:,}", rate)]
     if work.has_outcomes:
-        is_bad = whole.errors > USUAL_FAILURES
-        cards.append(Card("Success rate", success, f"{failed:,} failed", is_bad))
+        losses = f"{failed:,} failed" + (f", {overdue:,} never ended" if overdue else "")
+        cards.append(Card("Success rate", success, losses, lost > USUAL_FAILURES or overdue > 0))
 
     usual = evidence.found.before if evidence.is_searched and kind == REQUESTS else Requests()
     for name, value, normal in (("p50", whole.p50, usual.p50), ("p99", whole.p99, usual.p99)):
@@ -599,7 +611,7 @@ def _cards_of_work(
             detail = (
                 f"no {kind.noun} succeeded" if failed == whole.total else "no durations recorded"
             )
-        elif 1 - whole.errors < LEAST_SUCCESS:
+        elif 1 - lost < LEAST_SUCCESS:
             detail += f"; only {success} succeeded"
         elif normal is not None:
             detail += f"; {duration_text(normal)} at normal times"

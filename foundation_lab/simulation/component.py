@@ -80,6 +80,7 @@ class FaultLedger:
         self._numbers: dict[str, int] = {}
         self._planned_with: dict[str, tuple[str, ...]] = {}
         self._left_out: str | None = None
+        self._leaves_all_out = False
 
     def plan_id(self, kind: str, name: str, when: str) -> str:
         """Return a new unique id for a planned fault."""
@@ -102,9 +103,17 @@ class FaultLedger:
         """Keep a fault from beginning on any of its targets; all ids and streams stay the same."""
         self._left_out = plan
 
+    def leave_all_out(self) -> None:
+        """Keep every fault from beginning, also those that are planned later."""
+        self._leaves_all_out = True
+
+    def is_left_out(self, plan: str) -> bool:
+        """Return whether a plan does not begin."""
+        return self._leaves_all_out or plan in self.left_out
+
     @property
     def left_out(self) -> tuple[str, ...]:
-        """The plans that do not begin."""
+        """The plans of the fault that was given to `leave_out`."""
         if self._left_out is None:
             return ()
         return self._planned_with.get(self._left_out, (self._left_out,))

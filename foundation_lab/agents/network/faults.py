@@ -220,7 +220,7 @@ class Disturbances:
         self._emit_change(before, None)
 
     def _is_on(self, fault: _Disturbance | None) -> TypeGuard[_Disturbance]:
-        return fault is not None and fault.fault_id not in self._sim.faults.left_out
+        return fault is not None and not self._sim.faults.is_left_out(fault.fault_id)
 
     def _identity(self, kind: str) -> dict[str, Any]:
         return {

@@ -14,8 +14,10 @@ from foundation_lab._guesses import explains_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.changes import significance
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure, cells_of
-from foundation_lab.analytics.changes.result import Change, Changes
+from foundation_lab.analytics.changes.of_runs import TwoRuns, merged
+from foundation_lab.analytics.changes.result import GROSS_MOVE, Change, Changes
 from foundation_lab.analytics.changes.search import LEAST_RATIO, MAX_CONDITIONS, Estimate, Search
+from foundation_lab.analytics.changes.settings import replay_of
 from foundation_lab.analytics.changes.sides import AFTER, BEFORE, NAMES, Sides, sides_of
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.formatting import share_text
@@ -64,6 +66,16 @@ def what_changed(
     one of 100. Traffic changes with the time of day, so gate a deployment on `regressions` and
     `undecided`.
 
+    Of two simulations, every kind of work is compared, and the noise is that of the calmer run.
+    Swapping them turns each harm into a cure, and nothing is `undecided`. If they have the same
+    seed, the verdict names the change, and states a fact of that seed. Three more findings occur:
+
+    | finding | part of | compares |
+    |---|---|---|
+    | `unfinished` | `errors` | the share of the work that is overdue at the end |
+    | `wait` | `latency` | the mean wait, in which open work counts with its age |
+    | `begun` | `traffic` | the rate of work that stopped, or that a fault held back |
+
     Args:
         before: A recording, or a frame of polars or pandas with a row for each request: `duration`
             (s) or `outcome`, and `time`, without which the order of the rows counts. Routes come
@@ -89,13 +101,61 @@ def what_changed(
         route = /pay: latency ×3 (3 to 3), median 300 ms instead of 100 ms in 100 requests.
     """
     wanted = _measures(measures)
-    error_rate = (1 - require_confidence(confidence)) / len(wanted)
-    sides = sides_of(before, after, by)
-    comparison = _Comparison(sides, cells_of(sides), error_rate)
-    for measure in wanted:
-        comparison.add(measure)
-    found = comparison.result()
+    confidence = require_confidence(confidence)
+    if _is_whole_run(before) and _is_whole_run(after):
+        return _of_runs(before, after, by, wanted, confidence)
+    found = _searched(sides_of(before, after, by), wanted, confidence)
     return replace(found, notes=(*found.notes, *_on_other_work(before, after)))
+
+
+def _is_whole_run(side: object) -> bool:
+    return isinstance(side, Recording) and not side.facts.files and not side.facts.since
+
+
+def _searched(
+    sides: Sides, measures: list[Measure], confidence: float, *, mirror: bool = False
+) -> Changes:
+    """Return the result of the search; with `mirror`, that of the swapped sides, turned back."""
+    sides = sides.swapped() if mirror else sides
+    comparison = _Comparison(
+        sides, cells_of(sides), (1 - confidence) / len(measures), mirror=mirror
+    )
+    for measure in measures:
+        comparison.add(measure)
+    return comparison.result()
+
+
+def _of_runs(
+    before: Recording,
+    after: Recording,
+    by: str | Sequence[str] | None,
+    measures: list[Measure],
+    confidence: float,
+) -> Changes:
+    """Compare all work of two runs; the search adds slices and the tail of the main kind."""
+    runs = TwoRuns(before, after, confidence)
+    found = list(runs.findings(measures, by_group=by is None))
+    if runs.pairs and found and not all(map(runs.has_ended_main_work, (BEFORE, AFTER))):
+        main = runs.pairs[0]
+        searched = Changes(
+            (), (), (), (len(main.before), len(main.after)), (), (), (), main.kind.noun
+        )
+    else:  # the search takes its baseline from the first side, which must be the calmer run
+        sides = sides_of(before, after, by)
+        searched = _searched(sides, measures, confidence, mirror=sides.calmer == AFTER)
+    findings = merged(found, searched)
+    return replace(
+        searched,
+        findings=findings,
+        undecided=(),
+        measures=tuple(measures)
+        if findings and not {"latency", "errors"} & {*searched.measures}
+        else searched.measures,
+        notes=(*searched.notes, *runs.note_on_other_work(searched.noun)),
+        replay=replay_of(
+            before.facts, after.facts, differs=any(each.differs for each in runs.pairs)
+        ),
+    )
 
 
 def _on_other_work(before: object, after: object) -> list[str]:
@@ -126,7 +186,9 @@ def _on_samples(before: float, after: float) -> list[str]:
 class _Comparison:
     """Collects the findings and notes of one measure after another."""
 
-    def __init__(self, sides: Sides, cells: Cells, error_rate: float) -> None:
+    def __init__(self, sides: Sides, cells: Cells, error_rate: float, *, mirror: bool) -> None:
+        self._mirror = mirror
+        self._later = BEFORE if mirror else AFTER
         self._sides, self._cells, self._error_rate = sides, cells, error_rate
         self._everything = np.ones(len(cells.block), dtype=bool)
         self._steady_latency = self._everything
@@ -173,11 +235,15 @@ class _Comparison:
     def result(self) -> Changes:
         """Return what was found."""
         counts = np.bincount(self._sides.side).tolist()
+        findings, undecided, overall = (
+            tuple(map(_mirrored, each) if self._mirror else each)
+            for each in (self._findings, self._undecided, self._overall)
+        )
         return Changes(
-            findings=tuple(sorted(self._findings, key=lambda each: not each.is_regression)),
-            undecided=tuple(self._undecided),
-            overall=tuple(self._overall),
-            requests=(counts[BEFORE], counts[AFTER]),
+            findings=tuple(sorted(findings, key=lambda each: not each.is_regression)),
+            undecided=undecided,
+            overall=overall,
+            requests=(counts[1 - self._later], counts[self._later]),
             private_columns=self._sides.private,
             measures=tuple(self._measures),
             columns=tuple(self._cells.columns),
@@ -190,10 +256,11 @@ class _Comparison:
         return f"{'all' if left.all() else 'the other'} {self._sides.noun}s"
 
     def _add_bursts(self, measure: Measure, estimate: Estimate) -> None:
-        """Leave a share undecided if it is far above that of even the worst earlier block."""
+        """Leave a share undecided if it rose grossly, or far above even the worst earlier block."""
         change = self._described(measure, estimate)
         worst = np.nanmax(change.blocks["slice"].to_numpy()[:BLOCKS])
-        if change.after > LEAST_RATIO[measure] * worst:
+        is_gross = measure == "errors" and change.after - change.before > GROSS_MOVE
+        if is_gross or change.after > LEAST_RATIO[measure] * worst:
             self._undecided.append(change)
 
     def _note_new_routes(self) -> None:
@@ -239,7 +306,7 @@ class _Comparison:
                 ratio=math.exp(test.effect[0]),
                 low=low,
                 high=high,
-                requests=int(counts[AFTER].sum()),
+                requests=int(counts[self._later].sum()),
                 blocks=_blocks(rates.ravel(), np.full(2 * BLOCKS, np.nan), self._middles("rate")),
             )
         )
@@ -266,7 +333,9 @@ class _Comparison:
             ratio=estimate.ratio,
             low=estimate.low,
             high=estimate.high,
-            requests=int(self._cells.sums[measure][0, estimate.cells & is_later].sum()),
+            requests=int(
+                self._cells.sums[measure][0, estimate.cells & (is_later == self._later)].sum()
+            ),
             same_as=self._same_as(estimate) if conditions else (),
             blocks=_blocks(inside, others, self._middles(measure)),
         )
@@ -319,6 +388,24 @@ class _Comparison:
             if is_other and shared[code] > _SAME * either:
                 same.append(f"{name} = {column.values[code]}")
         return tuple(same)
+
+
+def _mirrored(change: Change) -> Change:
+    """Return a change as it is seen from its later side."""
+    with np.errstate(divide="ignore"):
+        low, ratio, high = (1 / np.array([change.high, change.ratio, change.low])).tolist()
+    values = (
+        np.roll(change.blocks[each].to_numpy(), BLOCKS) for each in ("slice", "others", "time")
+    )
+    return replace(
+        change,
+        before=change.after,
+        after=change.before,
+        ratio=ratio,
+        low=low,
+        high=high,
+        blocks=_blocks(*values),
+    )
 
 
 def _blocks(inside: np.ndarray, others: np.ndarray, times: np.ndarray) -> pl.DataFrame:

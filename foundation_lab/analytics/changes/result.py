@@ -11,12 +11,16 @@ from typing import Final, Literal
 import polars as pl
 
 from foundation_lab.analytics.changes.search import LEAST_RATIO
+from foundation_lab.analytics.changes.settings import Replay
 from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.analytics.display import Redirecting
 from foundation_lab.formatting import duration_text, share_text
 
 _FEW_FAILURES: Final = 0.01
 """A share of failures that is not worth a sentence while it may be chance."""
+
+GROSS_MOVE: Final = 0.2
+"""If the share of failures moves by more, that is stated, however much it varies over time."""
 
 _TABLE: Final = {
     "measure": pl.String(),
@@ -33,7 +37,8 @@ class Change:
 
     Attributes:
         measure: ``latency``, ``tail``, ``errors``, ``traffic`` (the share of all requests) or
-            ``rate`` (requests per second).
+            ``rate`` (requests per second); for simulations also ``unfinished``, ``wait`` or
+            ``begun``, which `what_changed` describes.
         slice: The conditions in words, or ``all requests``, or ``the other requests``.
         conditions: The value that the slice has in each of its columns.
         before: The median in seconds, the share, or the rate. For a new value, such as a version,
@@ -50,7 +55,7 @@ class Change:
         in_model_time: Whether the times are those of a SimPy model, and not seconds.
     """
 
-    measure: Literal["latency", "tail", "errors", "traffic", "rate"]
+    measure: Literal["latency", "tail", "errors", "traffic", "rate", "unfinished", "wait", "begun"]
     slice: str
     conditions: Mapping[str, str]
     before: float
@@ -66,8 +71,10 @@ class Change:
 
     @property
     def is_regression(self) -> bool:
-        """Whether requests became slower or fail more often; traffic never counts."""
-        return self.measure in {"latency", "tail", "errors"} and self.ratio > 1
+        """Whether work became slower, fails, hangs or no longer begins; traffic never counts."""
+        if self.measure == "begun":
+            return self.ratio < 1
+        return self.measure not in {"traffic", "rate"} and self.ratio > 1
 
     @property
     def summary(self) -> str:
@@ -80,17 +87,32 @@ class Change:
             "errors": f"failures {self._factor()}, {values} of {count}",
             "traffic": f"share of traffic {self._factor()}, {values}, {count}",
             "rate": f"rate {self._factor()}, {values}",
+            "unfinished": f"{values} of {count} never ended",
+            "wait": f"mean wait {self._factor()}, {values} in {count}",
+            "begun": f"work begun {self._factor()}, {values}",
         }[self.measure]
 
     def __str__(self) -> str:
         same = f" (the same {self.noun}s as {' or '.join(self.same_as)})" if self.same_as else ""
         return f"{self.slice}{same}: {self.summary}."
 
+    @property
+    def _hides_in_median(self) -> bool:
+        """Whether latency changed for so few requests that medians show less than half of it."""
+        if self.measure != "latency":
+            return False
+        halfway = self.before * math.sqrt(self.ratio)
+        return self.after <= halfway if self.ratio > 1 else self.after >= halfway
+
+    @property
+    def _is_gross(self) -> bool:
+        return self.measure == "errors" and abs(self.after - self.before) > GROSS_MOVE
+
     def _text(self, value: float) -> str:
         """Return a value of the measure with its unit."""
-        if self.measure == "rate":
+        if self.measure in {"rate", "begun"}:
             return _number(value) + (" per unit of model time" if self.in_model_time else "/s")
-        if self.measure != "latency":
+        if self.measure not in {"latency", "wait"}:
             return share_text(value)
         return f"{_number(value)} units" if self.in_model_time else duration_text(value)
 
@@ -115,6 +137,7 @@ class Changes(Redirecting):
         notes: What could not be compared.
         noun: As in `Change`.
         private_columns: The columns that are not known labels; pages and figures hide their values.
+        replay: For two simulations with the same seed: that seed, and what was changed.
     """
 
     findings: tuple[Change, ...]
@@ -126,20 +149,27 @@ class Changes(Redirecting):
     notes: tuple[str, ...]
     noun: str = "request"
     private_columns: tuple[str, ...] = field(default=(), kw_only=True)
+    replay: Replay | None = field(default=None, kw_only=True)
 
     @property
     def regressions(self) -> tuple[Change, ...]:
-        """The findings in which requests became slower or fail more often."""
+        """The findings in which work became slower, fails, hangs or no longer begins."""
         return tuple(each for each in self.findings if each.is_regression)
 
     @property
     def _doubtful(self) -> list[Change]:
-        """The rise of all failures, if it is large, may be chance, and nothing else names it."""
-        if any(each.measure == "errors" for each in (*self.findings, *self.undecided)):
+        """The change of all failures, if it is large, may be chance, and nothing else names it."""
+        if self.replay or any(
+            each.measure == "errors" for each in (*self.findings, *self.undecided)
+        ):
             return []
         failures = [each for each in self.overall if each.measure == "errors"]
         least = LEAST_RATIO["errors"]
-        return [each for each in failures if each.after > least * each.before + _FEW_FAILURES]
+        return [
+            each
+            for each in failures
+            if each.after > least * each.before + _FEW_FAILURES or each._is_gross
+        ]
 
     @property
     def table(self) -> pl.DataFrame:
@@ -155,13 +185,13 @@ class Changes(Redirecting):
             return list(self.notes)
         lines = [str(each) for each in self.findings]
         lines += [_undecided_text(each) for each in self.undecided]
-        if lines:
+        if lines or any(each._is_gross for each in self._doubtful):
             lines += [
                 f"{share_text(each.after)} of {each.slice} failed instead of "
                 f"{share_text(each.before)}, but failures vary as much over time."
                 for each in self._doubtful
             ]
-        else:
+        elif self.replay is None:
             lines = [f"No group of {self.noun}s changed by more than it varies over time."]
             lines += [
                 f"For all {self.noun}s: {each.summary}."
@@ -175,9 +205,10 @@ class Changes(Redirecting):
         return [*lines, *self.notes, basis]
 
     def __repr__(self) -> str:
+        opening = [verdict(self)] if self.replay and self.measures else []
         return "\n".join(
             "".join(each if each.isprintable() else repr(each)[1:-1] for each in line)
-            for line in self.sentences
+            for line in [*opening, *self.sentences]
         )
 
     def _repr_html_(self) -> str:

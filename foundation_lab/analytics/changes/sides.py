@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 import numpy as np
@@ -91,6 +91,32 @@ class Sides:
     sample_rates: tuple[float, float]
     noun: str = "request"
     in_model_time: bool = False
+
+    @property
+    def calmer(self) -> int:
+        """The side with the lower share of failures, or else with the shorter durations."""
+
+        def trouble(side: int) -> tuple[float, float, int]:
+            is_own = self.side == side
+            failures = 0.0 if self.failed is None else self.failed[is_own].mean()
+            return failures, np.nan_to_num(self.duration[is_own]).mean(), is_own.sum()
+
+        return min((BEFORE, AFTER), key=trouble)
+
+    def swapped(self) -> Sides:
+        """Return the same requests with the later side first."""
+        order = np.argsort(-self.side, kind="stable")
+        return replace(
+            self,
+            side=AFTER - self.side[order],
+            duration=self.duration[order],
+            failed=None if self.failed is None else self.failed[order],
+            labels=self.labels.select(pl.all().gather(order)),
+            strata=self.strata.select(pl.all().gather(order)),
+            times=self.times and self.times[::-1],
+            shared_times=self.shared_times and self.shared_times[::-1],
+            sample_rates=self.sample_rates[::-1],
+        )
 
 
 def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:

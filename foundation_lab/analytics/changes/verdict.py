@@ -8,6 +8,7 @@ from foundation_lab.formatting import count_text, value_text
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.changes.result import Change, Changes
+    from foundation_lab.analytics.changes.settings import Replay
 
 _NAMED: Final = 3
 """The findings that the verdict describes, so that it stays short. The evidence has all of them."""
@@ -18,6 +19,9 @@ _VERBS: Final = {
     "errors": ("failed less often", "failed more often"),
     "traffic": ("became a smaller share of the traffic", "became a larger share of the traffic"),
     "rate": ("arrived less often", "arrived more often"),
+    "unfinished": ("hung less often", "hung more often"),
+    "wait": ("waited less", "waited longer"),
+    "begun": ("began less often", "began more often"),
 }
 """By measure: the words for a fall and for a rise."""
 
@@ -26,40 +30,68 @@ def verdict(result: Changes) -> str:
     """Return the main findings without factors and intervals."""
     if not result.measures:
         return " ".join(["The two sides cannot be compared.", *result.notes])
-    sentences = [_finding(each) for each in result.findings[:_NAMED]]
-    if others := result.findings[_NAMED:]:
+    with_mean = {each.slice for each in result.findings if each.measure == "wait"}
+    shown = [
+        each for each in result.findings if not (each._hides_in_median and each.slice in with_mean)
+    ]
+    if result.replay is not None:  # a cure must not stand behind its small side effect
+        shown.sort(key=lambda each: not each._is_gross)
+    sentences = [_finding(each) for each in shown[:_NAMED]]
+    if others := shown[_NAMED:]:
         sentences.append(f"The evidence has {count_text(len(others), 'further change')}.")
+    if result.replay is not None:
+        return _of_replay(result, result.replay, sentences)
     doubt = "That came in a few bursts, so it may be chance."
     sentences += [f"{_finding(each)} {doubt}" for each in result.undecided[:_NAMED]]
-    if sentences:
+    if sentences or any(each._is_gross for each in result._doubtful):
         sentences += [f"{_finding(each)} That may be chance." for each in result._doubtful]
         return " ".join(sentences)
-    differing = [each for each in result.overall if len(set(_values(each))) > 1]
-    if not differing:
+    if not (figures := _overall_figures(result, "; ")):
         return "Nothing changed clearly."
-    figures = "; ".join(map(_figures, differing))
     return (
         f"Nothing changed clearly: {figures}. "
         f"The {result.noun}s vary as much over time, so this may be chance."
     )
 
 
+def _of_replay(result: Changes, replay: Replay, findings: list[str]) -> str:
+    """Return the verdict on two runs with the same seed, whose differences are facts of it."""
+    if findings:
+        text = " ".join(findings)
+    elif not replay.differs:
+        text = "All work went exactly as before."
+    else:
+        figures = _overall_figures(result, ", and ")
+        text = f"No difference stands out{': ' if figures else ''}{figures}."
+    if replay.change:
+        text = f"With {replay.change}, {text[0].lower()}{text[1:]}"
+    return f"{text} This holds for seed {replay.seed}; a sweep shows other seeds."
+
+
+def _overall_figures(result: Changes, separator: str) -> str:
+    return separator.join(_figures(each) for each in result.overall if len(set(_values(each))) > 1)
+
+
 def _finding(change: Change) -> str:
     subject = change.slice.removeprefix("all ").capitalize()
     if change.conditions:
         subject = f"{change.noun.capitalize()}s with {change.slice}"
-    return f"{subject} {_VERBS[change.measure][change.ratio > 1]}: {_figures(change)}."
+    figures = _figures(change)
+    if change._hides_in_median:
+        figures = f"their geometric mean is {change.ratio:.2g} times the earlier one"
+    return f"{subject} {_VERBS[change.measure][change.ratio > 1]}: {figures}."
 
 
 def _figures(change: Change) -> str:
     before, after = _values(change)
     if change.measure == "latency":
         return f"the median latency is {after} instead of {before}"
-    return f"{after}{' failed' * (change.measure == 'errors')} instead of {before}"
+    words = {"errors": " failed", "unfinished": " never ended", "wait": " on average"}
+    return f"{after}{words.get(change.measure, '')} instead of {before}"
 
 
 def _values(change: Change) -> tuple[str, str]:
-    if change.measure == "rate":
+    if change.measure in {"rate", "begun"}:
         rates = change.before, change.after
         before, after = (value_text(each, is_seconds=False) for each in rates)
         return before, f"{after} per {'unit of model time' if change.in_model_time else 'second'}"

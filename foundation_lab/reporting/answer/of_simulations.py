@@ -1,4 +1,4 @@
-"""The answer on a simulation: what each injected fault did, or else the figures.
+"""The answer on a simulation: its defects, and what its faults did, or else the figures.
 
 Nothing is searched for. Without a fault, a slow period may be a cold cache, a batch job or chance,
 so it is described, and not called trouble.
@@ -8,20 +8,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-import polars as pl
-
-from foundation_lab.formatting import duration_text
+from foundation_lab.analytics.replays.periods import overlaps_any
 from foundation_lab.recording.work.kinds import (
-    KINDS,
-    MESSAGES,
     MODEL_CALLS,
     REQUESTS,
     SESSIONS,
     work_named,
-    work_of,
 )
+from foundation_lab.reporting.answer import of_faults
 from foundation_lab.reporting.answer.slowest_period import slowest_period
-from foundation_lab.reporting.answer.trouble import other_trouble
+from foundation_lab.reporting.answer.trouble import grave_trouble, other_trouble, overdue_work
 from foundation_lab.reporting.answer.wording import Answer, Line, as_sentence
 from foundation_lab.reporting.answer.work import (
     USUAL_FAILURES,
@@ -31,58 +27,65 @@ from foundation_lab.reporting.answer.work import (
     latencies,
     overall,
     rise,
-    slowest_within,
 )
-from foundation_lab.reporting.impact.periods import overlaps_any
+from foundation_lab.reporting.impact.faults import joined
 from foundation_lab.reporting.of_agents.idle_agents import silence
 from foundation_lab.summary import bottleneck
 
 if TYPE_CHECKING:
-    from foundation_lab.reporting.impact.account import Account
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.summary import Summary
 
-_MOST_FAULTS: Final = 4
-"""The number of faults whose sentences leave room for the picture on the first screen."""
+_MOST_DEFECTS: Final = 2
+"""The defects that open the answer. The findings list the others."""
 
 _STATED_BY_AGENTS: Final = {SESSIONS.name, MODEL_CALLS.name}
 """The kinds of work whose failures `other_trouble` describes, with their reasons."""
 
 
 def answer(evidence: Evidence, summary: Summary) -> Answer:
-    """Return a line for each fault and one for other trouble, or else the figures of the run."""
-    faults = evidence.faults.accounts
-    trouble = _failures_beside_faults(evidence, summary) + _left_unfinished(evidence)
-    trouble += other_trouble(evidence, summary)
-    is_trouble = bool(trouble) or any(each.is_trouble for each in faults)
-    lines = _on_faults(evidence)
+    """Return the defects of a run, what its faults did, and other trouble or else its figures."""
+    faults, clock = evidence.faults, evidence.recording.clock
+    opening = [each.text for each in evidence.recording.facts.defects[:_MOST_DEFECTS]]
+    opening += _sentence(grave_trouble(evidence, summary))
+    trouble = _unexplained_trouble(evidence, summary)
+    anyway, has_losses = (
+        of_faults.trouble_without_faults(faults.twin.ledger) if faults.twin else ([], False)
+    )
+    is_trouble = bool(opening or faults.harms or trouble or has_losses)
 
     if _is_about_a_model(summary):
         finding, has_backlog = bottleneck.finding(summary)
-        lines.append(as_sentence("; ".join([*trouble, *rise(evidence), finding])))
-        return Answer("\n".join(lines), is_trouble or has_backlog)
-    if not faults:
-        return Answer(_without_faults(evidence, trouble), is_trouble)
-    if any(each.is_trouble for each in faults):
-        lines += [f"Also: {'; '.join(trouble)}."] if trouble else []
-    elif clauses := [*trouble, *_figures(evidence)]:  # trouble stands before harmless faults
-        lines.insert(0 if trouble else len(lines), as_sentence("; ".join(clauses)))
-    return Answer("\n".join(lines), is_trouble)
+        rest = [as_sentence(each) for each in (*trouble, *rise(evidence), finding)]
+        is_trouble = is_trouble or has_backlog
+    elif not faults.findings:
+        rest = _without_faults(evidence, trouble, is_broken=bool(opening))
+    elif is_trouble or anyway:
+        rest = _sentence(trouble + ([] if faults.twin else rise(evidence)))
+    else:
+        rest = _sentence(_figures(evidence))
+    lines = [" ".join([*anyway, *rest])]
+    if faults.findings:
+        # The worst comes first, and trouble in the whole run is worse than a slight fault.
+        is_slight = not faults.harms or (bool(anyway) and faults.harms[0].severity < USUAL_FAILURES)
+        comes_second = is_slight and bool(anyway or trouble)
+        lines.insert(comes_second, of_faults.worst_episode(faults, clock))
+    if faults.obstacle:
+        lines.append(f"These figures come from this run alone, because {faults.obstacle}.")
+    text = "\n".join(filter(None, [*opening, *lines]))
+    return Answer(text, is_trouble, of_faults.other_episodes(faults, clock))
 
 
 def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
-    """Return the faults that the answer has no room for, the errors, and the slowest request."""
-    faults, lines = evidence.faults, []
-    if further := [each for each in faults.accounts if each not in _most_harmful(evidence)]:
-        lines.append(("Other faults", "\n".join(each.sentence for each in further)))
+    """Return what the answer has no room for, the errors, and the slowest request."""
+    lines = of_faults.reasons(evidence.faults, evidence.recording.clock)
+    if further := evidence.recording.facts.defects[_MOST_DEFECTS:]:
+        lines.insert(0, ("Other defects", "\n".join(each.text for each in further)))
     if _is_about_a_model(summary):
         return [*lines, *bottleneck.evidence(summary)]
     lines += errors(evidence, evidence.requests) if len(evidence.requests) else []
     for slowest in evidence.examples[:1]:
         lines += described(slowest, "Slowest request", evidence.recording.clock)
-    if faults.accounts and faults.obstacle is None and evidence.main_work is not None:
-        method = "The run was repeated without each fault, with the same seed and the other faults."
-        lines.append(("Basis", f'{method} Figures after "instead of" are those of that repeat.'))
     if evidence.weight > 1:
         share = f"one request in {evidence.weight:,}"
         lines.append(("Sample", f"The calls between services come from {share}."))
@@ -95,22 +98,26 @@ def _is_about_a_model(summary: Summary) -> bool:
     return summary.run.is_simpy_model or has_only_resources
 
 
-def _on_faults(evidence: Evidence) -> list[str]:
-    """Return a sentence for each of the most harmful faults, and any limits of these sentences."""
-    faults, shown = evidence.faults, _most_harmful(evidence)
-    lines = [each.sentence for each in shown]
-    if len(shown) < len(faults.accounts):
-        lines.append(f"In all, {len(faults.accounts):,} faults were injected; the report has each.")
-    if faults.obstacle:
-        lines.append(f"These figures compare periods of this one run, because {faults.obstacle}.")
-    return lines
+def _sentence(clauses: list[str]) -> list[str]:
+    return [as_sentence(joined(clauses, ", and "))] if clauses else []
 
 
-def _most_harmful(evidence: Evidence) -> list[Account]:
-    """Return the faults that did the most harm, as many as the answer shows, in order of time."""
-    every = evidence.faults.accounts
-    chosen = sorted(every, key=lambda each: each.harm, reverse=True)[:_MOST_FAULTS]
-    return [each for each in every if each in chosen]
+def _unexplained_trouble(evidence: Evidence, summary: Summary) -> list[str]:
+    """Return clauses on the trouble that the sentences on the faults and on the twin leave out."""
+    faults = evidence.faults
+    failing, hanging = (
+        {each.pair.kind.name for each in faults.harms if measure in each.harmed}
+        for measure in ("errors", "unfinished")
+    )
+    twin = {} if faults.twin is None else faults.twin.ledger.pieces
+    failing_anyway = {name for name, each in twin.items() if has_failures(each.ended_rows())}
+    hanging |= {name for name, each in twin.items() if each.is_overdue.any()}
+    is_explained = evidence.work is not None and evidence.work[0].name in failing_anyway
+    return [
+        *([] if is_explained else _failures_beside_faults(evidence, summary)),
+        *overdue_work(evidence, hanging),
+        *other_trouble(evidence, summary, failing | failing_anyway | hanging),
+    ]
 
 
 def _failures_beside_faults(evidence: Evidence, summary: Summary) -> list[str]:
@@ -121,46 +128,33 @@ def _failures_beside_faults(evidence: Evidence, summary: Summary) -> list[str]:
     if work is None or work[0].name in _STATED_BY_AGENTS:
         return []
     kind, rows = work
-    spans = [span for each in evidence.faults.accounts if each.is_trouble for span in each.spans]
-    if spans:
-        times = rows.select(start=pl.col("time") - pl.col("duration").fill_null(0), end="time")
-        rows = rows.filter(~overlaps_any(times, spans))
+    if spans := evidence.faults.spans:
+        starts = rows["time"] - rows["duration"].fill_null(0)
+        rows = rows.filter(~overlaps_any(starts.to_numpy(), rows["time"].to_numpy(), spans))
     if not has_failures(rows):
         return []
     return [("at other times, " if spans else "") + overall(evidence, kind, rows)]
 
 
-def _left_unfinished(evidence: Evidence) -> list[str]:
-    """Return clauses on messages, and on the user's own main work, that should long have ended."""
-    clauses, (_, until) = [], evidence.recording.horizon
-    for work in work_of(evidence.recording):
-        is_own = work.kind.name not in KINDS and work == evidence.main_work
-        if (is_own or work.kind == MESSAGES) and work.in_seconds and len(work.overdue):
-            waiting, age = len(work.unfinished), duration_text(until - work.overdue["start"][0])
-            total = work.kind.counted(waiting + len(work.ended))
-            clauses.append(f"{waiting:,} of {total} remained unfinished, the oldest for {age}")
-    return clauses
-
-
-def _without_faults(evidence: Evidence, trouble: list[str]) -> str:
-    """Return the answer on a run in which no fault was injected."""
-    if not trouble and _does_nothing(evidence):
-        return "No request took any time or called a service; call services with 'yield from'."
-    clauses = [*trouble, *_figures(evidence)]
-    if not clauses:
-        return as_sentence(silence(evidence.recording) or _nothing_ended(evidence))
-    slowest = _slowest_period(evidence)
-    return f"{as_sentence('; '.join(clauses))} No fault was injected{slowest}."
+def _without_faults(evidence: Evidence, trouble: list[str], *, is_broken: bool) -> list[str]:
+    """Return the sentences on a run in which no fault was injected."""
+    if not (trouble or is_broken) and _does_nothing(evidence):
+        return ["No request took any time or called a service; call services with 'yield from'."]
+    sentences = [*_sentence(trouble), *map(as_sentence, _figures(evidence))]
+    if not sentences:
+        return [as_sentence(silence(evidence.recording) or _nothing_ended(evidence))]
+    slowest = [] if trouble or is_broken else _slowest_period(evidence)
+    return [*sentences, "No fault was injected.", *slowest]
 
 
 def _figures(evidence: Evidence) -> list[str]:
-    """Return clauses on the main work, unless its failures are stated as trouble."""
+    """Return clauses on the main work, unless its losses are stated as trouble."""
     if evidence.work is None:
         return []
     kind, rows = evidence.work
     work = work_named(evidence.recording, kind.name)
     rises = rise(evidence, kind)
-    if has_failures(rows):
+    if has_failures(rows) or len(work.overdue):
         return rises
     if not work.has_outcomes:
         return [f"the run has {kind.counted(len(rows))}{latencies(rows)}"]
@@ -175,19 +169,13 @@ def _figures(evidence: Evidence) -> list[str]:
     ]
 
 
-def _slowest_period(evidence: Evidence) -> str:
-    """Return the end of a sentence, on the slowest period and on where its time went."""
+def _slowest_period(evidence: Evidence) -> list[str]:
+    """Return a sentence on the slowest period, if there is one."""
     if evidence.work is None:
-        return ""
+        return []
     kind, rows = evidence.work
     period = slowest_period(evidence.recording, rows)
-    if period is None:
-        return ""
-    text = f"; {period.text(kind, evidence.recording.clock)}"
-    example = slowest_within(evidence, period.start, period.end) if kind == REQUESTS else None
-    return (
-        f"{text}; one of the slowest spent {example.spent}" if example and example.spent else text
-    )
+    return [] if period is None else [as_sentence(period.text(kind, evidence.recording.clock))]
 
 
 def _does_nothing(evidence: Evidence) -> bool:

@@ -1,47 +1,87 @@
-"""The trouble that components have stated, such as an open breaker or a missed objective."""
+"""Trouble beside the failures and the latency of the main work, such as a missed objective."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
-from foundation_lab.formatting import count_text
+from foundation_lab.formatting import count_text, duration_text
+from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, SESSIONS, work_of
 from foundation_lab.reporting.answer.wording import listed
 from foundation_lab.reporting.of_agents import findings as of_agents
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from foundation_lab.recording.work.kinds import Work
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.summary import Summary
 
-_IN_FLIGHT_FACTOR: Final = 2
-"""Requests hang if this many times as many are in flight as the throughput and the longest latency
-explain. The factor is a convention, and allows for a load that was above its mean at the end."""
 
-_SPARE_REQUESTS: Final = 10
-"""The further requests that may be in flight in a healthy run. Under a light load, Little's law
-predicts less than one, but several may have arrived together just before the end."""
+def grave_trouble(evidence: Evidence, summary: Summary) -> list[str]:
+    """Return clauses on what a reader must know first: an error, a standstill or a dispute."""
+    run = evidence.recording
+    found = ["the run ended with an error"] if summary.run.error is not None else []
+    found += of_agents.ended_twice(run)
+    for work in _timed_work(evidence):
+        plural = work.kind.plural
+        stopped = {
+            name: each.standstill
+            for name, each in work.open_work.items()
+            if each.standstill is not None
+        }
+        if work.standstill is not None:
+            found.append(f"{plural} stood still from {run.clock.text(work.standstill)}")
+        elif stopped:
+            since = run.clock.text(max(stopped.values()))
+            found.append(f"the {plural} of {listed(list(stopped), ', ')} stood still from {since}")
+    return found
 
 
-def other_trouble(evidence: Evidence, summary: Summary) -> list[str]:
-    """Return the trouble that neither the latency nor the failures of requests show."""
-    found, requests, run = [], summary.requests, summary.run
-    if run.error is not None:
-        found.append("the run ended with an error")
-    found += of_agents.trouble(evidence.recording, summary)
-    # By Little's law, the number of requests in flight is their rate times their latency.
-    usual = (requests.throughput or 0) * (requests.latency.max or 0)
-    if requests.in_flight > _IN_FLIGHT_FACTOR * usual + _SPARE_REQUESTS:
-        found.append(f"{requests.in_flight:,} of {requests.started:,} requests never ended")
-    faulted = {each.service for each in summary.faults}  # others may be down after scaling in
-    if down := [s.name for s in summary.services if s.status == "down" and s.name in faulted]:
-        found.append(f"down at the end: {listed(down, ', ')}")
+def overdue_work(evidence: Evidence, stated: Collection[str] = ()) -> list[str]:
+    """Return a clause on each kind of work that should long have ended, unless it is `stated`."""
+    clauses, (_, until) = [], evidence.recording.horizon
+    for work in _timed_work(evidence):
+        # `other_trouble` describes open sessions, with their progress.
+        if work.kind.name not in {*stated, SESSIONS.name} and len(overdue := work.overdue):
+            total = work.kind.counted(len(overdue) + len(work.timings))
+            age = duration_text(until - overdue["start"][0])
+            clauses.append(f"{len(overdue):,} of {total} never ended (the oldest waited {age})")
+    return clauses
+
+
+def other_trouble(evidence: Evidence, summary: Summary, stated: Collection[str] = ()) -> list[str]:
+    """Return the trouble that components have stated.
+
+    `stated` names the kinds of work whose losses the answer has described already.
+    """
+    found = of_agents.trouble(evidence.recording, summary, stated)
     if still_open := [each.name for each in summary.breakers if each.state == "open"]:
-        found.append(f"open at the end: {listed(still_open, ', ')}")
-    if lost := sum(each.dead_lettered + each.dropped - each.redriven for each in summary.queues):
+        found.append(f"the run ended with an open breaker ({listed(still_open, ', ')})")
+    # A service may be down after scaling in, and a fault that is still on has its own sentence.
+    faulted = {each.service for each in summary.faults}
+    faulted -= {
+        fault.target
+        for each in evidence.faults.findings
+        for fault in each.episode.faults
+        if fault.is_open
+    }
+    if down := [s.name for s in summary.services if s.status == "down" and s.name in faulted]:
+        found.append(f"the run ended with {listed(down, ', ')} down")
+    lost = sum(each.dead_lettered + each.dropped - each.redriven for each in summary.queues)
+    if lost and MESSAGES.name not in stated:
         found.append(f"queues gave up on {count_text(lost, 'message')}")
     if missed := [each.objective for each in summary.objectives if each.verdict == "missed"]:
-        found.append(f"objective missed: {listed(missed, ', ')}")
+        found.append(
+            f"the run missed {count_text(len(missed), 'objective')} ({listed(missed, ', ')})"
+        )
     if summary.alerts:
         found.append(f"{count_text(len(summary.alerts), 'alert')} fired")
     if undelivered := sum(each.undelivered for each in summary.notifiers):
         found.append(f"{count_text(undelivered, 'notification')} did not arrive")
     return found
+
+
+def _timed_work(evidence: Evidence) -> list[Work]:
+    """Return the work in seconds; `of_agents` describes the messages that agents left unread."""
+    every = work_of(evidence.recording)
+    return [each for each in every if each.in_seconds and each.kind != AGENT_MESSAGES]

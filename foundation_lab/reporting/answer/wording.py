@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from foundation_lab.formatting import duration_text
+from foundation_lab.reporting.impact.faults import capitalised
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.series.drift import Drift
@@ -17,20 +18,26 @@ Line: TypeAlias = tuple[str, str]
 
 
 class Answer(NamedTuple):
-    """A few sentences, on one line or several, and whether they report trouble."""
+    """A few sentences, whether they report trouble, and perhaps a table with its headings."""
 
     sentence: str
     is_trouble: bool
+    table: tuple[tuple[str, ...], ...] = ()
 
     @property
     def lines(self) -> list[str]:
-        """Its lines; each fault has one of its own."""
+        """The lines of its sentences."""
         return self.sentence.split("\n")
+
+    @property
+    def text(self) -> str:
+        """The whole answer as plain text, with a line for each row of the table."""
+        return "\n".join([self.sentence, *(": ".join(row) for row in self.table[1:])])
 
 
 def as_sentence(clause: str) -> str:
     """Return a clause with a capital letter and a full stop."""
-    return f"{clause[0].upper()}{clause[1:]}."
+    return f"{capitalised(clause)}."
 
 
 def drift_text(drift: Drift) -> str:

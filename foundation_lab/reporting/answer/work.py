@@ -51,7 +51,11 @@ def overall(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> str:
     shown = shown_errors(failed["error"], evidence.recording.facts)
     error = shown.fill_null(failed["outcome"]).mode().sort()[0]
     clock, (first, last) = evidence.recording.clock, failed["time"].sort()[[0, -1]]
-    when = f"from {clock.period(first, last)}" if first < last else f"at {clock.text(first)}"
+    when = (
+        f"from {clock.period(first, last)}"
+        if clock.text(first) != clock.text(last)
+        else f"at {clock.text(first)}"
+    )
     text = f"{share_text(share)} of {total} failed, {when}"
     if error != "error":
         text += f", most often with {error}"

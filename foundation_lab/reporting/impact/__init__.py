@@ -1,7 +1,9 @@
-"""What each fault of a run did. Start reading at `measuring`.
+"""The words for what the faults of a run did. Start reading at `sentences`.
 
-The run is compared with its *twin*, a counterfactual run with the same model and seed, but without
-that fault. `twins` makes the twin, `excess` finds by how much and for how long the run was worse,
-and `sentences` puts that into words. If a run cannot be repeated, `periods` compares the times
-before, during and after the fault instead; `account` chooses between the two.
+`faults` names the faults, `account` collects what a report knows of them, and `result` is what
+`lab.impact` returns. The figures come from `analytics.replays`.
 """
+
+from foundation_lab._former_modules import modules_on_first_use
+
+__getattr__ = modules_on_first_use(__name__)

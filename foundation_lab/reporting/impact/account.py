@@ -1,113 +1,74 @@
-"""What a report says about each fault of a run.
-
-If the run can be repeated, each fault is measured against a twin. Otherwise, the report compares
-the periods before, during and after the fault.
-"""
+"""What a report knows about the faults of its run."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-import polars as pl
-
-from foundation_lab.errors import InvalidRecording
+from foundation_lab import _repeats
+from foundation_lab.analytics.replays.episodes import Effect, Episode, period_of
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.kinds import Work
-from foundation_lab.reporting.impact.effect import Effect
-from foundation_lab.reporting.impact.excess import rows_of
-from foundation_lab.reporting.impact.faults import InjectedFault, faults_by_time
-from foundation_lab.reporting.impact.measuring import effects_on
-from foundation_lab.reporting.impact.periods import compared_periods, figures_during
-from foundation_lab.reporting.impact.sentences import sentence
-from foundation_lab.reporting.impact.twins import model_for_twins
+from foundation_lab.summary.faults import FaultEffects, Finding, Twin
+from foundation_lab.telemetry.events import fault
 
 MOST_REPEATED_EVENTS: Final = 1_000_000
-"""A report repeats a run only if its events times its faults are at most this many. Simulating so
-many events takes a few seconds, which a user will wait for a report."""
-
-
-class Account(NamedTuple):
-    """What is known about one fault.
-
-    Attributes:
-        sentence: What it did.
-        is_trouble: Whether it did harm; without a twin, that cannot be ruled out.
-        spans: The periods in which it or its effect was on.
-        harm: The work that failed or never ended, and the seconds of waiting, to rank faults by.
-    """
-
-    sentence: str
-    is_trouble: bool
-    spans: Sequence[tuple[float, float]]
-    harm: tuple[float, float] = (0, 0)
+"""A report repeats a run only if it has at most this many events. Simulating so many takes a few
+seconds, which a user will wait for a report."""
 
 
 class Faults(NamedTuple):
-    """The accounts of all faults in order of time; `obstacle` says why the run was not repeated."""
+    """The episodes in order of time, and either the `twin` or the `obstacle` to a repeat."""
 
-    accounts: Sequence[Account] = ()
+    findings: Sequence[Finding] = ()
+    twin: Twin | None = None
     obstacle: str | None = None
 
+    @property
+    def worst_first(self) -> list[Finding]:
+        """The episodes by their harm; lasting trouble is worse than any that ended."""
 
-def faults_of(
-    run: Recording, work: Work | None, ended: pl.DataFrame | None, *, may_call_function: bool
-) -> Faults:
-    """Return what each fault did to the main work; `ended` has the rows of it that have ended."""
-    faults, clock = faults_by_time(run), run.clock
-    if not faults:
+        def harm(finding: Finding) -> tuple[bool, bool, float]:
+            trouble = [each for each in finding.episode.effects if each.is_trouble]
+            is_lasting = any(each.recovery.is_lasting for each in trouble)
+            return is_lasting, bool(trouble), sum(each.severity for each in finding.episode.effects)
+
+        return sorted(self.findings, key=harm, reverse=True)
+
+    @property
+    def harms(self) -> list[Effect]:
+        """The effects that count as trouble, beginning with the worst of the worst episode."""
+        effects = (effect for each in self.worst_first for effect in each.episode.effects)
+        return [each for each in effects if each.is_trouble]
+
+    @property
+    def spans(self) -> list[tuple[float, float]]:
+        """The periods in which a harmful fault was on, or is known to have had an effect."""
+        harmful = [each.episode for each in self.findings if each.episode.harms]
+        if self.twin is None:
+            return [(fault.start, fault.end) for each in harmful for fault in each.faults]
+        return [(each.period.start, each.end) for each in harmful]
+
+
+def faults_of(run: Recording, *, may_call_function: bool) -> Faults:
+    """Return what the faults did; this repeats the run at most once."""
+    if fault.Injected.event_name not in run.counts:
         return Faults()
-    if work is None:
-        unseen = "was injected, but the run has no work on which an effect could show"
-        texts = [f"The{each.text(clock).removeprefix('the')} {unseen}." for each in faults]
-        pairs = zip(texts, faults, strict=True)
-        return Faults([Account(text, is_trouble=False, spans=each.spans) for text, each in pairs])
-
-    if len(run) * len(faults) > MOST_REPEATED_EVENTS:
-        obstacle = "repeating it without each fault would take long"
+    measured = FaultEffects(run)
+    twin: Twin | str
+    if len(run) > MOST_REPEATED_EVENTS:
+        twin = "repeating it would take long"
     elif run.facts.function is not None and not may_call_function:
-        obstacle = "only lab.impact and lab.report repeat a model function"
+        twin = "only lab.impact and lab.report repeat a model function"
     else:
-        effects, obstacle = _measured(run, work)
-        if effects:
-            return Faults([_of_effect(each, effects, run) for each in effects])
-    rows = rows_of(work, run.horizon[1], ended)
-    return Faults([_of_periods(each, faults, rows, work) for each in faults], obstacle)
+        twin = _repeats.twin_for_report(run)
 
-
-def _measured(run: Recording, work: Work) -> tuple[list[Effect], str]:
-    """Return the effects of all faults, or else none and the reason."""
-    try:
-        model_for_twins(run)
-    except InvalidRecording:
-        return [], "its model cannot be run again"
-    effects = []
-    try:
-        for effect in effects_on(run, work):
-            if not effect.is_deterministic:
-                return [], "a repeat of its model differs even before the fault"
-            effects.append(effect)
-    except Exception as error:  # noqa: BLE001  (the user's model may raise anything)
-        return [], f"its repeat without a fault failed with {type(error).__name__}"
-    return effects, ""
-
-
-def _of_effect(effect: Effect, every: Sequence[Effect], run: Recording) -> Account:
-    """Return the account of a fault that was measured against a twin."""
-    shown = effect.shown
-    figures, usual = shown.figures
-    lost = figures.failed + figures.unfinished - usual.failed - usual.unfinished
-    harm = (lost, shown.extra_wait) if shown.excess.is_harm else (0, 0)
-    # Between the occurrences of a fault, work may still suffer from the last one.
-    spans = [(effect.fault.start, shown.last)]
-    return Account(sentence(effect, every, run.clock), shown.excess.is_harm, spans, harm)
-
-
-def _of_periods(
-    fault: InjectedFault, every: Sequence[InjectedFault], rows: pl.DataFrame, work: Work
-) -> Account:
-    """Return the account of a fault from the periods of the run itself."""
-    during = figures_during(rows, fault)
-    text = compared_periods(rows, work, fault, every)
-    harm = (during.failed + during.unfinished, during.p95 or 0)
-    return Account(text, is_trouble=True, spans=fault.spans, harm=harm)
+    if not measured.ledger.kinds and (isinstance(twin, str) or not twin.ledger.kinds):
+        episode = Episode(tuple(measured.faults), period_of(measured.faults, run.horizon[1]), ())
+        return Faults([Finding(episode, [], has_struck=False)])
+    if isinstance(twin, str):
+        return Faults(measured.without_twin(), obstacle=twin)
+    if not measured.begins_like(twin):
+        return Faults(
+            measured.without_twin(), obstacle="a repeat differs even before the first fault"
+        )
+    return Faults(measured.jointly(twin), twin)

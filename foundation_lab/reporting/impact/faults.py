@@ -1,18 +1,16 @@
-"""The faults of a run as its author wrote them: with all their targets and occurrences."""
+"""The names of faults in a sentence."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+import re
+from typing import TYPE_CHECKING, Final
 
-import polars as pl
-
-from foundation_lab.summary.spans import fault_spans
+from foundation_lab.analytics.replays.episodes import Occurrence, overlapping
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Sequence
 
     from foundation_lab.clock import Clock
-    from foundation_lab.recording.recording import Recording
 
 _PHRASES: Final = {
     "latency": "the added latency of",
@@ -29,77 +27,57 @@ _PHRASES: Final = {
 }
 """How a sentence names a kind of fault, where "the KIND of" is not natural."""
 
+_MOST_TIMED: Final = 2
+"""The kinds of fault whose times one sentence has room for. The picture shows all times."""
+
 _MOST_TARGETS: Final = 4
 """The targets that the name of a fault lists. More would bury the sentence on its effect."""
 
 
-class InjectedFault(NamedTuple):
-    """One fault.
-
-    Attributes:
-        plans: Its id on each target.
-        kind: The kind of fault.
-        targets: The names of the targets.
-        spans: The start and the end of each occurrence, in order.
-        is_open: Whether it was still on when the run ended.
-    """
-
-    plans: tuple[str, ...]
-    kind: str
-    targets: tuple[str, ...]
-    spans: tuple[tuple[float, float], ...]
-    is_open: bool
-
-    @property
-    def start(self) -> float:
-        """When it first began."""
-        return self.spans[0][0]
-
-    @property
-    def end(self) -> float:
-        """When it last ended, or the end of the run."""
-        return max(end for _, end in self.spans)
-
-    @property
-    def name(self) -> str:
-        """Its name in a sentence, such as "the outage of db"."""
-        *others, last = self.targets
-        if len(self.targets) > _MOST_TARGETS:
-            others = others[: _MOST_TARGETS - 1]
-            last = f"{len(self.targets) - len(others):,} more"
-        targets = f"{', '.join(others)} and {last}" if others else last
-        usual = f"the {self.kind.replace('_', ' ')} of"
-        return f"{_PHRASES.get(self.kind, usual)} {targets}"
-
-    def text(self, clock: Clock) -> str:
-        """Return its name with its times."""
-        if self.is_open and len(self.spans) == 1:
-            return f"{self.name} from {clock.text(self.start)} on"
-        if self.end == self.start:
-            return f"{self.name} at {clock.text(self.start)}"
-        period = f"from {clock.period(self.start, self.end)}"
-        if len(self.spans) > 1:
-            return f"{self.name} ({len(self.spans):,} times {period})"
-        return f"{self.name} {period}"
+def named(faults: Sequence[Occurrence]) -> str:
+    """Return words such as "the crash of a and b and the outage of db"."""
+    targets: dict[str, list[str]] = {}
+    for kind, target in dict.fromkeys((each.kind, each.target) for each in faults):
+        targets.setdefault(kind, []).append(target)
+    return joined([_name(kind, own) for kind, own in targets.items()])
 
 
-def faults_by_time(recording: Recording) -> list[InjectedFault]:
-    """Return the faults in order; those of one kind that have the same times count as one."""
-    spans = fault_spans(recording)
-    plans = spans.group_by("plan", maintain_order=True).agg(pl.first("kind"), "start", "end")
-    alike: dict[object, list[str]] = {}
-    for plan, kind, starts, ends in plans.iter_rows():
-        alike.setdefault((kind, *starts, *ends), []).append(plan)
-    return [fault_of(spans, each) for each in alike.values()]
+def named_with_times(faults: Sequence[Occurrence], clock: Clock) -> str:
+    """Return the names of some faults, and when they were on."""
+    kinds = list(dict.fromkeys(each.kind for each in faults))
+    are_simultaneous = len({(each.start, each.end) for each in faults}) == 1
+    if len(kinds) == 1 or are_simultaneous:
+        return f"{named(faults)} {_times(faults, clock)}"
+    if len(kinds) > _MOST_TIMED:
+        return f"{named(faults)} (the first at {clock.text(faults[0].start)})"
+    of_kinds = ([each for each in faults if each.kind == kind] for kind in kinds)
+    return joined([named_with_times(each, clock) for each in of_kinds])
 
 
-def fault_of(spans: pl.DataFrame, plans: Collection[str]) -> InjectedFault:
-    """Return the fault that consists of some plans, given the `fault_spans` of its run."""
-    own = spans.filter(pl.col("plan").is_in(list(plans)))
-    return InjectedFault(
-        plans=tuple(own["plan"].unique(maintain_order=True)),
-        kind=own["kind"][0],
-        targets=tuple(own["service"].unique(maintain_order=True)),
-        spans=tuple(sorted(set(own.select("start", "end").rows()))),
-        is_open=own["open"].any(),
-    )
+def joined(texts: Sequence[str], last: str = " and ") -> str:
+    """Return an enumeration such as "a, b and c"."""
+    return last.join(filter(None, [", ".join(texts[:-1]), *texts[-1:]]))
+
+
+def capitalised(text: str) -> str:
+    """Return a text with a capital first letter; the names in it stay as they are."""
+    begins_with_event_name = re.match(r"[a-z][\w.]*[._]\w+ events?\b", text)
+    return f"The {text}" if begins_with_event_name else text[:1].upper() + text[1:]
+
+
+def _times(faults: Sequence[Occurrence], clock: Clock) -> str:
+    start, end = min(each.start for each in faults), max(each.end for each in faults)
+    if end == start:
+        return f"at {clock.text(start)}"
+    if (times := len(overlapping(faults))) > 1:
+        return f"({times:,} times from {clock.period(start, end)})"
+    is_open = any(each.is_open for each in faults)
+    return f"from {clock.text(start)} on" if is_open else f"from {clock.period(start, end)}"
+
+
+def _name(kind: str, targets: list[str]) -> str:
+    if len(targets) > _MOST_TARGETS:
+        shown = targets[: _MOST_TARGETS - 1]
+        targets = [*shown, f"{len(targets) - len(shown):,} more"]
+    usual = f"the {kind.replace('_', ' ')} of"
+    return f"{_PHRASES.get(kind, usual)} {joined(targets)}"

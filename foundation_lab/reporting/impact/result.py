@@ -8,9 +8,10 @@ from typing import Any, Final
 import polars as pl
 
 from foundation_lab.analytics.display import Redirecting, as_sentence
+from foundation_lab.analytics.replays.episodes import Episode
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting.impact.effect import Effect, Figures
-from foundation_lab.reporting.impact.sentences import sentence
+from foundation_lab.reporting.impact.sentences import addition, reactions, statement
+from foundation_lab.summary.faults import Finding
 
 _COLUMNS: Final = {
     "fault": pl.String,
@@ -30,10 +31,19 @@ _COLUMNS: Final = {
 
 @dataclass(frozen=True, eq=False)
 class Impact(Redirecting):
-    """Result of `lab.impact`; it prints as its `sentences`, and `lab.plot` draws it."""
+    """Result of `lab.impact`; it prints the joint effect first, and `lab.plot` draws it.
+
+    Attributes:
+        recording: The run.
+        effects: What each fault added to the others.
+        episodes: What the faults did together.
+        caution: A sentence on why the figures may be wrong, if there is a reason.
+    """
 
     recording: Recording
-    effects: tuple[Effect, ...]
+    effects: tuple[Finding, ...]
+    episodes: tuple[Finding, ...] = ()
+    caution: str = ""
 
     @property
     def frame(self) -> pl.DataFrame:
@@ -42,41 +52,70 @@ class Impact(Redirecting):
         - `fault`, `kind` and `service`: its id, its kind and its targets.
         - `times`, `start` and `end`: how often it occurred, its first start and its last end. The
           end is that of the run if the fault was still on.
-        - `recovered`: from when new work was served as without the fault; null if it never was.
+        - `recovered`: from when all work was served as without any fault, and stayed so until the
+          next episode or the end. It is null unless the run shows that.
         - `extra_failures`, `extra_wait` and `extra_unfinished`: the failures, the sum of all
           durations and the work that had not ended, less those of the twin. They cover the whole
           run, and work that had not ended has waited until its end.
-        - `is_clear`: whether the difference is more than the drift between the twins.
-        - `work`: the kind of work that was measured.
+        - `is_clear`: whether the difference is more than the noise between the twins.
+        - `work`: the kind of work that these figures are about, which is the most harmed one.
         """
-        return pl.DataFrame([_row(each) for each in self.effects], schema=_COLUMNS, orient="row")
+        rows = [_row(each.episode, self._recovery_from(each.episode)) for each in self.effects]
+        return pl.DataFrame(rows, schema=_COLUMNS, orient="row")
 
     @property
     def sentences(self) -> list[str]:
-        """One sentence for each fault; its figures are those from its start to the recovery."""
-        return [sentence(each, self.effects, self.recording.clock) for each in self.effects]
+        """A text for each fault: what it did or, if there are others, what it added to them."""
+        if len(self.effects) == 1:
+            return [" ".join(self._joint_effect())]
+        return [addition(each, self.recording.clock) for each in self.effects]
+
+    def _joint_effect(self) -> list[str]:
+        clock = self.recording.clock
+        lines = [f"{statement(each, clock)} {reactions(each)}".strip() for each in self.episodes]
+        return [self.caution, *lines] if self.caution else lines
+
+    def _recovery_from(self, fault: Episode) -> float | None:
+        """Return the recovery of the episode in which a fault last occurred."""
+        episode = next(
+            each.episode for each in self.episodes if fault.faults[-1] in each.episode.faults
+        )
+        return (
+            episode.recovered
+            if episode.harms or episode.recovered is None
+            else fault.period.last_change
+        )
 
     def __repr__(self) -> str:
-        return "\n".join(self.sentences) or "No fault was injected in this run."
+        lines = self._joint_effect()
+        alone = {each.episode.faults for each in self.episodes}
+        shared = [
+            text
+            for text, each in zip(self.sentences, self.effects, strict=True)
+            if each.episode.faults not in alone
+        ]
+        if shared and len(self.effects) > 1:
+            lines += ["What each fault added to the others:", *shared]
+        return "\n".join(lines) or "No fault was injected in this run."
 
     def _repr_html_(self) -> str:
         return "".join(map(as_sentence, repr(self).split("\n")))
 
 
-def _row(effect: Effect) -> tuple[Any, ...]:
-    fault, main = effect.fault, effect.main
-    run, twin = Figures.of(main.run), Figures.of(main.twin)
+def _row(added: Episode, recovered: float | None) -> tuple[Any, ...]:
+    faults, worst = added.faults, added.effects[0]
+    twin, run = worst.of_kind.before, worst.of_kind.after
     return (
-        fault.plans[0],
-        fault.kind,
-        ", ".join(fault.targets),
-        len(fault.spans),
-        fault.start,
-        fault.end,
-        main.excess.recovered,
-        run.failed - twin.failed,
-        main.extra_wait,
-        run.unfinished - twin.unfinished,
-        main.excess.is_clear,
-        main.kind.name,
+        faults[0].plan,
+        faults[0].kind,
+        ", ".join(dict.fromkeys(each.target for each in faults)),
+        len({(each.start, each.end) for each in faults}),
+        added.period.start,
+        max(each.end for each in faults),
+        recovered,
+        int(run.is_failed.sum() - twin.is_failed.sum()),
+        float(run.wait.sum() - twin.wait.sum()),
+        int(run.is_open.sum() - twin.is_open.sum()),
+        worst.is_clear,
+        worst.pair.kind.name,
     )

@@ -1,120 +1,212 @@
-"""The sentence on the effect of a fault."""
+"""The sentences on an episode: what its faults did, and whether the work recovered."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.series.drift import LEAST_CHANGE
-from foundation_lab.formatting import duration_text
-from foundation_lab.reporting.impact.amplifiers import is_clearly_more
+import numpy as np
+
+from foundation_lab.analytics.replays.reactions import FALLBACKS, OPENINGS, is_clearly_more
+from foundation_lab.formatting import count_text, duration_text, share_text
+from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS
+from foundation_lab.reporting.impact.faults import capitalised, joined, named_with_times
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from foundation_lab.analytics.replays.episodes import Effect, Episode
     from foundation_lab.clock import Clock
-    from foundation_lab.reporting.impact.effect import Comparison, Effect
+    from foundation_lab.summary.faults import Finding
+
+_FAR_LONGER: Final = 3
+"""The longest wait is stated if it grew by this factor. Less may be one unlucky draw."""
+
+_STRIKING: Final = {"error_rate", "hang", "lost_request", "lost_response", "outage", "slow_down"}
+"""The kinds of fault that can act only by striking a call; a crash or a load step need not."""
 
 
-def sentence(effect: Effect, every: Sequence[Effect], clock: Clock) -> str:
-    """Return what a fault did, what added to it, and when the system recovered."""
-    fault, shown = effect.fault.text(clock), effect.shown
-    plural = shown.kind.plural
-    if not shown.excess.differs:
-        clauses = [f"{fault} had no effect on {plural}"]
-    elif not shown.excess.is_clear:
-        drift = "the drift between the run and its repeat without this fault"
-        clauses = [f"the effect of {fault} cannot be told from {drift}: {_figures(shown)}"]
-    else:
-        clauses = [
-            f"because of {fault}, {_figures(shown)}",
-            *effect.amplifiers,
-            _recovery(effect, clock),
-        ]
-    if effect.other is not None:
-        clauses.append(f"{effect.main.kind.plural} were not clearly worse")
-    if beside := [
-        each.fault.name for each in every if each is not effect and _overlap(each, effect)
-    ]:
-        others = beside[0] if len(beside) == 1 else f"{len(beside):,} other faults"
-        clauses.append(f"this is only what it added to {others}")
-        run, twin = shown.figures
-        if run.failed and run.failed <= twin.failed:  # either fault is enough for these failures
-            failed = f"{run.failed:,} of {shown.kind.counted(run.total)}"
-            clauses.append(f"{failed} failed at that time, but would have failed without it, too")
-    if not effect.is_deterministic:
-        clauses.insert(0, "the model is not deterministic, so these figures include chance")
-    text = "; ".join(clauses)
-    return f"{text[0].upper()}{text[1:]}."
+def statement(finding: Finding, clock: Clock) -> str:
+    """Return what the faults of an episode did, as a twin shows it, and how that ended."""
+    episode = finding.episode
+    faults = named_with_times(episode.faults, clock)
+    if not episode.harms:
+        return _harmless(finding, faults)
+    return f"Because of {faults}, {harm(episode)}. {capitalised(ending(episode, clock))}."
 
 
-def _figures(compared: Comparison) -> str:
-    """Return the figures that differ, each beside that of the twin."""
-    (run, twin), kind = compared.figures, compared.kind
-    facts = []
-    if run.failed != twin.failed:
-        of_twin = f" of {twin.total:,}" if twin.total != run.total else ""
-        usual = (f"{twin.failed:,}" if twin.failed else "none") + of_twin
-        facts.append(f"{run.failed:,} of {kind.counted(run.total)} failed instead of {usual}")
-    elif run.total != twin.total:
-        facts.append(f"{kind.counted(run.total)} began instead of {twin.total:,}")
-    if _left_unfinished(compared):
-        unfinished = f"{run.unfinished:,}" if facts else kind.counted(run.unfinished)
-        usual = f"{twin.unfinished:,}" if twin.unfinished else "none"
-        facts.append(f"{unfinished} remained unfinished instead of {usual}")
-    if run.p95 is not None and twin.p95 is not None:
-        subject = "p95 latency" if facts else f"the p95 latency of {kind.counted(run.total)}"
-        p95, usual = duration_text(run.p95), duration_text(twin.p95)
-        # Beside failures, a lower latency shows only that the few successes did not have to wait.
-        is_alone = not facts and run.failed <= run.total / 2
-        if p95 != usual and (is_alone or run.p95 > LEAST_CHANGE * twin.p95):
-            facts.append(f"{subject} was {p95} instead of {usual}")
-    return _joined(facts) if facts else _waiting(compared)
+def observation(finding: Finding, clock: Clock) -> str:
+    """Return what happened during the faults of an episode, for a run without a twin."""
+    episode = finding.episode
+    faults = named_with_times(episode.faults, clock)
+    if not episode.effects:
+        return f"The run has no work on which {faults} could show."
+    is_moment = all(each.start == each.end for each in episode.faults)
+    return f"{'After' if is_moment else 'During'} {faults}, {observed(episode)}."
 
 
-def _left_unfinished(compared: Comparison) -> bool:
-    """Return whether more work remained unfinished than the end of the run cuts off anyway."""
-    run, twin = (each.unfinished for each in compared.figures)
-    return is_clearly_more(run, twin) or (run > 0 and not twin)
+def addition(finding: Finding, clock: Clock) -> str:
+    """Return what one of several faults added to the others."""
+    episode = finding.episode
+    fault = named_with_times(episode.faults, clock)
+    if episode.harms:
+        return f"With {fault}, {harm(episode)}."
+    differs = any(each.pair.differs for each in episode.effects)
+    return f"{capitalised(fault)} added {'no clear harm' if differs else 'nothing'}."
 
 
-def _waiting(compared: Comparison) -> str:
-    """Return the difference in total waiting, for an effect on too little work to move the p95."""
-    extra = compared.extra_wait
-    more = "longer" if extra > 0 else "less"
-    return f"all {compared.kind.plural} together took {duration_text(abs(extra))} {more}"
+def harm(episode: Episode) -> str:
+    """Return a clause with the figures of each kind of work that was harmed, the worst first."""
+    clauses = [_facts(each) for each in episode.harms]
+    if len(clauses) == 1:  # there is room for a second figure
+        return joined(clauses[0][:2], ", and ")
+    return joined([each[0] for each in clauses], ", and ")
 
 
-def _recovery(effect: Effect, clock: Clock) -> str:
-    """Return a clause on whether and when the system recovered."""
-    fault, recovered = effect.fault, effect.shown.excess.recovered
-    if recovered is None and fault.is_open:
-        return "the fault and its effect lasted until the run ended"
-    if recovered is None:
-        return f"the system did not recover before the run ended at {clock.text(effect.shown.last)}"
-    subject = "apart from these, the system" if _left_unfinished(effect.shown) else "the system"
-    if fault.is_open:
-        return f"{subject} recovered at {clock.text(recovered)}, while the fault was still on"
-    if clock.text(recovered) == clock.text(fault.end):
-        return f"{subject} recovered at once"
-    later = duration_text(float(f"{recovered - fault.end:.2g}"))
-    return f"{subject} recovered {later} after the fault, at about {clock.text(recovered)}"
+def lack_of_harm(finding: Finding) -> str:
+    """Return a short clause on an episode that harmed no work."""
+    if any(each.word == FALLBACKS for each in finding.reactions):
+        return "a fallback hid the failures"
+    if any(each.pair.differs for each in finding.episode.effects):
+        return "there was no clear harm"
+    return "nothing was struck" if _struck_nothing(finding) else "there was no effect"
 
 
-def _overlap(effect: Effect, other: Effect) -> bool:
-    """Return whether two faults, or their effects, were on at the same time."""
-    return any(
-        start < other_end and other_start < end
-        for start, end in _active_periods(effect)
-        for other_start, other_end in _active_periods(other)
-    )
+def observed(episode: Episode) -> str:
+    """Return a clause with the figures during some faults, beside those before the first one."""
+    return joined([_observed(each) for each in episode.harms or episode.effects[:1]], ", and ")
 
 
-def _active_periods(effect: Effect) -> list[tuple[float, float]]:
-    """Return the occurrences of a fault, the last of them extended to the end of its effect."""
-    *earlier, (last_start, _) = effect.fault.spans
-    return [*earlier, (last_start, effect.shown.last)]
+def ending(episode: Episode, clock: Clock) -> str:
+    """Return a clause on which work did not recover, or else on when all of it had."""
+    harms, recovered = episode.harms, episode.recovered
+    if recovered is not None:
+        # Of several faults, a harmless one may have been the last to end.
+        has_several_ends = len({*{each.plan: each.end for each in episode.faults}.values()}) > 1
+        is_bound = has_several_ends and recovered == episode.period.last_change
+        verb = "had recovered by" if is_bound or len(harms) > 1 else "recovered at"
+        despite = ", although a fault was still on" * episode.period.is_open
+        return f"{_kinds(harms)} {verb} {clock.text(recovered)}{despite}"
+    if lasting := [each for each in harms if each.recovery.is_lasting]:
+        return f"{_kinds(lasting)} did not recover"
+    doubtful = [each for each in harms if each.recovery.time is None]
+    return f"the rest of the run is too short to show whether {_kinds(doubtful)} recover"
 
 
-def _joined(facts: list[str]) -> str:
-    *others, last = facts
-    return f"{', '.join(others)}, and {last}" if others else last
+def reactions(finding: Finding) -> str:
+    """Return a sentence on the retries, breakers and fallbacks of a harmful episode, if any."""
+    clauses = []
+    for word, services, times, usual in finding.reactions if finding.episode.harms else ():
+        source = f" by {services[0]!r}" if len(services) == 1 else ""
+        if word == OPENINGS:
+            clauses.append(f"the circuit breaker {services[0]!r} opened and refused calls")
+        elif word == FALLBACKS:
+            clauses.append(f"a fallback stood in for {count_text(times, 'call')}")
+        else:
+            otherwise = f" (usually {usual:,})" if usual else ""
+            clauses.append(f"{times:,} {word}{source} added to the load{otherwise}")
+    return f"{capitalised(joined(clauses, ', and '))}." if clauses else ""
+
+
+def _harmless(finding: Finding, faults: str) -> str:
+    episode, work = finding.episode, _kinds(finding.episode.effects, " or ")
+    for word, services, times, _ in finding.reactions:
+        if word == FALLBACKS:
+            calls = count_text(times, "failed call")
+            return f"The fallback {services[0]!r} hid {faults}: it stood in for {calls}."
+    if any(each.pair.differs for each in episode.effects):
+        return f"{capitalised(faults)} did no clear harm{_small_change(episode.effects[0])}."
+    kinds = {each.kind for each in episode.faults}
+    if not _struck_nothing(finding):
+        return f"{capitalised(faults)} had no effect on {work}."
+    has_agents = {SESSIONS.name, AGENT_MESSAGES.name} & {
+        each.pair.kind.name for each in episode.effects
+    }
+    hint = " It slows an agent only in think()." if has_agents and kinds == {"slow_down"} else ""
+    return f"{capitalised(faults)} struck nothing, and so had no effect.{hint}"
+
+
+def _struck_nothing(finding: Finding) -> bool:
+    return not finding.has_struck and all(each.kind in _STRIKING for each in finding.episode.faults)
+
+
+def _small_change(effect: Effect) -> str:
+    """Return the end of a sentence, with a figure that differs by too little to count as harm."""
+    if effect.affected.is_failed.sum() > effect.usual.is_failed.sum():
+        return f": {_failures(effect, _words(effect))}"
+    waits = _waits(effect, effect.pair.kind.plural)
+    return f": {waits}" if waits else ""
+
+
+def _facts(effect: Effect) -> list[str]:
+    """Return a clause for each way in which work was harmed; only the first names the work."""
+    affected, usual, facts = effect.affected, effect.usual, list[str]()
+    overdue, failed = affected.is_overdue.sum(), affected.is_failed.sum()
+    counts = ["errors", "unfinished"] if failed > overdue else ["unfinished", "errors"]
+    for measure in (each for each in counts if each in effect.harmed):
+        clause = _failures if measure == "errors" else _overdue
+        facts.append(clause(effect, None if facts else _words(effect)))
+    if "wait" in effect.harmed and "unfinished" not in effect.harmed:
+        facts += filter(None, [_waits(effect, "others" if facts else _words(effect))])
+        left, usually_left = (int(each.is_open.sum()) for each in (affected, usual))
+        if facts and effect.recovery.is_lasting and is_clearly_more(left, usually_left):
+            facts.append(f"{left:,} were still waiting at the end")
+    if "rate" in effect.harmed and len(affected) < len(usual):
+        missing = len(usual) - len(affected)
+        facts.append(f"{missing:,} fewer{'' if facts else f' {_words(effect)}'} began")
+    return facts or [f"{_words(effect)} were held up"]
+
+
+def _failures(effect: Effect, words: str | None) -> str:
+    count, usual = (int(each.is_failed.sum()) for each in (effect.affected, effect.usual))
+    return f"{_part(effect, count, words)} failed{f' instead of {usual:,}' if usual else ''}"
+
+
+def _overdue(effect: Effect, words: str | None) -> str:
+    count, usual = (int(each.is_overdue.sum()) for each in (effect.affected, effect.usual))
+    return f"{_part(effect, count, words)} never ended{f' instead of {usual:,}' if usual else ''}"
+
+
+def _part(effect: Effect, count: int, words: str | None) -> str:
+    """Return a count with the total of the whole run, which the key figures show, too."""
+    return f"{count:,} of {effect.pair.whole.after.judged:,} {words}" if words else f"{count:,}"
+
+
+def _waits(effect: Effect, subject: str) -> str:
+    """Return a clause on the mean wait, or on the longest if that grew far."""
+    waits, usual = (each.wait[~each.is_failed] for each in (effect.affected, effect.usual))
+    if not (len(waits) and len(usual)):
+        return f"{subject} took up to {duration_text(waits.max())}" if len(waits) else ""
+    # The mean understates the harm to a few victims, and that of a backlog which grows or shrinks.
+    shows_longest = effect.harmed and waits.max() > _FAR_LONGER * usual.max()
+    figure = np.max if shows_longest else np.mean
+    text, usual_text = (duration_text(float(figure(each))) for each in (waits, usual))
+    if text == usual_text:
+        return ""
+    took = f"up to {text}" if shows_longest else f"{text} on average"
+    return f"{subject} took {took} instead of {usual_text}"
+
+
+def _observed(effect: Effect) -> str:
+    affected, usual, words = effect.affected, effect.usual, _words(effect)
+    failed, overdue = int(affected.is_failed.sum()), int(affected.is_overdue.sum())
+    if overdue > failed:
+        return f"{effect.pair.kind.counted(overdue)} got stuck and never ended"
+    if failed and effect.harmed != ("wait",):
+        if not usual.is_failed.any():
+            return f"{effect.pair.kind.counted(failed)} failed"
+        share, earlier = (share_text(float(each.is_failed.mean())) for each in (affected, usual))
+        return f"{share} of the {words} failed instead of {earlier} before"
+    if not len(affected):
+        return f"no {effect.pair.kind.noun} was under way"
+    if waits := _waits(effect, words):
+        return waits + " before" * bool(usual.is_ok.any())
+    return f"{words} took as long as before, and none failed"
+
+
+def _words(effect: Effect) -> str:
+    group, plural = effect.pair.group, effect.pair.kind.plural
+    return plural if group is None else f"{plural} of {group}"
+
+
+def _kinds(effects: Sequence[Effect], last: str = " and ") -> str:
+    return joined([each.pair.kind.plural for each in effects], last)

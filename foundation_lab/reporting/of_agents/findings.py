@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Collection
 from typing import Final, NamedTuple
 
 import polars as pl
@@ -65,19 +66,24 @@ def key_figures(recording: Recording, summary: Summary) -> list[KeyFigure]:
     return figures
 
 
-def trouble(recording: Recording, summary: Summary) -> list[str]:
-    """Return what went wrong with agents, their sessions and their language models, as clauses."""
-    clauses = [*_failed(recording), *_left_open(recording), *_ended_twice(recording)]
+def trouble(recording: Recording, summary: Summary, stated: Collection[str] = ()) -> list[str]:
+    """Return what went wrong with agents, their sessions and their language models, as clauses.
+
+    `stated` names the kinds of work whose losses the answer has described already.
+    """
+    clauses = [] if "sessions" in stated else [*_failed(recording), *_left_open(recording)]
     clauses += idle_agents.stalls(recording)
     lost = sum(each.lost for each in summary.protocols)
-    if lost and recording.sessions.is_empty():  # no outcome shows their effect
+    # Without sessions, no outcome shows the effect of lost messages.
+    if lost and recording.sessions.is_empty() and "agent_messages" not in stated:
         sent = sum(each.sent for each in summary.protocols)
         clauses.append(f"agents lost {lost:,} of {count_text(sent, 'message')}")
     if agent.StateChange.event_name in recording.counts:
         states = recording.frame(agent.StateChange).unique("agent_id", keep="last")
         if down := states.filter(to="failed").height:
             clauses.append(f"{count_text(down, 'agent')} crashed and stayed down")
-    if not summary.requests.started and (failed := failed_calls(recording)):
+    is_left_to_say = not summary.requests.started and "model_calls" not in stated
+    if is_left_to_say and (failed := failed_calls(recording)):
         clauses.append(failed)
     return clauses
 
@@ -169,7 +175,8 @@ def _overdue(recording: Recording) -> pl.DataFrame:
     return open_sessions(recording).join(overdue, on=keys, how="semi", maintain_order="left")
 
 
-def _ended_twice(recording: Recording) -> list[str]:
+def ended_twice(recording: Recording) -> list[str]:
+    """Return a clause on the sessions that have two results, if there are any."""
     count = later_ends(recording)["number"].n_unique()
     return [f"{count_text(count, 'session')} ended twice, in different ways"] if count else []
 

@@ -12,8 +12,9 @@ from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
+from foundation_lab.reporting.impact.faults import named
 from foundation_lab.reporting.of_recordings.comparison import marker_sizes, windows_of
-from foundation_lab.reporting.palette import BLACK, BLUE, GREEN, ORANGE, PINK
+from foundation_lab.reporting.palette import BLACK, BLUE, GREEN, GREY, ORANGE, PINK
 
 if TYPE_CHECKING:
     from foundation_lab.reporting.drawing.chart import Chart
@@ -28,19 +29,24 @@ def impact_chart(impact: Impact) -> Chart:
     title = "The run, and its repeat without each fault"
     if not impact.effects:
         return empty_chart(title, repr(impact))
-    harmed = [each.shown for each in impact.effects if each.shown.excess.is_harm]
-    shown = harmed[0] if harmed else impact.effects[0].main
-    kind, run = shown.kind, shown.run
+    effects = [effect for each in impact.episodes for effect in each.episode.effects]
+    worst = max(effects, key=lambda each: each.severity).of_kind
+    kind, run = worst.kind, worst.after
     twins = {
-        f"{number}: without {each.fault.name}": compared.twin
+        f"{number}: without {named(each.episode.faults)}": effect.of_kind.before
         for number, each in enumerate(impact.effects, 1)
-        for compared in (each.main, each.other)
-        if compared is not None and compared.kind == kind
+        for effect in each.episode.effects
+        if effect.of_kind.kind.name == kind.name
     }
     timeline = Timeline(impact.recording)
     width = window_for(len(run), timeline.span)
-    drawn = dict(list(twins.items())[: len(_TWIN_COLOURS)]) | {"the run": run}
-    series = {name: _over_time(rows, timeline, width) for name, rows in drawn.items()}
+    drawn = dict(list(twins.items())[: len(_TWIN_COLOURS)])
+    colours = [*_TWIN_COLOURS[: len(drawn)], BLACK]
+    if len(twins) > 1:
+        drawn["without any fault"] = worst.before
+        colours.insert(-1, GREY)
+    drawn["the run"] = run
+    series = {name: _over_time(rows.ended_rows(), timeline, width) for name, rows in drawn.items()}
 
     every = pl.concat(series.values())
     unit = unit_of(every.select(pl.col("p95").max().fill_null(0)).item())
@@ -52,7 +58,6 @@ def impact_chart(impact: Impact) -> Chart:
     else:
         panels[f"successful {kind.plural} per second"] = pl.col("rate")
     canvas = Canvas(title, timeline, Axis(from_zero=True), headings=list(panels), panel_height=190)
-    colours = [*_TWIN_COLOURS[: len(drawn) - 1], BLACK]
     for (name, windows), colour in zip(series.items(), colours, strict=True):
         for panel, column in enumerate(panels.values()):
             values = windows.select(column).to_series()
@@ -71,9 +76,8 @@ def impact_chart(impact: Impact) -> Chart:
     return canvas.finish(has_joint_tooltip=True)
 
 
-def _over_time(rows: pl.DataFrame, timeline: Timeline, width: float) -> pl.DataFrame:
+def _over_time(ended: pl.DataFrame, timeline: Timeline, width: float) -> pl.DataFrame:
     """Return windows of the work that ended, with `rate` and `p95` of successes, and `failed`."""
-    ended = rows.drop_nulls("end").select("outcome", time="end", duration="wait").sort("time")
     succeeded = pl.col("outcome") == "ok"
     failures = windows_of(ended.filter(~succeeded), timeline, width)["rate"]
     successes = windows_of(ended.filter(succeeded), timeline, width, "duration")

@@ -26,7 +26,13 @@ MAX_PANELS: Final = 8
 
 _LONGEST_HEADING: Final = 125
 _TITLE: Final = "What changed, and for whom"
-_SHARES: Final = {"tail": "slow outliers", "errors": "failed", "traffic": "share"}
+_SHARES: Final = {
+    "tail": "slow outliers",
+    "errors": "failed",
+    "traffic": "share",
+    "unfinished": "never ended",
+}
+_DURATIONS: Final = {"latency": "median", "wait": "mean wait"}
 
 
 def changes(result: Changes) -> Chart:
@@ -44,7 +50,7 @@ def changes(result: Changes) -> Chart:
         tick_labels=("before", "after"),
         grid=None,
     )
-    has_one_clock = shown[0].blocks["time"].count() > 0
+    has_one_clock = all(each.blocks["time"].count() for each in shown)
     if has_one_clock:
         time = Axis("time (model units)" if shown[0].in_model_time else "time (s)", from_zero=True)
     canvas = Canvas(_TITLE, time, headings=[""] * len(shown), panel_height=150, gap=55)
@@ -103,15 +109,11 @@ def _one_after_the_other(change: Change, *, is_regression: bool) -> list[Line]:
 
 def _scale(change: Change) -> tuple[str, str, float]:
     """Return what the vertical axis shows, its unit, and the factor that converts to the unit."""
-    if change.in_model_time and change.measure == "rate":
-        return f"{change.noun}s", "per model unit", 1
-    if change.in_model_time and change.measure == "latency":
-        return "median", "model units", 1
-    if change.measure == "latency":
-        unit = unit_of(max(change.before, change.after))
-        return "median", unit.symbol, 1 / unit.seconds
-    return (
-        (f"{change.noun}s", "1/s", 1)
-        if change.measure == "rate"
-        else (_SHARES[change.measure], "%", 100)
-    )
+    if change.measure in _SHARES:
+        return _SHARES[change.measure], "%", 100
+    if change.measure not in _DURATIONS:
+        return f"{change.noun}s", "per model unit" if change.in_model_time else "1/s", 1
+    if change.in_model_time:
+        return _DURATIONS[change.measure], "model units", 1
+    unit = unit_of(max(change.before, change.after))
+    return _DURATIONS[change.measure], unit.symbol, 1 / unit.seconds

@@ -104,11 +104,8 @@ class Evidence:
 
     @cached_property
     def faults(self) -> Faults:
-        """What each injected fault did; this may repeat the run."""
-        ended = None if self.work is None else self.work[1]
-        return faults_of(
-            self.recording, self.main_work, ended, may_call_function=self._may_call_function
-        )
+        """What the injected faults did; this may repeat the run."""
+        return faults_of(self.recording, may_call_function=self._may_call_function)
 
     @cached_property
     def work(self) -> tuple[Kind, pl.DataFrame] | None:
@@ -181,7 +178,7 @@ class Evidence:
     def passing_periods(self) -> list[tuple[float, float]]:
         """The incidents that have normal times on both sides, or the effects of the faults."""
         if not self.is_searched:
-            return [span for each in self.faults.accounts for span in each.spans]
+            return self.faults.spans
         first, last = self.requests.select(pl.min("time"), last=pl.max("time")).row(0)
         margin = _MARGIN * (last - first)
         spans = self.found.periods.select("start", "end").rows()

@@ -73,9 +73,10 @@ def requests(durations):
 def test_the_answer_is_what_impact_measures():
     found = answer_on(incident())
     assert found.is_trouble
-    assert found.lines == lab.impact(incident()).sentences
-    assert "retries by" in found.sentence
-    assert "the circuit breaker 'payments' opened" in found.sentence
+    reactions = dict(reasons(Evidence(incident()), summarise(incident())))["Reactions"]
+    assert [f"{found.sentence} {reactions}"] == lab.impact(incident()).sentences
+    assert "retries by" in reactions
+    assert "the circuit breaker 'payments' opened" in reactions
 
 
 def test_a_stored_scenario_has_the_same_answer(tmp_path):
@@ -86,8 +87,8 @@ def test_a_stored_scenario_has_the_same_answer(tmp_path):
 def test_a_model_function_is_repeated():
     assert answer_of(shop(OUTAGE)).lines == [
         (
-            "Because of the outage of db from 20 s to 30 s, 20 of 20 requests failed instead of "
-            "none; the system recovered at once."
+            "Because of the outage of db from 20 s to 30 s, 20 of 119 requests failed. "
+            "Requests recovered at 30 s."
         )
     ]
 
@@ -106,21 +107,24 @@ def test_a_notebook_shows_a_run_without_calling_its_function():
 def test_a_fault_without_an_effect_is_no_trouble():
     found = answer_of(shop(("spare", Outage(), WINDOW)))
     assert not found.is_trouble
-    assert found.lines[0] == "The outage of spare from 20 s to 30 s had no effect on requests."
+    assert (
+        found.lines[0]
+        == "The outage of spare from 20 s to 30 s struck nothing, and so had no effect."
+    )
     assert found.lines[1].startswith("100 % of ")
 
 
 def test_failures_stand_before_a_fault_that_did_not_cause_them():
     found = answer_of(shop(("spare", Outage(), WINDOW), error_rate=0.3))
     assert found.is_trouble
-    assert re.match(r"[\d.]+ % of 1\d\d requests failed", found.lines[0])
+    assert re.match(r"Even without faults, [\d.]+ % of the requests failed", found.lines[0])
 
 
-def test_failures_outside_a_fault_are_counted_apart():
-    run = lab.run(shop(OUTAGE, error_rate=0.3), until=60)
+def test_without_a_twin_failures_outside_a_fault_are_counted_apart():
+    run = lab.run(shop(OUTAGE, error_rate=0.1)(), until=60)
     others = run.requests.filter(~run.requests["start"].is_between(20, 30))
     share, total = re.match(
-        r"Also: at other times, ([\d.]+) % of (\d+) requests failed", answer_on(run).lines[1]
+        r"At other times, ([\d.]+) % of (\d+) requests failed", answer_on(run).lines[1]
     ).groups()
     assert int(total) == pytest.approx(len(others), abs=1)
     assert float(share) == pytest.approx(100 * (others["outcome"] != "ok").mean(), abs=1.5)
@@ -132,38 +136,33 @@ def test_the_worst_of_many_faults_are_in_the_answer_and_the_others_follow():
     ]
     run = lab.run(shop(*delays, ("db", Outage(), Window(start=40, duration=5))), until=60)
     known, summary = Evidence(run), summarise(run)
-    *stated, count = answer(known, summary).lines
-    assert "the outage of db" in stated[-1]
-    assert count.startswith("In all, 5 faults were injected")
-    further = dict(reasons(known, summary))["Other faults"]
-    assert sorted([*stated, further]) == sorted(lab.impact(run).sentences)
+    found = answer(known, summary)
+    assert found.sentence.startswith("Because of the outage of db from 40 s to 45 s, 10 of 119")
+    assert found.table[1] == (
+        "The added latency of db from 5 s to 8 s",
+        "Requests took 350 ms on average instead of 250 ms. Requests recovered at 8 s.",
+    )
+    assert found.table[-1][0] == "1 more"
+    assert found.table[1][1] in found.text
+    assert "<th>Other faults</th>" in render(run)
+    assert "from 20 s to 23 s" in dict(reasons(known, summary))["Other faults"]
 
 
 def test_periods_are_compared_if_the_model_cannot_be_run_again():
     sim = shop(OUTAGE)()
     sim.run(until=60)
     assert answer_on(sim.recording).lines == [
-        (
-            "During the outage of db from 20 s to 30 s, 20 of 20 requests failed; before it, none "
-            "failed, and p95 latency was 250 ms; after it, none failed, and p95 latency was 250 ms."
-        ),
-        "These figures compare periods of this one run, because its model cannot be run again.",
+        "During the outage of db from 20 s to 30 s, 20 requests failed.",
+        "These figures come from this run alone, because its model cannot be run again.",
     ]
-
-
-def test_the_latency_of_the_few_that_survive_a_fault_is_not_stated():
-    sim = shop(("db", ErrorRate(rate=0.8), WINDOW))()
-    sim.run(until=60)
-    during, _ = answer_on(sim.recording).sentence.split("; before it")
-    assert re.search(r" 1\d of 20 requests failed$", during)
 
 
 def test_the_number_of_events_decides_whether_a_run_is_repeated(monkeypatch):
     run = lab.run(shop(OUTAGE, ("db", ErrorRate(rate=0.5), Window(start=40, duration=5))), until=60)
-    monkeypatch.setattr(account, "MOST_REPEATED_EVENTS", 2 * len(run))
+    monkeypatch.setattr(account, "MOST_REPEATED_EVENTS", len(run))
     assert answer_on(run).sentence.startswith("Because of")
-    monkeypatch.setattr(account, "MOST_REPEATED_EVENTS", 2 * len(run) - 1)
-    assert answer_on(run).lines[-1].endswith("repeating it without each fault would take long.")
+    monkeypatch.setattr(account, "MOST_REPEATED_EVENTS", len(run) - 1)
+    assert answer_on(run).lines[-1].endswith("repeating it would take long.")
 
 
 def test_a_model_that_is_not_deterministic_is_not_compared_with_its_repeat():
@@ -176,14 +175,14 @@ def test_a_model_that_is_not_deterministic_is_not_compared_with_its_repeat():
         inject(sim, db, Outage(), when=WINDOW)
         return sim
 
-    assert answer_of(model).lines[-1].endswith("differs even before the fault.")
+    assert answer_of(model).lines[-1].endswith("differs even before the first fault.")
 
 
 def test_a_repeat_that_fails_does_not_cost_the_report():
     models = [shop(OUTAGE)]
     found = answer_of(lambda seed=1: models.pop()(seed))
     assert found.sentence.startswith("During the outage")
-    assert "its repeat without a fault failed with" in found.lines[-1]
+    assert "its repeat without faults failed with" in found.lines[-1]
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -194,7 +193,7 @@ def test_a_busy_queue_is_no_trouble(seed):
     found = answer_on(sim.recording)
     assert not found.is_trouble
     assert re.fullmatch(
-        r".* succeeded, .* No fault was injected; the slowest period .* in the queue of db.*",
+        r".* succeeded, .* No fault was injected. The slowest period .*",
         found.sentence,
     )
 
@@ -202,7 +201,7 @@ def test_a_busy_queue_is_no_trouble(seed):
 def test_the_slowest_period_has_the_whole_peak_and_its_mean():
     durations = [0.1] * 100 + [0.3] * 20 + [0.4] * 20 + [0.1] * 260
     sentence = answer_on(requests(durations)).sentence
-    assert "the slowest period was 100 s to 140 s" in sentence
+    assert "The slowest period was 100 s to 140 s" in sentence
     assert "a request took 350 ms on average instead of 100 ms" in sentence
 
 
@@ -227,13 +226,17 @@ def test_failures_from_start_to_end_are_trouble():
 
 def test_requests_that_hang_are_trouble():
     found = answer_on(play([(float(n), e.request.Started("web")) for n in range(20)], until=30.0))
-    assert found == ("20 of 20 requests never ended. No fault was injected.", True)
+    assert found.is_trouble
+    assert found.lines == [
+        "Requests stood still from 0 s.",
+        "20 of 20 requests never ended (the oldest waited 30 s). No fault was injected.",
+    ]
 
 
 def test_a_missed_objective_is_trouble():
     change = "objectives=[{client: shop, metric: p50, at_most: 0.001}]"
     found = answer_on(lab.run("first_run", until=10, overrides=[change]))
-    assert found.sentence.startswith("Objective missed")
+    assert found.sentence.startswith("The run missed 1 objective (p50 of shop")
 
 
 def test_excerpt_has_the_same_calls_and_parents_as_the_recording():
@@ -257,7 +260,10 @@ def test_a_long_run_is_explained_without_computing_all_its_calls(monkeypatch):
     known = Evidence(long)
     sentence = answer(known, summarise(long)).sentence
     assert sentence.startswith("During the outage of db from 09:00:40 to 09:01:00 UTC")
-    assert re.search(r"\d\d retries by '\w+' added to the load", sentence)
+    assert re.search(
+        r"\d\d retries by '\w+' added to the load",
+        dict(reasons(known, summarise(long)))["Reactions"],
+    )
     assert known.examples[0].spent == slowest
     page = render(long, evidence=known)
     assert "come from one request in 3." in page
@@ -272,7 +278,7 @@ def test_messages_that_nobody_takes_are_trouble():
     sim.run(until=20.5)
     found = answer_on(sim.recording)
     assert found.is_trouble
-    assert re.match(r"(2\d) of \1 messages remained unfinished, the oldest for ", found.sentence)
+    assert re.match(r"(2\d) of \1 messages never ended", found.lines[1])
 
 
 def test_own_spans_that_never_end_are_trouble():
@@ -286,7 +292,7 @@ def test_own_spans_that_never_end_are_trouble():
         sim.process(pack(seconds))
     sim.run(until=30)
     assert answer_on(sim.recording).sentence.startswith(
-        "1 of 3 shop.pack events remained unfinished, the oldest for 30 s; "
+        "The shop.pack events stood still from 2 s.\n1 of 3 shop.pack events never ended"
     )
 
 
@@ -295,7 +301,7 @@ def test_a_run_without_work_does_not_claim_that_it_was_repeated():
     inject(sim, Backend(sim, "db", service_time=1), Outage(), when=WINDOW)
     sim.run(until=60)
     known, summary = Evidence(sim.recording), summarise(sim.recording)
-    assert answer(known, summary).sentence.startswith("The outage of db from 20 s to 30 s was inj")
+    assert answer(known, summary).sentence.startswith("The run has no work on which the outage")
     assert "Basis" not in dict(reasons(known, summary))
     assert "was repeated" in dict(reasons(Evidence(incident()), summarise(incident())))["Basis"]
 
@@ -312,6 +318,7 @@ def test_a_single_peak_is_not_counted_and_unfinished_requests_are_stated_beyond_
     def text(waiting):
         sim = Simulation()
         for _ in range(100):
+            sim.telemetry.emit(e.request.Started("web"))
             sim.telemetry.emit(e.request.Finished("web", "ok", None, 0.1))
         for number in range(waiting):
             with sim.telemetry.context(correlation_id=str(number)):
@@ -329,17 +336,17 @@ def test_a_single_peak_is_not_counted_and_unfinished_requests_are_stated_beyond_
 
 
 def test_run_without_ended_work_says_what_it_has():
-    assert answer_on(play([], until=1)) == (
+    assert answer_on(play([], until=1))[:2] == (
         "This recording has no requests, messages, sessions or other timed work.",
         False,
     )
-    assert answer_on(play([(0, e.request.Started("web"))], until=1)) == (
+    assert answer_on(play([(0.99, e.request.Started("web"))], until=1))[:2] == (
         "No request ended in this recording.",
         False,
     )
     sim = Simulation()
     sim.telemetry.emit("shop.sold", {"duration": 1})
-    assert answer_on(sim.recording) == (
+    assert answer_on(sim.recording)[:2] == (
         "The run has 1 shop.sold event, with p50 1 s and p99 1 s. No fault was injected.",
         False,
     )
@@ -350,7 +357,7 @@ def test_rise_of_other_work_is_named_with_its_kind():
     for number in range(400):
         sim.run(until=number + 3)
         sim.telemetry.emit("shop.sold", {"duration": 1 + number / 400}, {"outcome": "ok"})
-    assert "; the duration of shop.sold events rose steadily" in answer_on(sim.recording).sentence
+    assert ". The duration of shop.sold events rose steadily" in answer_on(sim.recording).sentence
 
 
 def test_trouble_of_components_is_listed():
@@ -360,19 +367,9 @@ def test_trouble_of_components_is_listed():
     def trouble(**parts):
         return other_trouble(Evidence(run), replace(calm, **parts))
 
-    def in_flight(count, **figures):
-        return trouble(requests=replace(calm.requests, started=99, in_flight=count, **figures))
-
-    busy = {"throughput": 5.0, "latency": replace(calm.requests.latency, max=2.0)}
-    assert trouble() == in_flight(10) == in_flight(30, **busy) == []
-    assert in_flight(11) + in_flight(31, **busy) == [
-        "11 of 99 requests never ended",
-        "31 of 99 requests never ended",
-    ]
-    assert in_flight(11, throughput=5.0) == in_flight(11, latency=busy["latency"]) != []
+    assert trouble() == []
     states = {"db": "down", "scaled_in": "down", "api": "up"}
     assert trouble(
-        run=replace(calm.run, error="Broken"),
         faults=[each(service="db"), each(service="api")],
         services=[each(name=name, status=status) for name, status in states.items()],
         breakers=[each(name="a", state="open"), each(name="b", state="closed")],
@@ -380,9 +377,8 @@ def test_trouble_of_components_is_listed():
         alerts=[each()],
         notifiers=[each(undelivered=2)],
     ) == [
-        "the run ended with an error",
-        "down at the end: db",
-        "open at the end: a",
+        "the run ended with an open breaker (a)",
+        "the run ended with db down",
         "queues gave up on 4 messages",
         "1 alert fired",
         "2 notifications did not arrive",

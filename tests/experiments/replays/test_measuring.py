@@ -69,7 +69,7 @@ def test_the_system_recovers_when_the_backlog_has_gone():
     # At half the capacity, the backlog of a pause takes as long to go as the pause took.
     found = impact_of(shop(("db", Pause(), WINDOW)))
     assert found.frame["recovered"].item() == pytest.approx(40, abs=0.6)
-    assert "after the fault" in found.sentences[0]
+    assert "Requests recovered at 40 s." in found.sentences[0]
 
 
 def test_a_fault_that_stays_has_no_recovery_and_its_waiting_counts():
@@ -78,12 +78,14 @@ def test_a_fault_that_stays_has_no_recovery_and_its_waiting_counts():
     assert row["recovered"] is None
     assert row["extra_unfinished"] == pytest.approx(80, abs=1)
     assert row["extra_wait"] == pytest.approx(80 * 40 / 2, rel=0.03)
-    assert "lasted until the run ended" in found.sentences[0]
+    assert "Requests did not recover." in found.sentences[0]
 
 
 def test_a_fault_of_an_unused_service_has_no_effect():
     found = impact_of(shop(("spare", Outage(), WINDOW)))
-    assert found.sentences == ["The outage of spare from 20 s to 30 s had no effect on requests."]
+    assert found.sentences == [
+        "The outage of spare from 20 s to 30 s struck nothing, and so had no effect."
+    ]
 
 
 def test_a_fault_on_several_targets_is_one_fault_and_two_equal_faults_are_two():
@@ -91,7 +93,7 @@ def test_a_fault_on_several_targets_is_one_fault_and_two_equal_faults_are_two():
     apart = impact_of(shop(("db", Outage(), WINDOW), ("spare", Outage(), WINDOW)))
     assert together.frame.select("service", "extra_failures").rows() == [("db, spare", 20)]
     assert apart.frame.select("service", "extra_failures").rows() == [("db", 20), ("spare", 0)]
-    assert "only what it added to the outage of db" in apart.sentences[1]
+    assert apart.sentences[1] == "The outage of spare from 20 s to 30 s added nothing."
 
 
 @pytest.mark.parametrize(("delay", "is_clear"), [(0.002, False), (2, True)])
@@ -105,7 +107,7 @@ def test_a_small_effect_in_a_closed_loop_cannot_be_told_from_drift(delay, is_cle
 
     found = impact_of(staff, until=90)
     assert found.frame["is_clear"].item() is is_clear
-    assert ("cannot be told from the drift" in found.sentences[0]) is not is_clear
+    assert ("did no clear harm" in found.sentences[0]) is not is_clear
 
 
 def test_a_partition_of_a_network_is_measured_on_votes():
@@ -160,11 +162,6 @@ def test_the_plot_has_the_failures_of_the_run_and_of_its_twin():
     assert all(20 <= time <= 30 for time, rate in zip(run.x, run.y, strict=True) if rate)
 
 
-def test_a_longer_wait_counts_as_harm():
-    (effect,) = impact_of(shop(("db", Pause(), WINDOW))).effects
-    assert effect.main.excess.is_harm
-
-
 def test_harm_to_votes_is_stated_although_requests_are_the_main_work():
     def model(seed=1):
         sim = shop()(seed)
@@ -176,25 +173,26 @@ def test_harm_to_votes_is_stated_although_requests_are_the_main_work():
         return sim
 
     run = lab.run(model, until=60)
-    of_requests, of_votes = lab.impact(run), lab.impact(run, work="sessions")
+    of_requests, of_votes = lab.impact(run, work="requests"), lab.impact(run)
     failed = (run.sessions["outcome"] != "ok").sum()
     assert of_requests.frame["extra_failures"].item() == 0
     assert of_votes.frame["extra_failures"].item() == failed > 0
-    assert re.search(f"{failed} of .* votes failed.*requests were not", of_requests.sentences[0])
+    assert re.search(f"{failed} of .* votes failed", of_votes.sentences[0])
 
 
 def test_failures_that_either_of_two_faults_would_cause_are_stated():
     found = impact_of(shop(("db", Outage(), WINDOW), ("db", ErrorRate(rate=1), WINDOW)))
-    for sentence in found.sentences:
-        assert "20 of 20 requests failed at that time, but would have failed without it" in sentence
-        assert "p95" not in sentence
+    assert found.frame["extra_failures"].to_list() == [0, 0]
+    assert str(found).startswith(
+        "Because of the outage of db and the errors of db from 20 s to 30 s, 20 of 119 requests"
+    )
 
 
 def test_a_lasting_delay_is_not_described_by_the_requests_that_the_end_cuts_off():
     delay = "db", Latency(delay=2), Window(start=20, duration=100)
     (sentence,) = impact_of(shop(delay), until=60.1).sentences
-    assert "unfinished" not in sentence
-    assert sentence.endswith("the fault and its effect lasted until the run ended.")
+    assert "never ended" not in sentence
+    assert sentence.endswith("Requests did not recover.")
 
 
 @pytest.mark.parametrize("seed", range(4))
@@ -202,13 +200,12 @@ def test_a_slightly_different_latency_is_not_stated_beside_failures(seed):
     errors = "db", ErrorRate(rate=0.1), WINDOW
     model = shop(errors, arrivals=poisson(30), service_time=exponential(0.002))
     (sentence,) = lab.impact(lab.run(model, seed=seed, until=35)).sentences
-    assert "requests failed instead of none" in sentence
-    assert "p95" not in sentence
+    assert "requests failed. " in sentence
 
 
-def test_a_recovery_excepts_the_requests_that_hang_for_ever():
+def test_requests_that_hang_for_ever_are_no_recovery():
     (sentence,) = impact_of(shop(("db", LostResponse(probability=1), WINDOW))).sentences
-    assert "remained unfinished instead of none; apart from these, the system recovered" in sentence
+    assert "20 of 119 requests never ended. Requests did not recover." in sentence
 
 
 def test_frame_and_page_have_each_fault():
@@ -259,8 +256,8 @@ def test_plot_without_failures_has_the_latency_and_the_rate_of_the_first_twins()
         True,
     )
     assert all(each.y.from_zero for each in chart.panels)
-    assert [each.name[0] for each in chart.marks if each.panel == 1] == [*"1234t"]
-    assert len({each.colour for each in chart.marks}) == 5
+    assert [each.name[0] for each in chart.marks if each.panel == 1] == [*"1234wt"]
+    assert len({each.colour for each in chart.marks}) == 6
     twin, run = chart.marks[0], chart.marks[-2]
     assert [round(each.y[1]) for each in (twin, run)] == [250, pytest.approx(350, abs=6)]
     assert len(run.marker.size) == len(run.y)

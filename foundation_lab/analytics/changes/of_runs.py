@@ -1,0 +1,261 @@
+"""The findings of `what_changed` for two simulations, from the comparison of all their work."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterator, Sequence
+from itertools import groupby
+from typing import Final
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST
+from foundation_lab.analytics.changes.result import Change, Changes
+from foundation_lab.analytics.changes.search import LEAST_MOVE, LEAST_RATIO
+from foundation_lab.analytics.changes.sides import NAMES
+from foundation_lab.analytics.replays.comparison import Measure, Pair, compare
+from foundation_lab.analytics.replays.ledger import Pieces, ledger_of
+from foundation_lab.analytics.replays.noise import BATCHES
+from foundation_lab.analytics.replays.reactions import is_clearly_more
+from foundation_lab.recording.recording import Recording
+from foundation_lab.telemetry.events import fault
+from foundation_lab.telemetry.events.simpy import is_simpy_model
+
+_PART_OF: Final[dict[Measure, str]] = {
+    "unfinished": "errors",
+    "errors": "errors",
+    "latency": "latency",
+    "wait": "latency",
+    "rate": "traffic",
+}
+"""The measure of `what_changed` that includes each measure of the comparison."""
+
+_SHARES_OF_ERROR: Final = 100
+"""The error rate is divided by this number. It covers the measures and kinds of work, and that the
+calmer run understates the noise; docs/evidence.md has the false alarms that result."""
+
+_FEW_FAILURES: Final = 0.01
+"""A smaller move of the share of failures counts only if their numbers differ clearly, too."""
+
+_MANY_FAILURES: Final = 0.05
+"""A larger move counts whatever its ratio, as one of the share of traffic does."""
+
+_SILENCE: Final = 5
+"""Work has stopped if none begins for this many times the longest pause of the other run."""
+
+
+class TwoRuns:
+    """Compares all work of two simulations.
+
+    Attributes:
+        pairs: The result of the comparison.
+    """
+
+    def __init__(self, before: Recording, after: Recording, confidence: float) -> None:
+        from scipy import special  # noqa: PLC0415  (heavy)
+
+        self.pairs = compare(ledger_of(before), ledger_of(after))
+        self._deviations = -special.stdtrit(BATCHES - 1, (1 - confidence) / _SHARES_OF_ERROR / 2)
+        self._in_model_time = is_simpy_model(before.counts)
+        self._time_under_faults = _time_under_faults(before), _time_under_faults(after)
+
+    def findings(self, measures: Collection[str], *, by_group: bool) -> Iterator[Change]:
+        """Yield the changes of each kind of work, or else those of its clients or queues."""
+        for _, (whole, *groups) in groupby(self.pairs, lambda each: each.kind):
+            for measure in (each for each, part in _PART_OF.items() if part in measures):
+                changed = [each for each in groups if self._has_changed(each, measure)]
+                # Another mix of fast and slow clients is no change of any of them.
+                is_of_all = (
+                    measure in {"rate", "unfinished"}
+                    or len(changed) == len(groups)
+                    or _has_same_mix(whole, groups)
+                )
+                if is_of_all and self._has_changed(whole, measure):
+                    yield self._change(whole, measure)
+                elif by_group:
+                    yield from (self._change(each, measure) for each in changed)
+
+    def has_ended_main_work(self, side: int) -> bool:
+        """Return whether a side has any work that the search for slices could read."""
+        main = self.pairs[0]
+        pieces = (main.before, main.after)[side]
+        is_other_model = not any(
+            len(each.before) and len(each.after) for each in self.pairs
+        ) and not self._is_missing(main)
+        return is_other_model or not pieces.is_open.all()
+
+    def note_on_other_work(self, noun: str) -> list[str]:
+        """Return a note that names the kinds of work beside the main one, which has this noun."""
+        others = dict.fromkeys(each.kind.plural for each in self.pairs if each.kind.noun != noun)
+        return [f"The {' and '.join(others)} were compared, too."] if others else []
+
+    def _has_changed(self, pair: Pair, measure: Measure) -> bool:
+        """Return whether a measure changed by more than noise, and by enough to be reported."""
+        found = pair.overall(measure)
+        low, high = sorted([found.before.item(), found.after.item()])
+        sides = pair.before, pair.after
+        is_clear = found.is_clear(self._deviations).item()
+        match measure:
+            case "rate" if self._is_missing(pair):
+                return (is_clear or _falls_silent(pair)) and high > LEAST_RATIO["latency"] * low
+            case "rate":
+                is_large = high > LEAST_RATIO["traffic"] * low
+            case "errors" | "unfinished":  # by odds, since 95 % are far more than 70 %
+                fewer, more = sorted(int(each.is_failed.sum()) for each in sides)
+                has_other_odds = high * (1 - low) > LEAST_RATIO["errors"] * low * (1 - high)
+                is_large = has_other_odds or high - low > _MANY_FAILURES
+                if measure == "errors" and high - low < _FEW_FAILURES:
+                    is_large = is_large and is_clearly_more(more, fewer)
+            case "latency":
+                has_enough = min(each.is_ok.sum() for each in sides) >= FEWEST
+                is_large = has_enough and high - low > math.log(LEAST_RATIO["latency"])
+            case "wait":
+                has_enough = min(map(len, sides)) >= FEWEST
+                is_large = has_enough and (
+                    high > LEAST_RATIO["latency"] * low or _tails_differ(pair)
+                )
+        return bool(is_clear and is_large)
+
+    def _is_missing(self, pair: Pair) -> bool:
+        """Return whether the run with the lower rate lost work, and not merely has less load."""
+        rates = pair.overall("rate")
+        quieter = int(rates.after.item() < rates.before.item())
+        has_more_faults = self._time_under_faults[quieter] > self._time_under_faults[1 - quieter]
+        return has_more_faults or _falls_silent(pair)
+
+    def _change(self, pair: Pair, measure: Measure) -> Change:
+        before, after, noise = (each.item() for each in pair.overall(measure))
+        margins = self._deviations * noise * np.array([-1, 0, 1])
+        if measure == "latency":
+            ratios = np.exp(after - before + margins)
+            before, after = _median(pair.before), _median(pair.after)
+        else:  # the lower value has the margins, so that swapping the runs inverts the ratios
+            lower, higher = sorted([before, after])
+            bases = np.maximum(lower - margins, 0)
+            if not lower:  # as if it had half an event
+                bases[:2] += higher / _events(pair, measure) / 2
+            with np.errstate(divide="ignore"):
+                ratios = higher / bases if after > before else bases[::-1] / higher
+        low, ratio, high = ratios.tolist()
+        conditions = {} if pair.group is None else {pair.kind.group_noun: pair.group}
+        return Change(
+            measure="begun" if measure == "rate" and self._is_missing(pair) else measure,
+            slice=f"{pair.kind.group_noun} = {pair.group}"
+            if conditions
+            else f"all {pair.kind.plural}",
+            conditions=conditions,
+            before=before,
+            after=after,
+            ratio=ratio,
+            low=low,
+            high=high,
+            requests=len(pair.values(measure, pair.after)[0]),
+            blocks=_blocks(pair, measure),
+            noun=pair.kind.noun,
+            in_model_time=self._in_model_time,
+        )
+
+
+def merged(of_runs: Sequence[Change], searched: Changes) -> tuple[Change, ...]:
+    """Return the findings of the comparison, made more exact by the search; the worst come first.
+
+    Where the search found the slices that changed, they replace the finding on all the main work.
+    So they do if the mix of routes changed, since only the search holds each route against itself.
+    """
+    sliced = {each.measure for each in searched.findings if each.conditions}
+    of_mix = {"latency", "wait", "rate"} if "traffic" in sliced else set()
+    exact = [each for each in searched.findings if each.measure in {*sliced, *of_mix, "tail"}]
+    findings = list(exact)
+    for change in of_runs:
+        is_of_mix = change.measure in of_mix and change.slice == f"all {searched.noun}s"
+        wider = [each for each in findings if each.conditions in ({}, change.conditions)]
+        if not is_of_mix and not any(_tells(each, change) for each in (*exact, *wider)):
+            same = (
+                each
+                for each in searched.findings
+                if (each.measure, each.slice, each.ratio > 1)
+                == (change.measure, change.slice, change.ratio > 1)
+            )
+            findings.append(next(same, change))  # its ratio allows for the routes
+    return tuple(sorted(findings, key=lambda each: (not each.is_regression, -_size(each))))
+
+
+def _tells(finding: Change, change: Change) -> bool:
+    """Return whether a finding says already what a further change would say."""
+    if finding.noun != change.noun or finding.is_regression != change.is_regression:
+        return False
+    explains_wait = (
+        finding.measure in {"latency", "tail", "unfinished"} and not finding._hides_in_median
+    )
+    return finding.measure == change.measure or (change.measure == "wait" and explains_wait)
+
+
+def _size(change: Change) -> float:
+    """Return a rough share of the work that a change concerns; a delay counts half as much."""
+    if change.measure in {"errors", "unfinished"}:
+        return abs(change.after - change.before)
+    if change.measure in {"tail", "traffic"}:
+        return abs(change.after - change.before) / 2
+    return (1 - min(change.ratio, 1 / change.ratio)) / 2
+
+
+def _events(pair: Pair, measure: Measure) -> int:
+    """Return the number of pieces in both runs that add to a measure."""
+    return sum(
+        int(np.count_nonzero(pair.values(measure, each)[1])) for each in (pair.before, pair.after)
+    )
+
+
+def _time_under_faults(run: Recording) -> float:
+    """Return the sum of the lengths of all faults, but for those that only set the load."""
+    begun, ended = (
+        run.horizon[1]
+        - run.frame(each, ["time", "kind"]).filter(pl.col("kind") != "load_step")["time"]
+        for each in (fault.Injected, fault.Cleared)
+    )
+    return round(float(begun.sum()) - float(ended.sum()), 6)
+
+
+def _falls_silent(pair: Pair) -> bool:
+    """Return whether one run has a pause that is far too long, even for a lower rate."""
+    fewer, more = sorted(
+        zip((pair.before, pair.after), pair.horizons, strict=True), key=lambda side: len(side[0])
+    )
+    gaps, usual = (np.diff([start, *each.start, end]) for each, (start, end) in (fewer, more))
+    if not len(fewer[0]):  # the model has no such work any more
+        return False
+    second, longest = np.sort(gaps)[-2:]
+    return bool(longest > _SILENCE * max(usual.max(), second))
+
+
+def _tails_differ(pair: Pair) -> bool:
+    low, high = sorted(np.quantile(each.wait, 0.95) for each in (pair.before, pair.after))
+    return bool(high > LEAST_RATIO["tail"] * low)
+
+
+def _has_same_mix(whole: Pair, groups: Sequence[Pair]) -> bool:
+    moves = (
+        len(each.after) / len(whole.after) - len(each.before) / len(whole.before) for each in groups
+    )
+    return all(abs(each) < LEAST_MOVE["traffic"] for each in moves)
+
+
+def _median(pieces: Pieces) -> float:
+    return float(np.median(pieces.wait[pieces.is_ok])) if pieces.is_ok.any() else math.nan
+
+
+def _blocks(pair: Pair, measure: Measure) -> pl.DataFrame:
+    """Return the measure over time, as `Change.blocks` describes it."""
+    frames = []
+    for side, pieces in enumerate((pair.before, pair.after)):
+        edges = np.linspace(*pair.horizons[side], BLOCKS + 1)
+        values = pair.within(measure, edges[:-1], edges[1:])[side]
+        if measure == "latency":
+            block = np.searchsorted(edges[1:-1], pieces.start, "right")
+            values = np.array([_median(pieces[block == each]) for each in range(BLOCKS)])
+        columns = {"side": NAMES[side], "block": side * BLOCKS + np.arange(BLOCKS), "slice": values}
+        frames.append(
+            pl.DataFrame(columns | {"others": math.nan, "time": (edges[:-1] + edges[1:]) / 2})
+        )
+    return pl.concat(frames).fill_nan(None)

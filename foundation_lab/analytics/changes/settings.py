@@ -1,0 +1,61 @@
+"""What was changed for a replay, as the facts of two runs tell it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final, NamedTuple
+
+from foundation_lab.recording.schema import Facts
+from foundation_lab.recording.texts.secrets import without_secrets
+
+_NAMED: Final = 3
+"""The settings that are named. The others are counted, so that the verdict stays short."""
+
+_LONGEST_VALUE: Final = 40
+"""A longer value, such as the requests of a learned model, would bury the verdict."""
+
+_NO_SETTINGS: Final = {"name", "description", "variant", "variants", "sweep", "notifiers"}
+"""The keys of a scenario that do not affect its work; notifiers may also have private addresses."""
+
+
+class Replay(NamedTuple):
+    """The common seed of two runs, what was changed in words, and whether any work differs."""
+
+    seed: int
+    change: str
+    differs: bool
+
+
+def replay_of(before: Facts, after: Facts, *, differs: bool) -> Replay | None:
+    """Return how one run replays another; ``None`` if their seeds differ."""
+    if before.seed != after.seed:
+        return None
+    changes: list[str] = []
+    if before.function and after.function and before.function.name == after.function.name:
+        changes += _differences(before.function.arguments, after.function.arguments)
+    elif before.scenario and after.scenario:
+        old, new = (
+            {key: value for key, value in each.items() if key not in _NO_SETTINGS}
+            for each in (before.scenario, after.scenario)
+        )
+        changes += _differences(old, new)
+    more = f" and {len(changes) - _NAMED:,} more" if changes[_NAMED:] else ""
+    return Replay(after.seed, without_secrets(", ".join(changes[:_NAMED]) + more), differs)
+
+
+def _differences(old: Any, new: Any, path: tuple[str, ...] = ()) -> Iterator[str]:
+    """Yield a phrase such as ``db.size=4`` for each value of nested settings that differs."""
+    if old == new:
+        return
+    if isinstance(old, list | tuple) and isinstance(new, list | tuple) and len(old) == len(new):
+        old, new = dict(enumerate(old)), dict(enumerate(new))
+    name = ".".join(path)
+    if isinstance(old, Mapping) and isinstance(new, Mapping):
+        for key in {**new, **old}:
+            yield from _differences(old.get(key), new.get(key), (*path, str(key)))
+    elif new is None:
+        yield f"{name} left out"
+    elif isinstance(new, Mapping | list | tuple) or len(str(new)) > _LONGEST_VALUE:
+        yield f"{name} {'added' if old is None else 'changed'}"
+    else:
+        yield f"{name}={new:g}" if isinstance(new, float) else f"{name}={new}"

@@ -1,0 +1,221 @@
+"""The one comparison of two runs of a model.
+
+`compare` pairs the work of two ledgers. A `Pair` gives the `Difference` of a measure, for the whole
+runs or for any periods. Swapping the runs changes the sign of each difference, and nothing else.
+
+Once a change has altered the order of random draws, the runs differ by chance, too. This noise is
+taken from the calmer run, which is the better one by that measure. If both runs end with exactly
+the same work, their draws are still in step, and there is no noise.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import Final, Literal, NamedTuple, TypeAlias
+
+import numpy as np
+
+from foundation_lab.analytics.replays import noise
+from foundation_lab.analytics.replays.ledger import ROUNDING, Ledger, Pieces
+from foundation_lab.recording.work.kinds import Kind
+
+Measure: TypeAlias = Literal["errors", "unfinished", "latency", "wait", "rate"]
+"""What is compared.
+
+- ``errors``: the share of the ended work that failed.
+- ``unfinished``: the share of all work that is overdue.
+- ``latency``: the mean logarithm of the durations of successes, which shows the typical one.
+- ``wait``: the mean wait of all work that has not failed, in which open work counts with its age.
+- ``rate``: the pieces that began per second.
+"""
+
+_MOST_GROUPS: Final = 20
+"""More clients, queues or protocols are compared only together, since each may differ by chance."""
+
+_IN_STEP: Final = 5
+"""So many last pieces, or failures, do not agree to the nanosecond by chance."""
+
+_SHORTEST: Final = 0.01
+"""Durations count as at least this share of the mean, because 0 has no logarithm."""
+
+
+class Difference(NamedTuple):
+    """A measure in two runs, and the standard deviation that chance gives to its change.
+
+    Each field has one entry for each period; a value is NaN if no work of its run counts there.
+    """
+
+    before: np.ndarray
+    after: np.ndarray
+    noise: np.ndarray
+
+    def is_clear(self, deviations: float) -> np.ndarray:
+        """Return whether the change exceeds so many standard deviations."""
+        exceeds: np.ndarray = np.abs(self.after - self.before) > deviations * self.noise + ROUNDING
+        return exceeds
+
+
+@dataclass(frozen=True, eq=False)
+class Pair:
+    """The same work in two runs.
+
+    Attributes:
+        kind: The kind of work.
+        group: Its client, queue or protocol; ``None`` for all work of the kind.
+        before: Its pieces in the first run.
+        after: Those in the second run.
+        horizons: The start and the end of each run.
+        part_of: The pair of the whole runs, if this one is a result of `between`.
+    """
+
+    kind: Kind
+    group: str | None
+    before: Pieces
+    after: Pieces
+    horizons: tuple[tuple[float, float], tuple[float, float]]
+    part_of: Pair | None = None
+    _dispersions: dict[Measure, float] = field(default_factory=dict, init=False, repr=False)
+
+    @property
+    def whole(self) -> Pair:
+        """The same work in the whole runs."""
+        return self.part_of or self
+
+    @cached_property
+    def differs(self) -> bool:
+        """Whether any piece differs."""
+        return not self.before.equals(self.after)
+
+    def between(self, start: float, end: float) -> Pair:
+        """Return the work of a period, which knows nothing of later times but their noise."""
+        before, after = self.before.between(start, end), self.after.between(start, end)
+        return replace(self, before=before, after=after, part_of=self.whole)
+
+    def overall(self, measure: Measure) -> Difference:
+        """Return the difference of the whole runs, which may have different lengths."""
+        if measure != "rate":
+            return self.within(measure, np.array([-np.inf]), np.array([np.inf]))
+        counts = np.array([[len(self.before)], [len(self.after)]])
+        return self._of_rates(counts, np.diff(self.horizons))
+
+    def within(self, measure: Measure, starts: np.ndarray, ends: np.ndarray) -> Difference:
+        """Return the differences of the work that began in each of several periods."""
+        sides = [self.values(measure, each) for each in (self.before, self.after)]
+        counts, sums = np.stack([_totals(*each, starts, ends) for each in sides], axis=1)
+        if measure == "rate":
+            return self._of_rates(counts, np.stack([ends - starts] * 2))
+        with np.errstate(invalid="ignore"):
+            before, after = sums / counts
+        deviation = np.sqrt(self._dispersion(measure) * (1 / np.maximum(counts, 1)).sum(axis=0))
+        if measure == "wait":  # while both runs are busier than usual, they also vary more
+            deviation *= np.fmax(np.minimum(before, after) / self.whole._usual_wait, 1)
+        return Difference(before, after, deviation)
+
+    def values(self, measure: Measure, pieces: Pieces) -> tuple[np.ndarray, np.ndarray]:
+        """Return the starts of the pieces that a measure counts, and its value for each."""
+        match measure:
+            case "errors":
+                counts, values = ~pieces.is_open, pieces.is_failed
+            case "wait":
+                counts, values = ~pieces.is_failed, pieces.wait
+            case "latency":
+                shortest = _SHORTEST * self.whole._usual_wait
+                counts, values = pieces.is_ok, np.log(np.maximum(pieces.wait, shortest))
+            case "unfinished":
+                return pieces.start, pieces.is_overdue.astype(float)
+            case "rate":
+                return pieces.start, np.ones(len(pieces))
+        return pieces.start[counts], values[counts].astype(float)
+
+    def _of_rates(self, counts: np.ndarray, seconds: np.ndarray) -> Difference:
+        seconds = np.maximum(seconds, ROUNDING)
+        before, after = counts / seconds
+        of_chance = self._dispersion("rate") * np.maximum(before, after) / seconds
+        of_edges = 1 / 12 / seconds**2  # even regular arrivals are rounded to whole pieces
+        return Difference(before, after, np.sqrt((of_chance + of_edges).sum(axis=0)))
+
+    @cached_property
+    def _usual_wait(self) -> float:
+        """The mean wait in the calmer run."""
+        waits = [self.values("wait", each)[1] for each in (self.before, self.after)]
+        return max(min((float(each.mean()) for each in waits if len(each)), default=0), ROUNDING)
+
+    def _dispersion(self, measure: Measure) -> float:
+        if measure not in self._dispersions:
+            if self._is_in_step(measure):
+                found = 0.0
+            elif self.part_of is not None:
+                found = self.part_of._dispersion(measure)
+            else:
+                found = self._dispersion_of_calmer_run(measure)
+            self._dispersions[measure] = found
+        return self._dispersions[measure]
+
+    def _is_in_step(self, measure: Measure) -> bool:
+        common = self.before.common_ending(self.after)
+        both_fail = self.whole.before.is_failed.any() and self.whole.after.is_failed.any()
+        if measure == "errors" and both_fail:  # equal successes say nothing of these draws
+            common = int(self.after.is_failed[len(self.after) - common :].sum())
+        return common >= _IN_STEP
+
+    def _dispersion_of_calmer_run(self, measure: Measure) -> float:
+        sides = self.before, self.after
+        if measure == "rate":  # the calmer run is the one in which more work began
+            most = max(map(len, sides))
+            return max(
+                noise.dispersion_of_arrivals(pieces.start, horizon)
+                for pieces, horizon in zip(sides, self.horizons, strict=True)
+                if len(pieces) == most
+            )
+        (starts, before), (other_starts, after) = (self.values(measure, each) for each in sides)
+        estimate = noise.dispersion_of_failures if measure == "errors" else noise.usual_dispersion
+        runs = [(float(each.mean()), estimate(each)) for each in (before, after) if len(each)]
+        mean, found = min(runs, default=(0.0, 0.0))
+        if measure == "unfinished":  # unlike a failure, overdue work is no matter of luck
+            return mean * (1 - mean)
+        if measure == "errors":
+            return found
+        return min(found, _paired_dispersion(starts, before, other_starts, after))
+
+
+def compare(before: Ledger, after: Ledger) -> list[Pair]:
+    """Pair each kind of work in two runs, and also each of its clients, queues or protocols.
+
+    A small client can suffer without a trace in the figures of all requests.
+    """
+    pairs, horizons = [], (before.horizon, after.horizon)
+    for name, kind in (before.kinds | after.kinds).items():
+        nothing = (before.pieces | after.pieces)[name][:0]
+        first, second = before.pieces.get(name, nothing), after.pieces.get(name, nothing)
+        pairs.append(Pair(kind, None, first, second, horizons))
+        groups = sorted({*first.groups} & {*second.groups})
+        if 1 < len({*first.groups, *second.groups}) <= _MOST_GROUPS:
+            pairs += [
+                Pair(kind, group, first.of_group(group), second.of_group(group), horizons)
+                for group in groups
+            ]
+    return pairs
+
+
+def _totals(
+    times: np.ndarray, values: np.ndarray, starts: np.ndarray, ends: np.ndarray
+) -> np.ndarray:
+    """Return the number and the sum of the values in each period."""
+    first, last = np.searchsorted(times, starts), np.searchsorted(times, ends)
+    sums = np.append(0.0, np.cumsum(values))
+    return np.stack([last - first, sums[last] - sums[first]])
+
+
+def _paired_dispersion(
+    starts: np.ndarray, values: np.ndarray, other_starts: np.ndarray, others: np.ndarray
+) -> float:
+    """Return the dispersion without what two runs share, such as a daily cycle or an outage.
+
+    It is infinite unless most of their work began at the same times.
+    """
+    _, own, other = np.intersect1d(starts, other_starts, return_indices=True)
+    changes = values[own] - others[other]
+    changes = changes[np.abs(changes) > ROUNDING]  # equal work would dilute the noise of the rest
+    is_paired = len(own) > max(len(starts), len(other_starts)) / 2 and len(changes) >= noise.BATCHES
+    return noise.dispersion(changes) / 2 if is_paired else np.inf

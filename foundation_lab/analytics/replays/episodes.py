@@ -1,0 +1,228 @@
+"""What the faults of a run did, by comparison with the same run without them.
+
+An *episode* begins with a fault, and includes all faults that begin before the system has
+recovered. So its faults are one cause, and the comparison shows their joint effect.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Sequence
+from itertools import groupby
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.replays.comparison import Measure, Pair
+from foundation_lab.analytics.replays.ledger import Pieces
+from foundation_lab.analytics.replays.recovery import (
+    DEVIATIONS,
+    MEASURES,
+    Period,
+    Recovery,
+    harmed_measures,
+    recovery_of,
+)
+
+_SLOWER: Final = 1.5
+"""Work that only became slower is in trouble if its mean wait grew by this factor. The value is a
+convention: any added load lengthens a queue a little, and that is not something going wrong."""
+
+_WEIGHT_OF_DELAY: Final = 0.5
+"""In a ranking, work that was only slow counts as this much of a failure."""
+
+
+class Occurrence(NamedTuple):
+    """One time that a fault was on at one target; an open one ends with the run."""
+
+    plan: str
+    kind: str
+    target: str
+    start: float
+    end: float
+    is_open: bool
+
+
+class Effect(NamedTuple):
+    """What some faults did to some work.
+
+    Attributes:
+        pair: The work without and with the faults.
+        harmed: The measures that are clearly worse.
+        recovery: When they no longer were.
+        usual: The work from the first fault to the recovery, in the run without the faults.
+        affected: The same in the run with them.
+        of_kind: All work of this kind in both runs; `pair` may have only one client.
+    """
+
+    pair: Pair
+    harmed: tuple[Measure, ...]
+    recovery: Recovery
+    usual: Pieces
+    affected: Pieces
+    of_kind: Pair
+
+    @property
+    def severity(self) -> float:
+        """The share of this work in the whole run that was harmed, to rank effects by."""
+        if not self.harmed:
+            return 0.0
+        slow_from = np.quantile(self.usual.wait, 0.95) if len(self.usual) else math.inf
+
+        def spoilt(pieces: Pieces) -> float:
+            is_lost = pieces.is_failed | pieces.is_overdue
+            return float(np.where(is_lost, 1, _WEIGHT_OF_DELAY * (pieces.wait > slow_from)).sum())
+
+        missing = max(len(self.usual) - len(self.affected), 0) if "rate" in self.harmed else 0
+        # Users who hang lose their further requests. Other missing work mostly follows from a
+        # failure elsewhere, which should come first.
+        weight = 1 if "unfinished" in self.harmed else _WEIGHT_OF_DELAY**2
+        extra = max(spoilt(self.affected) - spoilt(self.usual), 1) + weight * missing
+        return extra / max(len(self.pair.whole.before), len(self.pair.whole.after))
+
+    @property
+    def is_trouble(self) -> bool:
+        """Whether the harm is more than a slight delay."""
+        if self.harmed != ("wait",) or not len(self.usual):
+            return bool(self.harmed)
+        return is_much_slower(self.affected, self.usual)
+
+    @property
+    def is_clear(self) -> bool:
+        """Whether the runs differ by more than noise, however little and in either direction."""
+        differences = map(self.pair.overall, MEASURES)
+        return bool(self.harmed) or any(each.is_clear(DEVIATIONS).item() for each in differences)
+
+
+class Episode(NamedTuple):
+    """Some faults, and their effect on each kind of work, the worst first."""
+
+    faults: tuple[Occurrence, ...]
+    period: Period
+    effects: tuple[Effect, ...]
+
+    @property
+    def harms(self) -> list[Effect]:
+        """The effects on the work that was harmed."""
+        return [each for each in self.effects if each.harmed]
+
+    @property
+    def recovered(self) -> float | None:
+        """From when all work was served as without the faults; ``None`` unless that is shown."""
+        times = [each.recovery.time for each in self.harms or self.effects]
+        known = [each for each in times if each is not None]
+        return max(known) if len(known) == len(times) else None
+
+    @property
+    def end(self) -> float:
+        """When both the faults and their effects were over, or else the end of the run."""
+        if self.recovered is None or self.period.is_open:
+            return self.period.until
+        return self.recovered
+
+
+def episodes_of(pairs: Sequence[Pair], faults: Iterable[Occurrence]) -> list[Episode]:
+    """Return the episodes in order of time, given the comparison with a run without any fault.
+
+    Successive episodes of the same recurring faults count as one, and so do harmless ones.
+    """
+    groups = overlapping(faults)
+    found: list[Episode] = []
+    pending: list[Occurrence] = []
+    next_starts = [*(each[0].start for each in groups[1:]), math.inf]
+    for group, next_start in zip(groups, next_starts, strict=True):
+        pending += group
+        episode = episode_of(pairs, pending, next_start)
+        if episode.recovered is not None or group is groups[-1]:
+            found.append(episode)
+            pending = []
+    found = _joined(pairs, found, [{fault.plan for fault in each.faults} for each in found])
+    return _joined(pairs, found, [each.period if each.harms else None for each in found])
+
+
+def episode_of(
+    pairs: Sequence[Pair], faults: Sequence[Occurrence], next_start: float = math.inf
+) -> Episode:
+    """Return what some faults did, up to the start of the next episode."""
+    period = period_of(faults, min(next_start, pairs[0].horizons[1][1]))
+    effects = [_effect(each.between(period.start, next_start), period) for each in pairs]
+    of_kinds = [_of_kind(*own) for _, own in groupby(effects, lambda each: each.pair.kind)]
+    of_kinds.sort(
+        key=lambda each: (each.is_trouble, each.severity, each.pair.differs), reverse=True
+    )
+    return Episode(tuple(faults), period, tuple(of_kinds))
+
+
+def period_of(faults: Sequence[Occurrence], until: float) -> Period:
+    """Return the times of some faults."""
+    return Period(
+        start=min(each.start for each in faults),
+        last_start=max(each.start for each in faults),
+        last_change=max(each.start if each.is_open else each.end for each in faults),
+        until=until,
+        is_open=any(each.is_open for each in faults),
+    )
+
+
+def overlapping(faults: Iterable[Occurrence]) -> list[list[Occurrence]]:
+    """Return the groups of faults that have no time without a fault between them."""
+    groups: list[list[Occurrence]] = []
+    end = -math.inf
+    for fault in sorted(faults, key=lambda each: each.start):
+        if fault.start > end:
+            groups.append([])
+        groups[-1].append(fault)
+        end = max(end, fault.end)
+    return groups
+
+
+def is_much_slower(pieces: Pieces, usual: Pieces) -> bool:
+    """Return whether work that did not fail waited so much longer that this counts as trouble."""
+    waits, others = (each.wait[~each.is_failed] for each in (pieces, usual))
+    return bool(len(waits) and len(others) and waits.mean() > _SLOWER * others.mean())
+
+
+def _effect(pair: Pair, period: Period) -> Effect:
+    if harmed := harmed_measures(pair, period):
+        recovery = recovery_of(pair, period, harmed)
+    else:  # a fault that is still on may do harm that is too small to be seen
+        recovery = Recovery(None if period.is_open and pair.differs else period.last_change)
+    last = math.inf if recovery.time in {None, period.start} else recovery.time
+    usual, affected = (each[each.start < last] for each in (pair.before, pair.after))
+    return Effect(pair, harmed, recovery, usual, affected, pair.whole)
+
+
+def _of_kind(whole: Effect, *groups: Effect) -> Effect:
+    """Return the effect on a kind of work, which has recovered only when all its groups have."""
+    harms = [each for each in (whole, *groups) if each.harmed]
+    if not harms:
+        return whole
+    last = max(
+        (each.recovery for each in harms),
+        key=lambda each: (each.is_lasting, math.inf if each.time is None else each.time),
+    )
+    shown = max(harms, key=lambda each: (each.is_trouble, each is whole, each.severity))
+    return shown._replace(recovery=last, of_kind=whole.of_kind)
+
+
+def _joined(
+    pairs: Sequence[Pair], episodes: list[Episode], keys: Sequence[object]
+) -> list[Episode]:
+    """Return the episodes after joining the neighbours that have equal keys."""
+    joined = []
+    for _, places in groupby(range(len(episodes)), keys.__getitem__):
+        alike = [episodes[place] for place in places]
+        if len(alike) > 1:
+            next_start = math.inf if alike[-1] is episodes[-1] else alike[-1].period.until
+            faults = [fault for each in alike for fault in each.faults]
+            one = episode_of(pairs, faults, next_start)
+            # The calm times between short harms must not dilute them until they seem harmless.
+            if _gravity(one) >= max(map(_gravity, alike)):
+                alike = [one]
+        joined += alike
+    return joined
+
+
+def _gravity(episode: Episode) -> tuple[bool, bool]:
+    worst = episode.effects[0]
+    return worst.is_trouble, bool(worst.harmed)

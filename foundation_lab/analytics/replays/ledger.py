@@ -1,0 +1,172 @@
+"""All work of a run, ended or not, in the form in which two runs are compared."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import (
+    AGENT_MESSAGES,
+    KINDS,
+    SESSIONS,
+    Kind,
+    Work,
+    work_named,
+    work_of,
+)
+
+_DECIMALS: Final = 9
+"""Times are rounded to nanoseconds, because a start that is computed from an end is not exact."""
+
+ROUNDING: Final = 2 * 10.0**-_DECIMALS
+"""Two rounded times that differ by no more than this are equal."""
+
+
+@dataclass(frozen=True)
+class Pieces:
+    """Pieces of work in the order of their starts; each array has one entry for each piece.
+
+    Attributes:
+        start: When it began.
+        wait: Its duration, or its age if it is open.
+        is_failed: Whether it ended without success.
+        is_open: Whether it has not ended.
+        is_overdue: Whether it is among `Work.overdue`.
+        group: The place of its client, queue or protocol in `groups`.
+        groups: The names of these.
+    """
+
+    start: np.ndarray
+    wait: np.ndarray
+    is_failed: np.ndarray
+    is_open: np.ndarray
+    is_overdue: np.ndarray
+    group: np.ndarray
+    groups: tuple[str, ...] = ()
+
+    def __len__(self) -> int:
+        return len(self.start)
+
+    def __getitem__(self, chosen: np.ndarray | slice) -> Pieces:
+        return Pieces(
+            self.start[chosen],
+            self.wait[chosen],
+            self.is_failed[chosen],
+            self.is_open[chosen],
+            self.is_overdue[chosen],
+            self.group[chosen],
+            self.groups,
+        )
+
+    @property
+    def end(self) -> np.ndarray:
+        """When each piece ended, or was last seen open."""
+        ends: np.ndarray = self.start + self.wait
+        return ends
+
+    @property
+    def is_ok(self) -> np.ndarray:
+        """Whether each piece succeeded."""
+        succeeded: np.ndarray = ~(self.is_failed | self.is_open)
+        return succeeded
+
+    @property
+    def judged(self) -> int:
+        """The number of pieces that ended or are overdue; the end of the run cut off the others."""
+        return int(np.sum(~self.is_open | self.is_overdue))
+
+    def of_group(self, name: str) -> Pieces:
+        """Return the pieces of one client, queue or protocol."""
+        return self[self.group == self.groups.index(name)] if name in self.groups else self[:0]
+
+    def between(self, start: float, end: float) -> Pieces:
+        """Return the pieces that were under way in a period, as they were just before its end."""
+        seen = self[(self.start < end) & (self.end >= start - ROUNDING)]
+        is_open = seen.is_open | (seen.end >= end - ROUNDING)
+        wait = np.minimum(seen.wait, end - seen.start)
+        is_failed = seen.is_failed & ~is_open
+        return Pieces(
+            seen.start, wait, is_failed, is_open, seen.is_overdue, seen.group, seen.groups
+        )
+
+    def common_ending(self, other: Pieces) -> int:
+        """Return how many of the last pieces are the same here and in another run."""
+        count = min(len(self), len(other))
+        own, others = self[len(self) - count :], other[len(other) - count :]
+        differs = (
+            (np.abs(own.start - others.start) > ROUNDING)
+            | (np.abs(own.wait - others.wait) > ROUNDING)
+            | (own.is_failed != others.is_failed)
+        )
+        return int(np.argmax(differs[::-1])) if differs.any() else count
+
+    def equals(self, other: Pieces) -> bool:
+        """Return whether another run has exactly the same pieces."""
+        return len(self) == len(other) == self.common_ending(other)
+
+    def ended_rows(self) -> pl.DataFrame:
+        """Return `time`, `duration` and `outcome` of the ended pieces, in the order of time."""
+        ended = self[~self.is_open]
+        rows = pl.DataFrame({"time": ended.end, "duration": ended.wait, "outcome": ended.is_ok})
+        outcome = pl.when("outcome").then(pl.lit("ok")).otherwise(pl.lit("error"))
+        return rows.with_columns(outcome=outcome).sort("time", maintain_order=True)
+
+
+class Ledger(NamedTuple):
+    """The work of a run: its kinds and their pieces by name, and the start and end of the run."""
+
+    kinds: dict[str, Kind]
+    pieces: dict[str, Pieces]
+    horizon: tuple[float, float]
+
+
+def ledger_of(run: Recording, only: str | None = None) -> Ledger:
+    """Return every kind of work in a run, the main one first, or `only` the one with that name.
+
+    Beside sessions, the messages of agents are only a means: a lost one harms nobody as long as its
+    session succeeds.
+    """
+    every = {work.kind.name: work for work in work_of(run)}
+    if only is not None:
+        every = {only: work_named(run, only)} if only in every or only in KINDS else {}
+    elif SESSIONS.name in every:
+        every.pop(AGENT_MESSAGES.name, None)
+    return Ledger(
+        {name: work.kind for name, work in every.items()},
+        {name: _pieces_of(work) for name, work in every.items()},
+        run.horizon,
+    )
+
+
+def _pieces_of(work: Work) -> Pieces:
+    duration = pl.col("duration").fill_null(0)
+    ended = work.timings.select(
+        "group",
+        start=pl.col("time") - duration,
+        wait=duration,
+        is_failed=pl.col("outcome").ne_missing("ok"),
+        is_open=False,
+        is_overdue=False,
+    )
+    unfinished, overdue = (
+        pl.DataFrame([work.groups_of(each), each["start"]])
+        for each in (work.unfinished, work.overdue)
+    )
+    unfinished = unfinished.with_columns(
+        wait=work.recording.horizon[1] - pl.col("start"),
+        is_failed=False,
+        is_open=True,
+        is_overdue=pl.struct(pl.all()).is_in(overdue.to_struct().implode()),
+    )
+    rows = (
+        pl.concat([ended, unfinished], how="vertical_relaxed")
+        .with_columns(pl.col("start", "wait").round(_DECIMALS), pl.col("group").cast(pl.String))
+        .sort("start", "wait", "is_failed", "group")
+    )
+    groups = tuple(rows["group"].unique().sort())
+    rows = rows.with_columns(pl.col("group").cast(pl.Enum(groups)).to_physical())
+    return Pieces(**{column.name: column.to_numpy() for column in rows}, groups=groups)

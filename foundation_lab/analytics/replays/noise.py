@@ -1,0 +1,71 @@
+"""How much the work of a run varies by chance, by the method of batch means.
+
+Neighbouring pieces of work are alike, because they wait in the same queue. Each function therefore
+returns a *dispersion*: the variance that one piece adds to a long sum.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import numpy as np
+
+BATCHES: Final = 15
+"""Few batches keep each one long, and so nearly independent of the next; 10 to 30 are usual."""
+
+_INCIDENT: Final = 10
+"""A batch this many median absolute deviations from the median is an incident, and not noise. That
+is almost 7 standard deviations of a normal distribution, so the slow spells of a queue stay in."""
+
+_MEDIAN_SQUARE: Final = 0.455
+"""The median of the square of a standard normal variable."""
+
+_PSEUDOCOUNT: Final = 0.5
+"""A run without failures counts as having half of one (Jeffreys' prior): it may have been lucky."""
+
+
+def dispersion(values: np.ndarray) -> float:
+    """Return the dispersion of successive values; it is at least their variance."""
+    return _of_batches(_batches(values)) if len(values) > 1 else 0.0
+
+
+def usual_dispersion(values: np.ndarray) -> float:
+    """Return the dispersion without incidents, so that an outage is not its own excuse."""
+    if len(values) < 2 * BATCHES:  # single values cannot tell an incident from a long tail
+        return dispersion(values)
+    batches = _batches(values)
+    means = np.array([each.mean() for each in batches])
+    distances = np.abs(means - np.median(means))
+    is_usual = distances <= _INCIDENT * np.median(distances)
+    return _of_batches([batches[place] for place in np.flatnonzero(is_usual)])
+
+
+def dispersion_of_failures(is_failed: np.ndarray) -> float:
+    """Return the dispersion of failures, from the typical step between neighbouring batches.
+
+    An outage or a collapse makes only one or two large steps, even if it fills half of the run.
+    """
+    batches, share = _batches(is_failed), is_failed.mean()
+    steps = np.diff([each.mean() for each in batches])
+    of_means = np.median(steps**2) / 2 / _MEDIAN_SQUARE if len(steps) else 0.0
+    independent = max(share * (1 - share), _PSEUDOCOUNT / len(is_failed))
+    return float(max(of_means * len(is_failed) / len(batches), independent))
+
+
+def dispersion_of_arrivals(starts: np.ndarray, horizon: tuple[float, float]) -> float:
+    """Return the dispersion of a count: 1 for Poisson arrivals, and 0 for regular ones."""
+    if not len(starts):
+        return 0.0
+    counts = np.histogram(starts, BATCHES, horizon)[0]
+    steps = np.diff(counts)  # a load that rises or falls is no noise
+    return float(np.mean(steps**2) / 2 / counts.mean())
+
+
+def _batches(values: np.ndarray) -> list[np.ndarray]:
+    return np.array_split(values, min(BATCHES, len(values)))
+
+
+def _of_batches(batches: list[np.ndarray]) -> float:
+    values = np.concatenate(batches)
+    of_means = np.var([each.mean() for each in batches], ddof=1)
+    return float(max(of_means * len(values) / len(batches), values.var(ddof=1)))

@@ -1,0 +1,81 @@
+"""What can be said of faults without a repeat: the work during them, beside that of calm times."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from itertools import groupby
+
+import numpy as np
+
+from foundation_lab.analytics.replays.comparison import Measure, Pair
+from foundation_lab.analytics.replays.episodes import (
+    Effect,
+    Episode,
+    Occurrence,
+    is_much_slower,
+    overlapping,
+    period_of,
+)
+from foundation_lab.analytics.replays.ledger import Ledger, Pieces
+from foundation_lab.analytics.replays.recovery import DEVIATIONS, Recovery
+from foundation_lab.recording.work.kinds import Kind
+
+_MEASURES: tuple[Measure, ...] = ("errors", "unfinished", "wait")
+
+
+def episodes_within(ledger: Ledger, faults: Sequence[Occurrence]) -> list[Episode]:
+    """Return the episodes as one run shows them; it cannot show a recovery.
+
+    The `usual` work of each effect is that which ended before the first fault, since all later work
+    may still suffer from one.
+    """
+    episodes, first = [], min(each.start for each in faults)
+    for _, groups in groupby(overlapping(faults), lambda group: {each.plan for each in group}):
+        own = tuple(fault for group in groups for fault in group)
+        period = period_of(own, ledger.horizon[1])
+        spans = [(each.start, each.end) for each in own]
+        if all(start == end for start, end in spans):  # a flush, for example, acts afterwards
+            later = [each.start for each in faults if each.start > period.last_start]
+            spans = [(period.start, min(later, default=math.inf))]
+        effects = [
+            _effect(ledger.kinds[name], pieces, spans, first, ledger.horizon)
+            for name, pieces in ledger.pieces.items()
+        ]
+        effects.sort(key=lambda each: -each.severity)
+        episodes.append(Episode(own, period, tuple(effects)))
+    return episodes
+
+
+def overlaps_any(
+    starts: np.ndarray, ends: np.ndarray, spans: Sequence[tuple[float, float]]
+) -> np.ndarray:
+    """Return whether each piece of work overlaps any of the spans."""
+    firsts, lasts = np.sort(np.reshape(spans, (-1, 2)), axis=0).T
+    # It does if more spans began before its end than had ended before its start.
+    overlaps: np.ndarray = firsts.searchsorted(ends, "right") > lasts.searchsorted(starts, "right")
+    return overlaps
+
+
+def _effect(
+    kind: Kind,
+    pieces: Pieces,
+    spans: Sequence[tuple[float, float]],
+    first_fault: float,
+    horizon: tuple[float, float],
+) -> Effect:
+    usual = pieces[pieces.end < first_fault]
+    is_older_trouble = pieces.is_overdue & (pieces.start < spans[0][0] - usual.wait.max(initial=0))
+    during = pieces[overlaps_any(pieces.start, pieces.end, spans) & ~is_older_trouble]
+    pair = Pair(kind, None, usual, during, (horizon, horizon))
+
+    def is_worse(measure: Measure) -> bool:
+        if measure == "wait" and not is_much_slower(during, usual):
+            return False
+        found = pair.overall(measure)
+        if not found.before > 0:  # there was no such trouble before, or no work at all
+            return bool(found.after > 0)
+        return bool(found.after > found.before and found.is_clear(DEVIATIONS))
+
+    whole = Pair(kind, None, pieces, pieces, pair.horizons)
+    return Effect(whole, tuple(filter(is_worse, _MEASURES)), Recovery(None), usual, during, whole)

@@ -1,0 +1,71 @@
+"""How a system reacted to faults: with further attempts, open breakers and fallbacks."""
+
+from __future__ import annotations
+
+import math
+from typing import Final, NamedTuple
+
+import polars as pl
+
+from foundation_lab.recording.recording import Recording
+from foundation_lab.telemetry.event import Event
+from foundation_lab.telemetry.events import circuit_breaker, fallback, hedge, queue, retry
+
+OPENINGS: Final = "openings"
+FALLBACKS: Final = "fallbacks"
+
+_IS_FURTHER: Final = pl.col("attempt") > 1
+
+_REACTIONS: Final[dict[str, tuple[type[Event], pl.Expr]]] = {
+    "retries": (retry.AttemptStart, _IS_FURTHER),
+    "hedged calls": (hedge.Started, _IS_FURTHER),
+    "redeliveries": (queue.Redelivered, pl.col("deliveries") > 0),
+    OPENINGS: (circuit_breaker.StateChange, pl.col("to") == "open"),
+    FALLBACKS: (fallback.Used, pl.lit(value=True)),
+}
+"""By the word for each reaction: its event, and the condition on the fields of that event."""
+
+_LEAST_DEVIATIONS: Final = 3
+"""The standard deviations by which one count must exceed another. This is the usual three-sigma
+rule: of two large Poisson counts with equal means, the first does so about once in 700 times."""
+
+
+class Reaction(NamedTuple):
+    """A reaction, the services that showed it, and its number with and without some faults."""
+
+    word: str
+    services: tuple[str, ...]
+    times: int
+    usual: int
+
+
+def reactions_of(run: Recording) -> dict[str, pl.DataFrame]:
+    """Return `time` and `service_id` of each reaction in a run, by its word."""
+    found = {}
+    for word, (event, condition) in _REACTIONS.items():
+        if event.event_name in run.counts:
+            rows = run.frame(event, ["time", "service_id", *condition.meta.root_names()])
+            found[word] = rows.filter(condition).select("time", "service_id")
+    return found
+
+
+def added_reactions(
+    usual: dict[str, pl.DataFrame], found: dict[str, pl.DataFrame], start: float, end: float
+) -> list[Reaction]:
+    """Return the reactions of a period that were clearly more frequent than usual."""
+    added, is_inside = [], pl.col("time").is_between(start, end)
+    for word, rows in found.items():
+        services = rows.filter(is_inside)["service_id"]
+        times, otherwise = len(services), len(usual.get(word, rows.clear()).filter(is_inside))
+        is_new = word in {OPENINGS, FALLBACKS} and times > 0 and not otherwise
+        if is_new or is_clearly_more(times, otherwise):
+            added.append(
+                Reaction(word, tuple(services.unique(maintain_order=True)), times, otherwise)
+            )
+    return added
+
+
+def is_clearly_more(count: int, usual: int) -> bool:
+    """Return whether a count is higher than another by more than chance explains."""
+    deviation = math.sqrt(count + usual)  # the variance of a Poisson count equals its mean
+    return count - usual > _LEAST_DEVIATIONS * deviation

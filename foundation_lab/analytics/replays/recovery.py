@@ -1,0 +1,158 @@
+"""Whether work was worse than in the run without faults, and from when it no longer was.
+
+In each pair, `before` is the run without the faults.
+"""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.replays.comparison import Measure, Pair
+from foundation_lab.analytics.replays.ledger import ROUNDING
+from foundation_lab.analytics.replays.reactions import is_clearly_more
+
+MEASURES: Final[tuple[Measure, ...]] = ("errors", "wait", "rate")
+"""Work is harmed if it fails, waits or does not begin."""
+
+DEVIATIONS: Final = 5.0
+"""The standard deviations from which a difference is clear. Many periods are tried, and waits are
+skewed, so the usual 3 are not enough."""
+
+_TOLERANCE: Final = 0.2
+"""Work that is worse by less than this share is served alike, as it is for `what_changed`."""
+
+_LEAST_EVIDENCE: Final = 3
+"""The pieces of work that must follow a recovery. One or two may get through a broken system."""
+
+_LEAST_CALM: Final = 1 / 3
+"""A slow recovery must hold for this share of the trouble's length; less may be a lull."""
+
+_MOST_TIMES: Final = 5_000
+"""The times that are tried for a recovery. More would add no digit to the stated one."""
+
+
+class Period(NamedTuple):
+    """The times of some faults, and of what follows them.
+
+    Attributes:
+        start: When the first fault began.
+        last_start: When the last one began.
+        last_change: When a fault last began or ended. No recovery is earlier.
+        until: The start of the next episode, or the end of the run.
+        is_open: Whether a fault was still on then.
+    """
+
+    start: float
+    last_start: float
+    last_change: float
+    until: float
+    is_open: bool
+
+
+class Recovery(NamedTuple):
+    """The `time` of a recovery, if it is shown; else, whether the harm is shown to be lasting."""
+
+    time: float | None
+    is_lasting: bool = False
+
+
+def harmed_measures(pair: Pair, period: Period) -> tuple[Measure, ...]:
+    """Return the measures that are clearly worse from the start of a period to some later time."""
+    if not pair.differs:
+        return ()
+    times = _times(pair, period.start, period.until)
+    # The first few pieces are not tested alone, unless the faults lasted no longer.
+    doubling = 2 ** np.arange(4, len(times).bit_length())
+    ends = np.array([*times[doubling - 1], period.last_change, period.until])
+    first = min([period.start, *pair.before.start[:1], *pair.after.start[:1]])
+    starts = np.full(len(ends), first)
+    found = [each for each in MEASURES if _is_worse(pair, each, starts, ends).any()]
+    if _leaves_overdue_work(pair):
+        found.append("unfinished")
+    return tuple(found)
+
+
+def recovery_of(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> Recovery:
+    """Return from when harmed work was served as without the faults, and stayed so."""
+    time = _end_of_harm(pair, period)
+    if "unfinished" in harmed or _leaves_backlog(pair, time):
+        return Recovery(None, is_lasting=True)
+    usual, later = (each[each.start >= time] for each in (pair.before, pair.after))
+    if pair.group is not None and not len(usual) and not pair.after.is_open.any():
+        return Recovery(time)  # this client has finished, so the others are the evidence
+
+    rest = np.array([time]), np.array([period.until])
+    looks_worse = any(_is_worse(pair, each, *rest, deviations=0).item() for each in harmed)
+    needed = time - period.last_change
+    if not period.is_open:
+        needed = min(needed, _LEAST_CALM * (time - period.last_start))
+    can_succeed = pair.whole.before.is_ok.any()  # nobody may read a queue even without faults
+    has_evidence = (later.is_ok.sum() if can_succeed else len(later)) >= _LEAST_EVIDENCE
+    has_held = period.until - time >= needed
+    # A fault that is still on gets no benefit of the doubt.
+    if has_evidence and has_held and not (period.is_open and looks_worse):
+        return Recovery(time)
+    is_doubtful = has_held or (has_evidence and not looks_worse and not period.is_open)
+    return Recovery(None, is_lasting=not is_doubtful)
+
+
+def _leaves_overdue_work(pair: Pair) -> bool:
+    """Return whether work hangs that does not hang without the faults."""
+    # Work that was only just under way at the end of the period is a victim of the next one.
+    ordinary = np.max(pair.whole.before.wait[pair.whole.before.is_ok], initial=0)
+    usual, left = (
+        int(np.sum(each.is_overdue & (each.wait > ordinary))) for each in (pair.before, pair.after)
+    )
+    return is_clearly_more(left, usual) if usual else left > 0
+
+
+def _leaves_backlog(pair: Pair, time: float) -> bool:
+    """Return whether older work still waits, although new work is served from some time on."""
+    longest = pair.whole.before.wait.max(initial=0)
+    after = pair.after
+    return bool(
+        np.any(after.is_open & (after.start < time) & (after.wait > (1 + _TOLERANCE) * longest))
+    )
+
+
+def _end_of_harm(pair: Pair, period: Period) -> float:
+    """Return the first time at which no period begins that is clearly worse, short or long."""
+    times = _times(pair, period.last_change, period.until)
+    places = np.arange(len(times))
+    lengths = 2 ** np.arange(len(times).bit_length() + 1)
+    ends = times[np.minimum(places + lengths[:, None], len(times) - 1)]
+    starts = np.broadcast_to(times, ends.shape)
+    is_harmed = np.any([_is_worse(pair, each, starts, ends) for each in MEASURES], axis=(0, 1))
+    return float(times[np.argmin(is_harmed)])
+
+
+def _times(pair: Pair, start: float, end: float) -> np.ndarray:
+    """Return the ends of a period, and between them the times at which work began in either run."""
+    starts = np.union1d(pair.before.start, pair.after.start)
+    starts = starts[(starts > start) & (starts < end)]
+    starts = starts[np.diff(starts, prepend=start) > ROUNDING]
+    return np.concatenate([[start], starts[:: len(starts) // _MOST_TIMES + 1], [end]])
+
+
+def _is_worse(
+    pair: Pair,
+    measure: Measure,
+    starts: np.ndarray,
+    ends: np.ndarray,
+    deviations: float = DEVIATIONS,
+) -> np.ndarray:
+    """Return for each period whether a measure is worse, beyond both noise and tolerance."""
+    found = pair.within(measure, starts, ends)
+    # Where the run without faults happens to have no work, its usual value stands in.
+    usual = (
+        0.0
+        if measure == "errors" and not len(pair.whole.before)
+        else pair.whole.overall(measure).before
+    )
+    found = found._replace(before=np.where(np.isnan(found.before), usual, found.before))
+    harm = found.before - found.after if measure == "rate" else found.after - found.before
+    scale = np.minimum(found.before, 1 - found.before) if measure == "errors" else found.before
+    is_worse: np.ndarray = found.is_clear(deviations) & (harm > _TOLERANCE * scale)
+    return is_worse

@@ -1,0 +1,87 @@
+"""`impact`: repeat a run without each of its faults, and compare."""
+
+from __future__ import annotations
+
+from foundation_lab._guesses import explains_keywords
+from foundation_lab.errors import warn
+from foundation_lab.experiments.replays.twins import model_for_twins, twin_without
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import work_named
+from foundation_lab.reporting.impact.result import Impact
+from foundation_lab.summary.faults import FaultEffects, Twin
+
+
+@explains_keywords
+def impact(run: Recording, *, work: str | None = None) -> Impact:
+    """Measure what the faults of a run did, together and each one, by repeating it without them.
+
+    A repeat, or *twin*, has the same model, values and seed. The twin without any fault shows the
+    joint effect, and whether the system recovered. The twin without one fault shows what that fault
+    added to the others. A fault that recurs, or has several targets, is left out as a whole. Each
+    twin costs one simulation, and the recording remembers it.
+
+    A fault changes the order of random draws, so twins may also differ by chance. If an effect is
+    no larger than this noise, its sentence says so; a sweep over seeds then tells more.
+
+    Args:
+        run: A result of `run` for a scenario or a model function, or a stored run of a scenario.
+        work: The kind of work to measure, as in `Recording.work`; by default all kinds.
+
+    Raises:
+        InvalidRecording: The run cannot be repeated without a fault; the message has a remedy.
+        SimulationFailed: The model fails without a fault.
+        ValueError: The run has faults, but no work.
+
+    Warns:
+        UserWarning: The model was edited after the run, or is not deterministic.
+
+    Examples:
+        >>> from foundation_lab import Backend, Outage, Simulation, Window, Workload
+        >>> from foundation_lab import constant_rate, inject, lab
+        >>> def shop(seed=1):
+        ...     sim = Simulation(seed)
+        ...     db = Backend(sim, "db", service_time=0.1)
+        ...     Workload(sim, "web", constant_rate(2), db.request)
+        ...     inject(sim, db, Outage(), when=Window(start=20, duration=10))
+        ...     return sim
+        >>> effects = lab.impact(lab.run(shop, until=60))
+        >>> effects.frame.select("kind", "service", "recovered", "extra_failures").row(0)
+        ('outage', 'db', 30.0, 20)
+    """
+    if not isinstance(run, Recording):
+        raise TypeError(
+            f"impact measures the faults of a run, not of a {type(run).__name__}; "
+            "give lab.impact(lab.run(...))"
+        )
+    if work is not None:
+        work_named(run, work)  # refuses an unknown name
+    model_for_twins(run)  # refuses a run that cannot be repeated
+    measured = FaultEffects(run, work)
+    if not measured.faults:
+        return Impact(run, ())
+    twins: list[Twin] = []
+    for fault in measured.faults:
+        if not any(fault.plan in each.left_out for each in twins):
+            twins.append(twin_without(run, fault.plan, work))
+    without_any = twins[0] if len(twins) == 1 else twin_without(run, None, work)
+    if not measured.ledger.kinds and not all(each.ledger.kinds for each in (*twins, without_any)):
+        raise ValueError(
+            f"{run.facts.name} has no requests, messages or sessions on which a fault could show; "
+            "add a Workload, or emit an event of your own with a duration"
+        )
+
+    caution = ""
+    if edits := max((each.edits for each in (*twins, without_any)), key=len):
+        caution = (
+            f"{', '.join(edits)} changed after the run, so these figures may include that edit."
+        )
+        warn(f"{caution} Run the model again, and measure the new run", UserWarning)
+    elif not all(map(measured.begins_like, twins)):
+        caution = "The model is not deterministic, so these figures include chance."
+        warn(
+            f"{run.facts.name} is not deterministic: its repeat differs before the fault begins. "
+            "Draw random numbers from sim.stream(name), and create all state in the function",
+            UserWarning,
+        )
+    added, jointly = tuple(map(measured.added, twins)), tuple(measured.jointly(without_any))
+    return Impact(run, added, jointly, caution)

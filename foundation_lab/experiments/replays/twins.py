@@ -1,0 +1,108 @@
+"""The twins of a run: the same model, values and seed, without one fault or without any."""
+
+from __future__ import annotations
+
+import warnings
+from typing import Final
+from weakref import WeakKeyDictionary
+
+from foundation_lab.analytics.replays.ledger import ledger_of
+from foundation_lab.analytics.replays.reactions import reactions_of
+from foundation_lab.errors import InvalidRecording
+from foundation_lab.experiments.models.source import repeatable
+from foundation_lab.recording.origin import Repeatable
+from foundation_lab.recording.recording import Recording
+from foundation_lab.simulation.engine import Simulation
+from foundation_lab.summary.faults import Twin
+from foundation_lab.summary.spans import fault_spans
+
+_TWINS: Final[WeakKeyDictionary[Recording, dict[tuple[str | None, str | None], Twin]]] = (
+    WeakKeyDictionary()
+)
+"""The twins that each recording remembers, by the arguments of `twin_without`."""
+
+
+def twin_for_report(run: Recording) -> Twin | str:
+    """Return the twin without any fault, or else a clause that says why there is none."""
+    if known := _TWINS.get(run, {}).get((None, None)):
+        return known
+    try:
+        edits = model_for_twins(run).edits()
+    except InvalidRecording:
+        return "its model cannot be run again"
+    if edits:
+        return f"{', '.join(edits)} changed after the run"
+    try:
+        return twin_without(run)
+    except Exception as error:  # noqa: BLE001  (the user's model may raise anything)
+        return f"its repeat without faults failed with {type(error).__name__}"
+
+
+def model_for_twins(run: Recording) -> Repeatable:
+    """Return the model of a run.
+
+    Raises:
+        InvalidRecording: The run cannot be repeated without a fault; the message has a remedy.
+    """
+    model = repeatable(run)
+    if model.obstacle is not None:
+        raise InvalidRecording(
+            f"recording {run.facts.name!r} cannot be repeated without a fault, because "
+            f"{model.obstacle}; return the simulation before it runs, and give "
+            "lab.run(your_function, until=...)"
+        )
+    return model
+
+
+def twin_without(run: Recording, plan: str | None = None, work: str | None = None) -> Twin:
+    """Return a run's twin without one fault, or without any; `work` selects one kind of work.
+
+    Raises:
+        InvalidRecording: The run cannot be repeated, or a fault began while the model was built.
+        SimulationFailed: The model fails without the fault.
+    """
+    known = _TWINS.setdefault(run, {})
+    if (plan, work) in known:
+        return known[plan, work]
+    model = model_for_twins(run)
+    plans = fault_spans(run)["plan"].unique(maintain_order=True).to_list()
+    if plans == [plan]:
+        return twin_without(run, None, work)
+    edits = model.edits()
+    repeat, left_out = _repeat(model, plan, plans)
+
+    ledger = ledger_of(repeat, work)
+    if repeat.horizon[1] > run.horizon[1]:  # the run was cut short
+        pieces = {name: each.between(*run.horizon) for name, each in ledger.pieces.items()}
+        ledger = ledger._replace(pieces=pieces, horizon=run.horizon)
+    twin = Twin(ledger, reactions_of(repeat), left_out, edits)
+    if not edits:
+        known[plan, work] = twin
+        if len(left_out) == len(plans):
+            known[None, work] = twin
+    return twin
+
+
+def _repeat(
+    model: Repeatable, plan: str | None, plans: list[str]
+) -> tuple[Recording, tuple[str, ...]]:
+    """Run a model without a fault or without any, and return which of the `plans` it left out."""
+    simulations = []
+
+    def leave_out(sim: Simulation) -> None:
+        if plan is None:
+            sim.faults.leave_all_out()
+        else:
+            sim.faults.leave_out(plan)
+        simulations.append(sim)
+
+    with warnings.catch_warnings():  # the user has had the warnings of the model already
+        warnings.simplefilter("ignore")
+        repeat = model.repeat(leave_out)
+    left_out = tuple(filter(simulations[0].faults.is_left_out, plans))
+    if begun := sorted(set(left_out) & set(fault_spans(repeat)["plan"])):
+        raise InvalidRecording(
+            f"the fault {begun[0]} cannot be left out, because it began before the simulation ran; "
+            "begin it in a process"
+        )
+    return repeat, left_out

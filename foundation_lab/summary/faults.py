@@ -1,0 +1,93 @@
+"""The faults of a run, and their effects as a *twin* shows them: the same run without them."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import polars as pl
+
+from foundation_lab.analytics.replays.comparison import Pair, compare
+from foundation_lab.analytics.replays.episodes import Episode, Occurrence, episode_of, episodes_of
+from foundation_lab.analytics.replays.ledger import Ledger, ledger_of
+from foundation_lab.analytics.replays.periods import episodes_within
+from foundation_lab.analytics.replays.reactions import Reaction, added_reactions, reactions_of
+from foundation_lab.recording.recording import Recording
+from foundation_lab.summary.spans import fault_spans
+from foundation_lab.telemetry.events import fault
+
+
+class Twin(NamedTuple):
+    """What is kept of a repeat: its work, its reactions, and the plans that it left out.
+
+    `edits` names what had changed in the model between the run and this repeat.
+    """
+
+    ledger: Ledger
+    reactions: dict[str, pl.DataFrame]
+    left_out: tuple[str, ...]
+    edits: tuple[str, ...] = ()
+
+
+class Finding(NamedTuple):
+    """An episode, how the system reacted to it, and whether its faults struck any call."""
+
+    episode: Episode
+    reactions: list[Reaction]
+    has_struck: bool
+
+
+class FaultEffects:
+    """Measures the faults of a run on all kinds of work, or on `only` one."""
+
+    def __init__(self, run: Recording, only: str | None = None) -> None:
+        spans = fault_spans(run).select("plan", "kind", "service", "start", "end", "open")
+        self.faults = [Occurrence(*row) for row in spans.iter_rows()]
+        self.ledger = ledger_of(run, only)
+        self._reactions = reactions_of(run)
+        self._strikes = run.frame(fault.Struck, ["time"])["time"]
+
+    def jointly(self, twin: Twin) -> list[Finding]:
+        """Return the episodes, given the twin without any fault."""
+        episodes = episodes_of(self._pairs(twin), self.faults)
+        return [self._finding(each, twin.reactions, each.end) for each in episodes]
+
+    def added(self, twin: Twin) -> Finding:
+        """Return what the faults that a twin left out added to the others."""
+        episode = episode_of(self._pairs(twin), self._left_out(twin))
+        return self._finding(episode, twin.reactions, episode.end)
+
+    def without_twin(self) -> list[Finding]:
+        """Return the episodes as the run alone shows them."""
+        findings = []
+        for episode in episodes_within(self.ledger, self.faults):
+            end = max(each.end for each in episode.faults)
+            # The equally long time just before the faults stands in for the twin.
+            shifted = pl.col("time") + (end - episode.period.start)
+            earlier = {
+                word: rows.with_columns(shifted).filter(pl.col("time") < end)
+                for word, rows in self._reactions.items()
+            }
+            findings.append(self._finding(episode, earlier, end))
+        return findings
+
+    def begins_like(self, twin: Twin) -> bool:
+        """Return whether a twin equals the run until a fault begins, as it must."""
+        first = min(each.start for each in self._left_out(twin))
+        earlier = (each.between(self.ledger.horizon[0], first) for each in self._pairs(twin))
+        # Some kinds of work are recorded only at their end, which a fault may prevent.
+        return all(
+            each.before[~each.before.is_open].equals(each.after[~each.after.is_open])
+            for each in earlier
+        )
+
+    def _pairs(self, twin: Twin) -> list[Pair]:
+        return compare(twin.ledger, self.ledger)
+
+    def _left_out(self, twin: Twin) -> list[Occurrence]:
+        plans = set(twin.left_out)
+        return [each for each in self.faults if each.plan in plans]
+
+    def _finding(self, episode: Episode, usual: dict[str, pl.DataFrame], end: float) -> Finding:
+        start = episode.period.start
+        reactions = added_reactions(usual, self._reactions, start, end)
+        return Finding(episode, reactions, self._strikes.is_between(start, end).any())

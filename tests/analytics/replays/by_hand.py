@@ -1,0 +1,40 @@
+"""Work and faults that are written by hand, so that nothing has to run."""
+
+import numpy as np
+
+from foundation_lab.analytics.replays.episodes import Occurrence
+from foundation_lab.analytics.replays.ledger import Ledger, Pieces
+from foundation_lab.recording.work.kinds import REQUESTS
+
+UNTIL = 300
+
+
+def ledger(seed=1, *, slow=(), failed=(), hung=(), missing=(), factor=10, client=None, unit=1):
+    """Return four requests per second of about 0.1 s; the keywords have periods of trouble.
+
+    One request in 20 is of the client "small". With `client`, only that one has the trouble.
+    """
+    start = np.arange(4 * UNTIL) / 4
+    group = (np.arange(len(start)) % 20 == 0).astype(int)
+    groups = ("large", "small")
+
+    def within(periods):
+        is_inside = np.zeros(len(start), dtype=bool)
+        for first, last in periods:
+            is_inside |= (first <= start) & (start < last)
+        return is_inside if client is None else is_inside & (group == groups.index(client))
+
+    wait = np.random.default_rng(seed).uniform(0.05, 0.15, len(start))
+    wait = np.where(within(slow), factor * wait, wait)
+    wait = np.where(within(hung), UNTIL - start, wait)
+    pieces = Pieces(
+        unit * start, unit * wait, within(failed), within(hung), within(hung), group, groups
+    )
+    return Ledger({"requests": REQUESTS}, {"requests": pieces[~within(missing)]}, (0, unit * UNTIL))
+
+
+def fault(start, end=None, plan=None, kind="outage", target="db"):
+    """Return a fault; without an end, it is still on at the end of the run."""
+    return Occurrence(
+        plan or f"f{start}", kind, target, start, UNTIL if end is None else end, end is None
+    )

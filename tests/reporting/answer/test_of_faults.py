@@ -1,0 +1,113 @@
+"""What reports say of faults, and how often they repeat a run for it."""
+
+import re
+import sys
+from functools import partial
+
+import pytest
+from msgspec.structs import replace
+
+import foundation_lab as fl
+from foundation_lab import lab
+from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab.recording.schema import Defect
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.answer import answer
+from foundation_lab.reporting.palette import GREEN
+from foundation_lab.reporting.report import render
+from foundation_lab.reporting.views.evidence import Evidence
+
+RATE = 2
+WINDOW = {"start": 20, "duration": 10}
+
+
+def answer_on(run):
+    return answer(Evidence(run), summarise(run))
+
+
+def shop(*faults, seed=1, service_time=0.25, has_fallback=False):
+    sim = fl.Simulation(seed)
+    db = fl.Backend(sim, "db", service_time=service_time)
+    call = (
+        partial(fl.Fallback(sim, "stale", value=0).call, db.request) if has_fallback else db.request
+    )
+    fl.Workload(sim, "web", fl.constant_rate(RATE), call)
+    for fault in faults:
+        fl.inject(sim, db, fault)
+    return sim
+
+
+def run_of(*faults, until=60, **options):
+    return lab.run(lambda seed=1: shop(*faults, seed=seed, **options), until=until)
+
+
+def test_crashes_in_a_loop_are_one_cause_and_cost_one_repeat_for_all_reports():
+    builds = []
+
+    def council(seed=1):
+        builds.append(seed)
+        sim = shop(seed=seed)
+        agents = AgentRegistry(sim, network=Network(sim, latency=0.01))
+        team = [agents.register(name) for name in "abc"]
+        Coordinator(sim, agents).repeat(
+            list("abc"), MajorityVote("go?", ["yes"]), interval=1, timeout=0.5
+        )
+        for agent in team:
+            fl.inject(sim, agent, fl.Crash(start=20.5, down_for=10))
+        return sim
+
+    run = lab.run(council, until=59.9)
+    assert answer_on(run).text == (
+        "Because of the crash of a, b and c from 20.5 s to 30.5 s, 10 of 60 votes failed. "
+        "Votes recovered at 30.5 s."
+    )
+    assert re.search(r'id="overview">\s*<h2>Votes over time', render(run))
+    assert "10 votes failed" in run._repr_html_()
+    assert len(builds) == 2
+
+
+def test_an_edited_model_is_not_repeated_for_a_report_and_impact_warns(monkeypatch):
+    run = run_of(fl.Outage(**WINDOW))
+    with monkeypatch.context() as patch:
+        patch.setattr(sys.modules[__name__], "RATE", 3)
+        assert answer_on(run).sentence.endswith("because RATE changed after the run.")
+        with pytest.warns(UserWarning, match="RATE changed"):
+            assert str(lab.impact(run)).startswith("RATE changed")
+    assert answer_on(run).sentence.startswith("Because of")
+
+
+def test_an_overload_stands_before_a_slight_fault():
+    found = answer_on(
+        run_of(fl.ErrorRate(rate=1, start=5, duration=1), service_time=0.6, until=300)
+    )
+    assert found.sentence.startswith("Even without faults, the latency of requests rose")
+
+
+def test_a_fallback_that_hides_a_fault_is_named():
+    found = answer_on(run_of(fl.Outage(**WINDOW), has_fallback=True))
+    assert not found.is_trouble
+    assert found.lines[0] == (
+        "The fallback 'stale' hid the outage of db from 20 s to 30 s: "
+        "it stood in for 20 failed calls."
+    )
+
+
+def test_lasting_harm_comes_before_a_larger_one_that_ended():
+    found = answer_on(run_of(fl.Outage(start=5, duration=20), fl.ErrorRate(rate=1, start=55)))
+    assert re.fullmatch(r"Because of the errors .* Requests did not recover\.", found.sentence)
+    assert found.table[1][1] == "40 of 119 requests failed. Requests recovered at 25 s."
+
+
+def test_defects_and_a_standstill_open_the_answer_and_overdue_work_is_no_success():
+    run = run_of(fl.Hang(start=20))
+    run.facts = replace(run.facts, defects=(Defect("bug", "A <task> died."),))
+    assert answer_on(run).lines[:2] == ["A <task> died.", "Requests stood still from 20 s."]
+    page, cell = render(run), run._repr_html_()
+    assert ">32.8 %</b><span>0 failed, 80 never ended" in page
+    assert all("A &lt;task&gt; died." in each for each in (page, cell))
+    assert ">32.8 %<" in cell
+
+
+def test_a_cell_gives_no_good_news_on_a_fault_that_it_has_not_measured():
+    assert GREEN not in run_of(fl.Latency(delay=0.001, **WINDOW))._repr_html_()
+    assert GREEN in run_of()._repr_html_()
