@@ -147,6 +147,8 @@ class _PartHasher(_Hasher):
             value = value.__wrapped__
         elif kind in {list, tuple} and {int, float}.issuperset(map(type, value)):
             value = [pickle.dumps(value)]  # fast enough for a million numbers
+        elif kind in {set, frozenset} and len(value) > 2 * _MOST_ITEMS:
+            value = [hash(frozenset(value))]  # it is compared only within this process
         elif kind in {*_DICTS, list, tuple, deque} and len(value) > 2 * _MOST_ITEMS:
             items = value.items() if kind in _DICTS else value
             value = [len(value), *islice(items, 0, None, len(value) // _MOST_ITEMS)]

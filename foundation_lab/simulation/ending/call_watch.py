@@ -27,7 +27,7 @@ from typing import Any, Final, NamedTuple
 
 from foundation_lab._bytecode import with_inner_code
 from foundation_lab._own_code import PRODUCT
-from foundation_lab.simulation.ending.unused_results import CallSite, call_sites
+from foundation_lab.simulation.ending.unused_results import CallSites, call_sites
 from foundation_lab.simulation.ending.user_code import UserCode
 
 _MODULES_WITH_CALLS: Final = tuple(
@@ -54,7 +54,7 @@ class CallWatch:
         self._first_calls: dict[tuple[str, int], tuple[str, list[object]]] = {}
         self._package = package
         # A code object is slow to hash. It is kept here so that no other one gets its id.
-        self._suspects: dict[int, tuple[CodeType, tuple[CallSite, ...]]] = {}
+        self._suspects: dict[int, tuple[CodeType, CallSites]] = {}
         self._bindings: dict[tuple[int, str], _Binding] = {}
 
     def look_at(self, root: object) -> None:
@@ -64,7 +64,7 @@ class CallWatch:
         for function in user.functions:
             for code in with_inner_code(function.__code__):
                 sites = call_sites(code).unused
-                self._suspects[id(code)] = code, sites
+                self._suspects[id(code)] = code, call_sites(code)
                 methods |= {site.name for site in sites if site.is_method}
                 bindings += [_variable(function, site.name) for site in sites if not site.is_method]
         for name in sorted(methods):
@@ -88,10 +88,16 @@ class CallWatch:
 
     def note(self, name: str, result: object, caller: FrameType) -> None:
         """Note a call if it needs to be started, and the caller does not use it."""
-        code, sites = self._suspects.get(id(caller.f_code), (caller.f_code, ()))
-        for site in sites:
-            is_this_call = site.name == name and caller.f_lasti in site.offsets
-            if is_this_call and isinstance(result, GeneratorType | CoroutineType):
+        if id(caller.f_code) not in self._suspects or type(result) not in {
+            GeneratorType,
+            CoroutineType,
+        }:
+            return
+        code, sites = self._suspects[id(caller.f_code)]
+        # To keep a coroutine would move Python's own warning to some other line.
+        can_be_kept = isinstance(result, GeneratorType)
+        for site in sites.unused if can_be_kept else sites.lost:
+            if site.name == name and caller.f_lasti in site.offsets:
                 place = code.co_filename, caller.f_lineno
                 if place not in self._first_calls:
                     sentence = (
@@ -100,7 +106,7 @@ class CallWatch:
                     )
                     self._first_calls[place] = sentence, []
                 _, calls = self._first_calls[place]
-                if len(calls) < _FIRST_CALLS:
+                if can_be_kept and len(calls) < _FIRST_CALLS:
                     calls.append(result)
 
     def unstarted(self) -> list[str]:

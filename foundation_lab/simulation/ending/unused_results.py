@@ -7,6 +7,8 @@ function counts as used, so a call that is prepared and then not needed is never
 
 from __future__ import annotations
 
+from dataclasses import dataclass, replace
+from dis import Instruction
 from functools import lru_cache
 from inspect import CO_COROUTINE, CO_GENERATOR
 from types import CodeType
@@ -38,29 +40,39 @@ class CallSite(NamedTuple):
 
 
 class CallSites(NamedTuple):
-    """The calls of a function whose results are unused, and those whose results it returns."""
+    """The calls of a function.
+
+    Attributes:
+        unused: Those whose results are unused, or only taken for an answer.
+        lost: Those of them whose results cannot leave the function.
+        returned: Those whose results it returns.
+    """
 
     unused: tuple[CallSite, ...]
+    lost: tuple[CallSite, ...]
     returned: tuple[CallSite, ...]
 
 
 @lru_cache(maxsize=4096)
 def call_sites(code: CodeType) -> CallSites:
     """Return the calls in a function, without those of its inner functions."""
-    reader = _Reader(code)
+    reader = _Reader(code, steps_of(code), counts_answers=True)
+    strict = replace(reader, counts_answers=False)
     calls = {index: site for index in range(len(reader.steps)) if (site := reader.site_at(index))}
     return CallSites(
         unused=tuple(site for index, site in calls.items() if reader.is_unused(index)),
+        lost=tuple(site for index, site in calls.items() if strict.is_unused(index)),
         returned=tuple(site for index, site in calls.items() if reader.is_returned(index)),
     )
 
 
+@dataclass
 class _Reader:
     """Follows the value that a step of a function produces."""
 
-    def __init__(self, code: CodeType) -> None:
-        self.steps = steps_of(code)
-        self._code = code
+    code: CodeType
+    steps: list[Instruction]
+    counts_answers: bool
 
     def site_at(self, index: int) -> CallSite | None:
         """Return the call that a step makes, if it calls something by name."""
@@ -84,7 +96,7 @@ class _Reader:
             is_taken_next = self.steps[index + 2].opname in {*_COMPARISONS, "CALL_KW"}
             return is_taken_next and self.is_unused(index + 1, followed)
         if self.is_returned(index):
-            return bool(self._code.co_flags & (CO_GENERATOR | CO_COROUTINE))
+            return self.counts_answers and bool(self.code.co_flags & (CO_GENERATOR | CO_COROUTINE))
         if taker.opname == "STORE_FAST":
             return self._is_unused_variable(taker.argval, followed)
         call = self.site_at(index + 1)
@@ -96,10 +108,12 @@ class _Reader:
         if call.name == "append":
             variable = self._own_list(index)
             return variable is not None and self._is_unused_variable(variable, followed)
-        return call.name in (_TAKE_DATA if call.is_method else _ONLY_LOOK)
+        if call.is_method:
+            return self.counts_answers and call.name in _TAKE_DATA
+        return call.name in _ONLY_LOOK
 
     def _is_unused_variable(self, name: str, followed: tuple[str, ...]) -> bool:
-        if name in followed or "locals" in self._code.co_names:
+        if name in followed or "locals" in self.code.co_names:
             return False
         return all(
             self.steps[index].argval == name  # and not one of two variables of a joint step
@@ -121,7 +135,7 @@ class _Reader:
             self.steps[index - 1].opname == "BUILD_LIST" and not self.steps[index].is_jump_target
             for index in self._steps_with(name, "STORE_FAST")
         )
-        parameters = self._code.co_varnames[: self._code.co_argcount + self._code.co_kwonlyargcount]
+        parameters = self.code.co_varnames[: self.code.co_argcount + self.code.co_kwonlyargcount]
         return name if is_new and name not in parameters else None
 
     def _steps_with(self, variable: str, operation: str) -> list[int]:

@@ -197,6 +197,23 @@ def test_unstarted_call_is_named_with_its_line(part) -> None:
     assert (Backend.request, pause) == originals
 
 
+def test_forgotten_await_is_a_defect_and_python_still_names_its_line() -> None:
+    def part(sim, db):
+        async def choose():
+            return sim.do(db.request())
+
+        async def user():
+            await (await choose())
+            sim.do(db.request())
+
+        sim.task(user())
+
+    with pytest.warns((ModelDefect, RuntimeWarning)) as caught:
+        (defect,) = lab.run(partial(shop, part), until=END).facts.defects
+    assert f"in user (test_ending.py:{caught[0].lineno})" in defect.text
+    assert "Write 'await'" in defect.text
+
+
 # -- Bugs and violations ---------------------------------------------------------------------------
 
 
