@@ -197,6 +197,11 @@ def test_unstarted_call_is_named_with_its_line(part) -> None:
     assert (Backend.request, pause) == originals
 
 
+def test_code_of_a_built_simulation_is_found_through_its_closures() -> None:
+    with pytest.warns(ModelDefect, match=r"db.request\(\) in query"):
+        lab.run(shop(call_inside_a_call), until=END)
+
+
 def test_forgotten_await_is_a_defect_and_python_still_names_its_line() -> None:
     def part(sim, db):
         async def choose():
@@ -333,6 +338,7 @@ def rules_that_are_cut_off(sim, db):
         yield 0.7
         sim.telemetry.emit("shop.paid")
 
+    sim.call_in(END - 0.1, page)
     rules = leads_to("shop.placed", "shop.paid"), eventually("shop.closed", within=2 * END)
     monitor(sim, *rules).attach()
     return page
