@@ -160,6 +160,8 @@ def report_and_answer(recording: Recording, path: Path) -> None:
     """Write the report of imported telemetry, and print its answer; a change with its clues."""
     from foundation_lab.reporting import summarise, write_report
     from foundation_lab.reporting.answer import answer
+    from foundation_lab.reporting.answer.totals import totals_of
+    from foundation_lab.reporting.answer.wording import as_sentence
     from foundation_lab.reporting.views.evidence import Evidence
 
     evidence, summary = Evidence(recording), summarise(recording)
@@ -167,10 +169,13 @@ def report_and_answer(recording: Recording, path: Path) -> None:
         say(f"report   {write_report(recording, path, summary=summary, evidence=evidence)}")
     except FileExistsError as error:
         say(f"note: no report: {error}")
+    totals = totals_of(recording)
     if evidence.found.start is not None:
         for line in str(evidence.found).splitlines():
             say(line)
-    elif len(evidence.requests):
+        if totals is not None:
+            say(as_sentence(totals.text))
+    elif len(evidence.requests) or totals is not None:
         say(answer(evidence, summary).sentence)
 
 

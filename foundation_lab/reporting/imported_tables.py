@@ -5,10 +5,11 @@ Files have no clients, and their readers do not know the events in which a recor
 
 from __future__ import annotations
 
+from itertools import compress
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.formatting import event_text
-from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.schema import NO_STATUSES, SAMPLE
 from foundation_lab.summary.description import Column
 from foundation_lab.telemetry.events import model
 
@@ -20,6 +21,9 @@ if TYPE_CHECKING:
 
 _REQUEST: Final = "foundation.request.finished"
 _WORDS: Final = {_REQUEST: "requests", "call.finished": "calls in requests"}
+
+_OF_OUTCOMES: Final = {"ok", "success", "error rate"}
+"""The columns that count a call with an unknown outcome as a success."""
 
 IMPORTED_EVENTS: Final = frozenset({*_WORDS, SAMPLE})
 """The events for calls and samples, which a report describes without these names."""
@@ -38,7 +42,15 @@ def for_imports(tables: Iterable[Table], summary: Summary) -> list[Table]:
             shown.append(durations._replace(note="Failed calls count, too."))
         else:
             shown.append(_in_words(table, summary) if table.name == "errors" else table)
+    if any(note.endswith(NO_STATUSES) for note in summary.imported):
+        return [_without_outcomes(table) for table in shown]
     return shown
+
+
+def _without_outcomes(table: Table) -> Table:
+    kept = [column.name not in _OF_OUTCOMES for column in table.columns]
+    rows = tuple(tuple(compress(row, kept)) for row in table.rows)
+    return table._replace(columns=tuple(compress(table.columns, kept)), rows=rows)
 
 
 def _of_receivers(clients: Table) -> Table:

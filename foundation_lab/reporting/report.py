@@ -121,14 +121,13 @@ def write_report(
     hanging requests, failed agent sessions, missed objectives and alerts.
 
     The key figures and one picture of the most harmed work, or else of the main work, complete the
-    first screen.
+    first screen. Next come further findings, with a line each on percentiles, trend, correlations
+    and anomalies; the incidents of an import; your own sections; tables; the services over time,
+    the charts of components, and the slowest requests.
 
-    Next come further findings, such as a trend or a correlation; the incidents of an
-    import; your own sections; tables; the services over time, the charts of components, and the
-    slowest requests. Everything else is in a folded appendix. The page is readable without
-    JavaScript. A click on an incident selects its period. To see a chart's values, hover over it or
-    use the arrow keys. To zoom, drag or press ``+`` and ``-``; all time axes follow, and so does
-    the list of requests.
+    Everything else is in a folded appendix. The page is readable without JavaScript. A click on an
+    incident selects its period. To see a chart's values, hover over it or use the arrow keys. To
+    zoom, drag or press ``+`` and ``-``; all time axes follow, and so does the list of requests.
 
     Imported metrics get one chart each, at most 24; counters show their increase per second.
 
@@ -313,7 +312,7 @@ def _workbook(
         *(("Caution", text) for text in cautions),
         *reasons(evidence, summary),
         *((each.name, f"{each.value} ({each.detail})") for each in _cards(evidence, summary)),
-        *(each[:2] for each in patterns(evidence)),
+        *patterns(evidence),
         *texts,
         (
             "Report",
@@ -442,7 +441,7 @@ def _within_memory(recording: Recording) -> Recording:
 
 
 def _findings(evidence: Evidence, summary: Summary) -> tuple[list[Line], list[Line]]:
-    """Return what was found beside the answer, and what was checked without a finding."""
+    """Return what was found beside the answer, and the notes on the method."""
     from foundation_lab.reporting.documents.patterns import patterns
 
     findings: list[Line] = []
@@ -452,9 +451,7 @@ def _findings(evidence: Evidence, summary: Summary) -> tuple[list[Line], list[Li
             method.append(("Basis", text))
         else:
             findings.append((heading, text))
-    for heading, text, is_found in patterns(evidence):
-        (findings if is_found else method).append((heading, text))
-    return findings, method
+    return [*findings, *patterns(evidence)], method
 
 
 def _incidents(evidence: Evidence, clock: Clock) -> list[Section]:

@@ -117,7 +117,6 @@ def test_page_draws_latency_once_and_folds_what_only_a_programmer_needs(shop: Re
         "limiters",
         "notifiers",
         "events",
-        "method",
         "again",
     ]
     assert "2026-01-31" in page.text.partition("What went wrong")[0]
@@ -337,7 +336,7 @@ def test_page_of_requests_marks_failures_and_folds_the_table_of_an_only_client()
             ["Latency p99", "100 ms", "of successful requests"],
         ],
         ["answer", "overview", "evidence", "playback"],
-        ["explore", "clients", "events", "method", "again"],
+        ["explore", "clients", "events", "again"],
     )
 
 
@@ -351,7 +350,7 @@ def test_page_of_own_events_names_them_and_claims_no_success() -> None:
             ["Latency p50", "1 s", "of shop.sold events, by their duration"],
             ["Latency p99", "1 s", "of shop.sold events, by their duration"],
         ],
-        ["answer", "overview"],
+        ["answer", "overview", "evidence"],
         ["events", "again"],
     )
 

@@ -15,12 +15,13 @@ import polars as pl
 from foundation_lab.analytics.calls.recordings import as_recording
 from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.result import (
-    SERVICES,
     Investigation,
     Requests,
     describe_failures,
 )
 from foundation_lab.analytics.investigation.timeline import INCIDENTS
+from foundation_lab.analytics.investigation.verdict import with_sole_cause
+from foundation_lab.analytics.series.drift import drift_of
 from foundation_lab.formatting import duration_text
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.recording import Recording
@@ -32,13 +33,6 @@ spreads the times of its messages evenly, and so never has a late one."""
 
 _FEWEST: Final = 10
 """Fewer messages show neither a backlog nor what is usual."""
-
-_FIRST_SHARE: Final = 0.1
-"""The first messages show what is usual, even if the backlog has grown ever since."""
-
-_EXPORT_DELAY: Final = 5.0
-"""The seconds for which OpenTelemetry's SDKs hold spans back by default. The last spans of a
-consumer may be missing from the files for that reason alone."""
 
 _DURATION: Final = pl.col("duration")
 
@@ -88,7 +82,7 @@ def with_backlogs(
         (pl.col("end") < each.period.start) | (pl.col("start") > each.period.end)
         for each in backlogs
     )
-    is_harmful = (pl.col("harm") > 0) & (pl.col("confidence") == "high")
+    is_harmful = (pl.col("harm") > 0) & (pl.col("confidence") == "high") & ~pl.col("is_spike")
     harmful = found.incidents.filter(is_harmful)
     others = found.incidents.filter(~is_harmful, is_apart)
     weight = 1 / (recording.facts.sample_rate or 1)
@@ -113,12 +107,15 @@ def _find_backlogs(
     if not imported_calls(recording):
         return
     work = work_named(recording, MESSAGES.name)
+    overdue = work.overdue
     for service in work.ended["service"].drop_nulls().unique().sort():
         own = work.ended.filter(service=service)
         as_calls = as_recording(own.select("start", "time", "duration", "outcome"))
         incidents = investigate(as_calls, None).incidents
         backlogs = list(_describe_incidents(service, own, incidents))
-        left = _find_unhandled(service, own, work.unfinished.filter(service=service), recording)
+        left = _describe_unhandled(service, own, overdue.filter(service=service), recording)
+        if not (backlogs or left) and len(work.unfinished.filter(service=service)) >= _FEWEST:
+            backlogs += _describe_growth(service, own)
         yield from backlogs
         if left is not None and not any(each.period.overlaps(left.period) for each in backlogs):
             yield left
@@ -159,6 +156,14 @@ def _describe_incidents(
         yield backlog._replace(is_sure=confidence == "high")
 
 
+def _describe_growth(service: str, messages: pl.DataFrame) -> Iterator[Backlog]:
+    """Yield a backlog that has grown from the start, and so has no edge for the search to find."""
+    drift = drift_of(messages)
+    if drift is not None and drift.rises and drift.last > _LATE * drift.first:
+        late = messages.filter(_LATE * drift.first < _DURATION)
+        yield _describe_delay(service, late, usual=messages.head(_FEWEST))
+
+
 def _describe_delay(service: str, late: pl.DataFrame, usual: pl.DataFrame) -> Backlog:
     """Return the backlog of late messages, and say whether the consumer paused or was slow."""
     longest, median = (
@@ -190,29 +195,31 @@ def _describe_delay(service: str, late: pl.DataFrame, usual: pl.DataFrame) -> Ba
     return backlog._replace(reason=f"{took}, and {waited}", is_in_handling=True)
 
 
-def _find_unhandled(
-    service: str, handled: pl.DataFrame, waiting: pl.DataFrame, recording: Recording
+def _describe_unhandled(
+    service: str, handled: pl.DataFrame, overdue: pl.DataFrame, recording: Recording
 ) -> Backlog | None:
-    """Return the backlog of a consumer whose messages were overdue when the recording ended."""
-    if min(len(handled), len(waiting)) < _FEWEST:
+    """Return the backlog of a consumer's overdue messages, and say whether it still worked."""
+    if overdue.is_empty():
         return None
-    period = Period(waiting["start"][0], recording.horizon[1])
-    at_first = _DURATION.head(max(int(_FIRST_SHARE * len(handled)), _FEWEST)).quantile(0.95)
-    # Gaps between a consumer's spans are usual if it wakes on a timer, or if they are a sample.
-    usual = handled.select(pl.max_horizontal(at_first, pl.col("time").diff().max())).item()
-    allowed = _LATE * usual + _EXPORT_DELAY
-    if period.length <= allowed:
-        return None
+    names, consumer = overdue["subscription"].unique().sort(), service
+    if len(names) < handled["subscription"].n_unique() and not names.has_nulls():
+        handled = handled.filter(pl.col("subscription").is_in(names.implode()))
+        consumer = f"{service} ({'; '.join(names)})"
+    period = Period(overdue["start"][0], recording.horizon[1])
     symptom = (
-        f"{len(waiting):,} messages for {service} were sent but not handled; the oldest had "
-        f"waited {duration_text(period.length)} when the recording ended"
+        f"{MESSAGES.counted(len(overdue))} for {consumer} {'were' if len(overdue) > 1 else 'was'} "
+        f"sent but not handled; the oldest had waited {duration_text(period.length)} when the "
+        "recording ended"
     )
-    last = handled["time"][-1]
+    last_sent, last_end = handled.select(pl.max("start", "time")).row(0)
     reason = "it handled messages more slowly than they were sent"
-    if period.end - last > allowed:
-        when = recording.clock.text(last)
+    if last_sent > overdue["start"][-1]:
+        period = period._replace(end=overdue["start"][-1])
+        reason = "it skipped these messages, or their spans are not in the files"
+    elif period.end - last_end > period.length / 2:
+        when = recording.clock.text(last_end)
         reason = f"it handled no message after {when}, or its later spans are not in the files"
-    return Backlog(period, service, len(waiting), symptom, reason)
+    return Backlog(period, service, len(overdue), symptom, reason, len(overdue) >= _FEWEST)
 
 
 def _period_of(messages: pl.DataFrame) -> Period:
@@ -234,6 +241,7 @@ def _as_incident(backlog: Backlog, weight: float) -> dict[str, object]:
         "cause_confidence": "high",
         "evidence": "strong" if backlog.is_sure else "weak",
         "is_overload": False,
+        "is_spike": False,
     }
 
 
@@ -242,12 +250,9 @@ def _lead_with(backlog: Backlog, judged: Investigation, recording: Recording) ->
     services = judged.services
     blames_callee = judged.evidence == "strong" and judged.service != backlog.service
     if not (backlog.is_in_handling and blames_callee):
-        row = {"service": backlog.service, "blame": 1.0, "reason": backlog.reason}
         every = recording.lazy_calls().select("service").unique().collect(engine="streaming")
-        others = sorted(set(every["service"].drop_nulls()) - {backlog.service})
-        rows = [row, *({"service": name, "blame": 0.0} for name in others)]
-        measured = services.drop("blame", "reason")
-        services = pl.DataFrame(rows, schema=SERVICES).update(measured, on="service")
+        measured = every.join(services, on="service", how="left")
+        services = with_sole_cause(measured, backlog.service, backlog.reason)
     inside = pl.col("time").is_between(backlog.period.start, backlog.period.end)
     return replace(
         judged,

@@ -26,6 +26,7 @@ from foundation_lab.analytics.investigation.search.episodes import BASELINE, Epi
 from foundation_lab.analytics.investigation.search.incidents import Change, find_changes, unit_of
 from foundation_lab.analytics.investigation.search.windows import Table
 from foundation_lab.analytics.investigation.shapes import list_steps
+from foundation_lab.analytics.investigation.sources.freezes import Freeze, find_freeze
 from foundation_lab.analytics.investigation.sources.logs import LOG, Logs
 from foundation_lab.analytics.investigation.sources.metrics import Metrics
 from foundation_lab.analytics.investigation.sources.requests import Slices, find_rise_of_traffic
@@ -87,6 +88,8 @@ class Inquiry:
     @cached_property
     def clients(self) -> set[str]:
         """The names under which requests are only sent, such as those of load generators."""
+        if (self.recording.calls["kind"] == "client").all():  # as in a table that states no kinds
+            return set()
         is_sent = (pl.col("kind") == "client") & pl.col("parent").is_null()
         names = self.recording.calls.group_by("service").agg(is_client=is_sent.all())
         return set() if names["is_client"].all() else set(names.filter("is_client")["service"])
@@ -174,11 +177,18 @@ class Inquiry:
         """Return the times around a period; without unusual ones, if enough requests remain."""
         around = Period(period.start - margin, period.end + margin)
         apart = [each.period for each in unusual if not _lasts_far_longer(each.period, period)]
-        normal = around.without([period, *apart])
+        normal = around.without([self._until_recovery(each, unusual) for each in (period, *apart)])
         remaining = self.requests.filter(period._replace(normal=normal).sides[1])
         if normal and (self.requests.is_empty() or len(remaining) >= FEWEST_REQUESTS):
             return normal
         return around.without([period])
+
+    def _until_recovery(self, period: Period, unusual: list[Change]) -> Period:
+        """Return a period, with all later time if the recording shows no recovery from it."""
+        is_last = any(each.lead.is_at_end and each.end == period.end for each in unusual)
+        later = (self.requests["start"].fill_null(self.requests["time"]) > period.end).sum()
+        is_unproven = later < FEWEST_REQUESTS <= len(self.requests)
+        return period._replace(end=math.inf) if is_last or is_unproven else period
 
     def _judge(self, period: Period, *, has_suspects: bool = True) -> Verdict:
         ranking = self._find_in_calls(period) if has_suspects else None
@@ -190,7 +200,15 @@ class Inquiry:
                 clues += own
                 judged.append(source.source)
         verdict = reach_verdict(period, ranking, clues, self._callees)
+        if has_suspects and (freeze := self._find_freeze(period)):
+            verdict = verdict._replace(services=self._rank(*period.sides).services)
+            verdict = verdict.with_freeze(freeze)
         return verdict._replace(judged=tuple(judged))
+
+    def _find_freeze(self, period: Period) -> Freeze | None:
+        """Return the service that stood still; a simulation records the wait for it instead."""
+        has_traces = self.recording.facts.files and self._has_inner_calls
+        return find_freeze(self._calls, period, self.clients) if has_traces else None
 
     def _find_in_calls(self, period: Period) -> Ranking | None:
         """Return what all calls show, or if that is uncertain, those of one route or version."""

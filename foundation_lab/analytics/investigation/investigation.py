@@ -25,14 +25,16 @@ from foundation_lab.analytics.investigation.result import (
     describe_inner_change,
     listed,
 )
-from foundation_lab.analytics.investigation.search.incidents import Change
+from foundation_lab.analytics.investigation.search.incidents import Change, unit_of
 from foundation_lab.analytics.investigation.search.reach import describe_reach
-from foundation_lab.analytics.investigation.search.signals import FAILURES, GAPS
+from foundation_lab.analytics.investigation.search.signals import FAILURES, GAPS, LATENCY
+from foundation_lab.analytics.investigation.search.spikes import is_usual_spike, rank_incidents
 from foundation_lab.analytics.investigation.search.windows import Table
 from foundation_lab.analytics.investigation.survey import Survey, is_large
 from foundation_lab.analytics.investigation.timeline import (
     INCIDENTS,
     describe_incident,
+    describe_slowest_route,
     describe_symptom,
     list_other_changes,
     list_routes,
@@ -48,7 +50,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.strays import strays_of
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.traces.attributes import with_routes
-from foundation_lab.recording.work.kinds import REQUESTS, main_work
+from foundation_lab.recording.work.kinds import REQUESTS, main_work, work_of
 
 _WINDOWS: Final = 60
 """The rows of `Investigation.requests`."""
@@ -96,8 +98,11 @@ def investigate(
     """Return when a system became worse, which service explains it, and the clues to check.
 
     `investigate` reads the calls, the log records and the imported metrics, never the injected
-    faults. It lists all incidents by their harm, and describes the worst. The traces decide on the
-    cause if their evidence is strong; otherwise the clues of all sources are added up by service.
+    faults. It lists all incidents by their harm, brief spikes last, and describes the first. It
+    also says if work is overdue.
+
+    The traces decide on the cause if their evidence is strong; otherwise the clues of all sources
+    are added up by service.
 
     An incident is a sudden rise over the time just before it, or a silence that is far longer than
     the gaps around it. Each request is measured against its own route. Daily jobs, warm-ups, slight
@@ -117,6 +122,7 @@ def investigate(
     | a queue | what raised its load most: a slower callee, a cache, or a caller's added calls |
     | more calls right after those of a cache | the cache, whose hit ratio seems to have fallen |
     | a client's span never has a server's span | its peer: ``db.system``, ``server.address``, ... |
+    | a service begins nothing, despite free workers | that service, not its open calls |
     | messages are late, or stay unhandled | their consumer, or a callee that slowed it |
     | a new or more frequent error in a log | its service; half if a callee logs errors, too |
     | a metric far outside its usual range | the service in its labels or heading: ``cart_cpu`` |
@@ -175,10 +181,25 @@ def investigate(
     if strays:
         left_out = f"{strays.text(recording)}; only that time was searched."
         found = replace(found, scope=f"{left_out} {found.scope or ''}".rstrip())
-    return replace(found, other_work=_on_other_work(recording))
+    return replace(
+        found,
+        other_work=_on_other_work(recording),
+        overdue=_on_overdue_work(usual),
+        has_outcomes=not recording.facts.unknown_outcomes,
+    )
 
 
 # -- private ---------------------------------------------------------------------------------------
+
+
+def _on_overdue_work(recording: Recording) -> str | None:
+    """Return how much work is overdue; the search sees only what has ended."""
+    overdue = {work.kind: rows for work in work_of(recording) if len(rows := work.overdue)}
+    if not overdue:
+        return None
+    counts = listed([kind.counted(len(rows)) for kind, rows in overdue.items()])
+    first = recording.clock.text(min(rows["start"][0] for rows in overdue.values()))
+    return f"Work is overdue: {counts} never ended, and the oldest began at {first}."
 
 
 def _on_other_work(recording: Recording) -> str | None:
@@ -264,7 +285,7 @@ def _report_search(
 ) -> Investigation:
     """Return the result of a search, with all incidents or `only` one; `inquiry` finds causes."""
     table, changes = search.table, search.changes
-    incidents = [only] if only else [each for each in changes if each.kind == "incident"]
+    incidents = [only] if only else rank_incidents(changes, table)
     judged = incidents[: _MOST_JUDGED if search is inquiry else 1]
     verdicts = [inquiry.judge_incident(each.period, table, changes) for each in judged]
     rows = []
@@ -276,8 +297,12 @@ def _report_search(
         if verdict is not None and inquiry.weight <= search.weight:  # else an excerpt was thinned
             row.update(_recount(inquiry, incident, verdict.period))
         rows.append(row)
+    findings = number_findings(incidents, rows, unit_of(table) / 2)
+    for incident, row, finding in zip(incidents, rows, findings, strict=True):
+        row.update(finding=finding, is_spike=incident.is_spike)
+        if row.get("service") and is_usual_spike(incident, incidents, findings.count(finding)):
+            row.update(cause_confidence="low", evidence="weak")
     frame = pl.DataFrame(rows, schema=INCIDENTS)
-    frame = frame.with_columns(finding=pl.Series(number_findings(incidents, rows), dtype=pl.Int64))
     drift = None if incidents or inquiry.requests.is_empty() else drift_of(inquiry.requests)
     if verdicts:
         found = _report_verdict(inquiry, verdicts[0], is_change=True)
@@ -316,6 +341,8 @@ def _recount(inquiry: Inquiry, incident: Change, period: Period) -> dict[str, ob
         symptom = describe_inner_change(describe_symptom(incident, weight), during, usual)
     if symptom is None and incident.lead.signal is FAILURES and during.errors > usual.errors:
         symptom = describe_failures(during, usual, subject)
+    if symptom is None and incident.lead.signal is LATENCY:
+        return {"symptom": describe_slowest_route(incident)}
     return {"symptom": symptom, "requests": round(weight * during.total)} if symptom else {}
 
 
@@ -335,11 +362,14 @@ def _report_no_incident(inquiry: Inquiry, table: Table) -> Investigation:
     examined: list[Source] = [each.source for each in inquiry.others if each.can_be_searched]
     if (requests["service"].unique_counts() >= ENOUGH_REQUESTS).any():
         examined.insert(0, "traces")
+    has_queue, has_outcomes = inquiry.has_queue(requests), not recording.facts.unknown_outcomes
     return replace(
         _start_report(inquiry, None, examined),
         during=Requests.of(requests),
         clues=frame_of(errors),
-        reach=describe_reach(table, has_queue=inquiry.has_queue(requests)) if examined else None,
+        reach=describe_reach(table, has_queue=has_queue, has_outcomes=has_outcomes)
+        if examined
+        else None,
     )
 
 

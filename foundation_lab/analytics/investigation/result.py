@@ -15,12 +15,14 @@ from foundation_lab.analytics.investigation.chance import score_of_shares
 from foundation_lab.analytics.investigation.clues import CLUES, Source
 from foundation_lab.analytics.investigation.period import ENOUGH_REQUESTS
 from foundation_lab.analytics.investigation.search.incidents import CLEARLY_SLOWER
+from foundation_lab.analytics.investigation.search.spikes import FEWEST_RECURRENCES
 from foundation_lab.analytics.investigation.sources.metrics import ENOUGH_SAMPLES
 from foundation_lab.analytics.investigation.timeline import (
     INCIDENTS,
     OTHER_CHANGES,
     SILENCES,
     explain_silence,
+    has_burst,
 )
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import duration_text, share_text
@@ -42,6 +44,11 @@ LEAST_BLAME: Final = 0.01
 NO_SLOWER_ON_AVERAGE: Final = "its calls were typically slower, but it took no longer on average"
 """The reason against a service whose slowest calls made up for the others."""
 
+UNKNOWN_OUTCOMES: Final = (
+    "It is unknown how many requests failed, because a file has no column with statuses that was "
+    "recognised; if it has one, name it with outcome=."
+)
+
 _SHOWN: Final = 5
 """The events, and the further incidents, that the sentences list."""
 
@@ -53,9 +60,6 @@ _SLOWER: Final = 1.15
 
 _NOTICEABLE: Final = 1.2
 """By a common rule of thumb, people notice that a wait has changed from a fifth on."""
-
-_FEWEST_RECURRENCES: Final = 3
-"""From so many incidents of one finding, a sentence lists their times instead of their figures."""
 
 _MOST_TIMES: Final = 12
 """The times of a recurring incident that fit into a sentence."""
@@ -146,7 +150,9 @@ class Investigation(Redirecting):
             high. A slight incident is certain if the work of its clear cause was slower, too.
             `is_overload` is as above. `finding` is a number that the occasions of a recurring
             incident share. A recording of one service names no cause, and a client is never one.
-            The frame can be given to `alerting.assess` as it is.
+            `is_spike` marks a slowdown of at most a minute beside an incident that lasted, or among
+            several such. Spikes come last, and their cause is certain only if they recur or stand
+            out. The frame can be given to `alerting.assess` as it is.
         other_changes: The changes that are no incidents, in the order of time: `start`, `end`,
             `text` and `kind`, which is ``recurring`` (at the same time each day), ``warm-up``,
             ``shift`` (for good, and slight or for the better), ``drift`` (without an edge), ``mix``
@@ -157,6 +163,9 @@ class Investigation(Redirecting):
         other_work: If the recording's main work is not its requests, says how to examine that work.
         backlog: If the period is one in which a consumer fell behind, says what happened to its
             messages. In such a row of `incidents`, `requests` and `harm` count messages.
+        overdue: If work should have ended long before the recording did, says how much. The
+            `status` concerns only the work that ended.
+        has_outcomes: Whether the recording says which calls failed.
     """
 
     start: float | None
@@ -185,6 +194,8 @@ class Investigation(Redirecting):
     has_one_service: bool = False
     other_work: str | None = None
     backlog: str | None = None
+    overdue: str | None = None
+    has_outcomes: bool = True
 
     @property
     def confidence(self) -> Literal["high", "low"] | None:
@@ -212,6 +223,10 @@ class Investigation(Redirecting):
         else:
             lines = [*self._answer(), *clues, *self._list_events(), *self._list_incidents()]
             lines += [*self._list_other_changes(), *filter(None, [self.reach, basis(self)])]
+        if self.overdue:
+            lines.insert(0 if self.start is None else len(self._answer()), self.overdue)
+        if not self.has_outcomes:
+            lines.append(UNKNOWN_OUTCOMES)
         return [*lines, *filter(None, [self.scope, self.other_work])]
 
     @property
@@ -219,6 +234,25 @@ class Investigation(Redirecting):
         """How often and when the first incident happened, if it did at least three times."""
         is_like_first = pl.col("finding") == pl.col("finding").first()
         return self._describe_recurrence(self.incidents.filter(is_like_first))
+
+    @property
+    def spikes(self) -> str | None:
+        """A clause on the spikes, without the first incident and its recurrences."""
+        spikes = self._further.filter("is_spike")
+        if spikes.is_empty():
+            return None
+        count = "was a brief spike" if len(spikes) == 1 else f"were {len(spikes):,} brief spikes"
+        causes = spikes.filter(evidence="strong").group_by("service", maintain_order=True).len()
+        explained = [f"{service} probably explains {number:,}" for service, number in causes.rows()]
+        text = f"there {count} of latency, for {_lengths(spikes)}, at {self._times(spikes)}"
+        return f"{text}; {listed(explained)} of them" if explained else text
+
+    @property
+    def _further(self) -> pl.DataFrame:
+        """The incidents that the first sentences do not cover."""
+        if self.recurrence:
+            return self.incidents.filter(pl.col("finding") != pl.first("finding"))
+        return self.incidents[1:]
 
     def reason_for(self, service: str) -> str:
         """Return the main clue against one of `services`, in words that name it."""
@@ -249,17 +283,21 @@ class Investigation(Redirecting):
                 "This change is only a little larger than chance variation, so it may not be an "
                 "incident."
             )
-        return [*lines, *self._causes()]
+        if meaning := meaning_of_gap(self):
+            lines.append(f"{meaning.capitalize()}.")
+        return [*lines, *self._causes()] if can_have_cause(self) else lines
 
     def _describe_recurrence(self, occasions: pl.DataFrame) -> str | None:
-        if len(occasions) < _FEWEST_RECURRENCES:
+        if len(occasions) < FEWEST_RECURRENCES:
             return None
+        lengths, times = _lengths(occasions), self._times(occasions)
+        return f"happened {len(occasions):,} times, for {lengths} each: at {times}"
+
+    def _times(self, occasions: pl.DataFrame) -> str:
         starts = [self.clock.text(each) for each in occasions["start"].sort().head(_MOST_TIMES)]
         if more := len(occasions) - len(starts):
             starts.append(f"{more:,} later times")
-        shortest, longest = map(duration_text, occasions["length"].sort()[[0, -1]])
-        length = shortest if shortest == longest else f"{shortest} to {longest}"
-        return f"happened {len(occasions):,} times, for {length} each: at {listed(starts)}"
+        return listed(starts)
 
     def _list_events(self) -> list[str]:
         lines = [
@@ -272,9 +310,9 @@ class Investigation(Redirecting):
 
     def _list_incidents(self) -> list[str]:
         """Return a line for each of the next incidents; one that recurs has a single line."""
-        is_summed_up = pl.len().over("finding") >= _FEWEST_RECURRENCES
+        is_summed_up = pl.len().over("finding") >= FEWEST_RECURRENCES
         is_repeated = is_summed_up & ~pl.col("finding").is_first_distinct()
-        lines, others = [], self.incidents.filter(~is_repeated)[1:]
+        lines, others = [], self._further.filter(~is_repeated, ~pl.col("is_spike"))
         for row in others.head(_SHOWN).iter_rows(named=True):
             line = f"Also from {self.clock.period(row['start'], row['end'])}, {row['symptom']}"
             if row["evidence"] == "strong":
@@ -287,7 +325,7 @@ class Investigation(Redirecting):
             lines.append(f"{line}.")
         if len(others) > _SHOWN:
             lines.append(f"All {len(self.incidents):,} incidents are in the frame `incidents`.")
-        return lines
+        return [*lines, f"Also, {self.spikes}."] if self.spikes else lines
 
     def _list_other_changes(self) -> list[str]:
         """Return a line for the longest change of each kind."""
@@ -299,7 +337,9 @@ class Investigation(Redirecting):
         ]
 
     def _unchanged(self) -> str:
-        if len(self.other_changes):
+        if self.overdue:
+            return "The calls that ended show no incident."
+        if len(self.other_changes) or not self.has_outcomes:
             return "No incident stands out."
         if self.examined == ("traces",) and not self.unexamined:
             return f"The behaviour did not change{' in this period' if self.normal else ''}."
@@ -342,8 +382,6 @@ class Investigation(Redirecting):
 
     def _causes(self) -> list[str]:
         reasons = dict(self.services.select("service", "reason").iter_rows())
-        if self.is_silence:
-            return [f"{explain_silence(self.incidents['symptom'][0]).capitalize()}."]
         if self.service is None and self.has_one_service:
             return ["The recording shows only one service, so the cause is unknown."]
         if self.service is None:
@@ -379,6 +417,11 @@ class Investigation(Redirecting):
         return lines
 
 
+def _lengths(incidents: pl.DataFrame) -> str:
+    shortest, longest = map(duration_text, incidents["length"].sort()[[0, -1]])
+    return shortest if shortest == longest else f"{shortest} to {longest}"
+
+
 def _restore(found: Investigation, values: list[object]) -> None:
     """Fill a result from a pickle; one of an earlier version lacks the last fields and columns."""
     for place, each in enumerate(fields(found)):
@@ -387,9 +430,9 @@ def _restore(found: Investigation, values: list[object]) -> None:
         else:
             value = each.default if each.default_factory is MISSING else each.default_factory()
         object.__setattr__(found, each.name, value)
-    if "finding" not in found.incidents.columns:
-        numbered = found.incidents.with_columns(finding=pl.int_range(pl.len()))
-        object.__setattr__(found, "incidents", numbered)
+    added = {"finding": pl.int_range(pl.len()), "is_spike": pl.lit(value=False)}
+    lacking = {name: each for name, each in added.items() if name not in found.incidents}
+    object.__setattr__(found, "incidents", found.incidents.with_columns(**lacking))
 
 
 # Early versions of Python 3.11 would replace a method of this name in a frozen dataclass.
@@ -438,6 +481,19 @@ def describe_failures(now: Requests, usual: Requests, requests: str = "requests"
     """Return how many of some requests failed, and how many usually do."""
     share, usual_share = share_text(now.errors), share_text(usual.errors)
     return f"{share} of the {requests} failed instead of {usual_share}"
+
+
+def meaning_of_gap(found: Investigation) -> str | None:
+    """Return a clause on what the first incident may mean, if it is a silence or has a burst."""
+    symptom = found.incidents["symptom"][0] if len(found.incidents) else ""
+    return explain_silence(symptom) if found.is_silence or has_burst(symptom) else None
+
+
+def can_have_cause(found: Investigation) -> bool:
+    """Return whether there is more to say on the cause than the `meaning_of_gap`."""
+    if meaning_of_gap(found) is None:
+        return True
+    return has_burst(found.incidents["symptom"][0]) and found.service is not None
 
 
 def further_clues(found: Investigation) -> list[str]:

@@ -66,8 +66,10 @@ def list_steps(calls: pl.DataFrame) -> pl.DataFrame:
     """
     failed = calls.filter(pl.col("outcome") != "ok").select("request")
     spans = calls.lazy().filter(IS_SPAN).join(failed.lazy(), on="request", how="anti")
+    # A message was sent whether or not anybody handled it.
+    is_step = pl.col("callee").is_null() | IS_ENTRY | (pl.col("kind") == "producer")
     made = (
-        spans.filter(pl.col("caller").is_not_null(), pl.col("callee").is_null() | IS_ENTRY)
+        spans.filter(pl.col("caller").is_not_null(), is_step)
         .select(
             "start",
             visit="caller_visit",

@@ -16,6 +16,7 @@ from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.incidents import Change, find_changes
+from foundation_lab.analytics.investigation.search.spikes import rank_incidents
 from foundation_lab.analytics.investigation.search.windows import Table
 from foundation_lab.analytics.investigation.sources.logs import LOG, Logs
 from foundation_lab.analytics.investigation.sources.metrics import Metrics
@@ -79,8 +80,8 @@ class Survey:
 
     @property
     def periods(self) -> list[Period]:
-        """The periods of the incidents, the most harmful first."""
-        return [each.period for each in self.changes if each.kind == "incident"]
+        """The periods of the incidents, the main one first."""
+        return [each.period for each in rank_incidents(self.changes, self.table)]
 
     def load_around(self, period: Period | None) -> Recording:
         """Return a period with a baseline, mostly before it; without a period, the whole time."""

@@ -11,6 +11,7 @@ import polars as pl
 from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.episodes import Episode
 from foundation_lab.analytics.investigation.search.incidents import Change
+from foundation_lab.analytics.investigation.search.spikes import OUTLASTING
 from foundation_lab.analytics.investigation.search.windows import Table
 from foundation_lab.analytics.series.drift import Drift
 from foundation_lab.formatting import duration_text, share_text
@@ -33,6 +34,7 @@ INCIDENTS: Final[dict[str, Any]] = {
     "evidence": pl.String,
     "is_overload": pl.Boolean,
     "finding": pl.Int64,
+    "is_spike": pl.Boolean,
 }
 """The columns of `Investigation.incidents`."""
 
@@ -44,6 +46,11 @@ SILENCES: Final = (_NO_REQUEST, _NO_LINE)
 """How the symptom of a silence begins."""
 
 _BURST: Final = "more than usual began right afterwards"
+
+_SAME_RISE: Final = math.log(4)
+_SAME_LENGTH: Final = 10
+"""By how much the occasions of one finding may differ. The values are conventions; the search
+measures the length of a short period less exactly than its rise."""
 
 _NEARLY_ALL: Final = 0.75
 """Routes are named if they have this share of the harm, but not of the requests."""
@@ -98,20 +105,31 @@ def describe_incident(
     return row
 
 
-def number_findings(incidents: list[Change], rows: list[dict[str, object]]) -> list[int]:
-    """Return a number for each incident, the same for those with one symptom, place and cause.
+def number_findings(
+    incidents: list[Change], rows: list[dict[str, object]], resolution: float = 1.0
+) -> list[int]:
+    """Number the incidents; a number is shared by those with one symptom, place, cause and size.
 
     If the cause also harmed all routes, a short occasion may have shown in only some by chance.
+    Lengths below `resolution`, in seconds, count as equal.
     """
-    numbers: dict[object, int] = {}
     kinds = [
-        (_OUTSIDE.get(e.lead.signal, e.lead.signal), bool(e.lead.waiting), row.get("service"))
+        (_OUTSIDE.get(e.lead.signal, e.lead.signal), e.lead.is_freeze, row.get("service"))
         for e, row in zip(incidents, rows, strict=True)
     ]
     places = list(zip(kinds, (frozenset(list_routes(each)) for each in incidents), strict=True))
     general = {kind for kind, routes in places if kind[-1] is not None and not routes}
     keys = [kind if kind in general else (kind, routes) for kind, routes in places]
-    return [numbers.setdefault(key, len(numbers)) for key in keys]
+    firsts: list[tuple[object, Change]] = []
+    numbers = []
+    for key, incident in zip(keys, incidents, strict=True):
+        alike = [
+            key == own and _have_one_size(first, incident, resolution) for own, first in firsts
+        ]
+        numbers.append(alike.index(True) if any(alike) else len(firsts))
+        if not any(alike):
+            firsts.append((key, incident))
+    return numbers
 
 
 def describe_cause(incident: Mapping[str, Any]) -> str:
@@ -123,9 +141,14 @@ def describe_cause(incident: Mapping[str, Any]) -> str:
     return "unknown" if incident["service"] is None else "unclear"
 
 
+def has_burst(symptom: str) -> bool:
+    """Return whether a symptom is that of a server which caught up after a freeze."""
+    return _BURST in symptom
+
+
 def explain_silence(symptom: str) -> str:
     """Return what a silence with this symptom may mean, as a clause."""
-    if _BURST in symptom:
+    if has_burst(symptom):
         return (
             "requests probably waited for a frozen server, and their durations leave out the wait"
         )
@@ -150,13 +173,22 @@ def list_other_changes(changes: list[Change], weight: float, drift: Drift | None
 def describe_symptom(change: Change, weight: float) -> str:
     """Return what users saw, or else what was seen within the system."""
     texts = []
-    for signal in signals.SEEN_BY_USERS:
+    of_freeze = (signals.SILENCE, signals.FAILURES)  # its durations leave out the wait
+    for signal in of_freeze if change.lead.is_freeze else signals.SEEN_BY_USERS:
         own = [each for each in change.episodes if each.signal is signal]
         if own:
             is_confined = bool(_confining_routes(own))
             main = next((each for each in own if bool(each.name) == is_confined), own[0])
             texts.append(_describe(main, weight))
     return ", and ".join(texts) or _describe(change.lead, weight)
+
+
+def describe_slowest_route(change: Change) -> str:
+    """Return a slowdown that the percentiles of all requests together do not show."""
+    routes = [each for each in change.episodes if each.signal is signals.LATENCY and each.name]
+    if routes:
+        return _describe(max(routes, key=lambda each: each.observations * each.rise), weight=1)
+    return f"{_describe(change.lead, weight=1)} as is usual for their routes"
 
 
 def list_routes(change: Change) -> list[str]:
@@ -166,11 +198,24 @@ def list_routes(change: Change) -> list[str]:
     return _confining_routes([e for e in change.episodes if e.signal is change.lead.signal])
 
 
+def _have_one_size(first: Change, other: Change, resolution: float) -> bool:
+    shorter, longer = sorted(max(each.period.length, resolution) for each in (first, other))
+    most = OUTLASTING if other.is_spike and not first.is_spike else _SAME_LENGTH
+    return longer <= most * shorter and abs(_rise_of(first) - _rise_of(other)) <= _SAME_RISE
+
+
+def _rise_of(incident: Change) -> float:
+    """Return the logarithm of its share of failures, or of its factor, as users saw it."""
+    outside = _OUTSIDE.get(incident.lead.signal, incident.lead.signal)
+    seen = next((each for each in incident.episodes if each.signal is outside), incident.lead)
+    return math.log(seen.level) if outside is signals.FAILURES else seen.rise
+
+
 def _count_requests(change: Change, table: Table) -> float:
     """Return the requests that are missing, or those of the routes that an incident concerned."""
     lead = change.lead
     if lead.signal is signals.SILENCE:
-        return lead.waiting or lead.observations
+        return lead.waiting + lead.burst or lead.observations
     if list_routes(change):
         of_routes = [each for each in change.episodes if each.signal is lead.signal and each.name]
         return sum(each.observations for each in of_routes)
@@ -202,15 +247,15 @@ def _meaning_of(change: Change) -> str:
 
 
 def _describe(episode: Episode, weight: float) -> str:
+    burst = f"; {weight * episode.burst:,.0f} {_BURST}" if episode.burst else ""
     if episode.waiting:
         count, longest = round(weight * episode.waiting), duration_text(episode.longest_wait)
         waited = "1 request waited for" if count == 1 else f"{count:,} requests waited for up to"
-        return f"{waited} {longest} while no other began"
+        return f"{waited} {longest} while no other began{burst}"
     service, name = episode.service, without_secrets(episode.name)
     requests = f"requests for {name}" if name else "requests"
     now, usual = share_text(episode.level), share_text(episode.usual)
     missing = f"{weight * episode.observations:,.0f}"
-    burst = f"; {weight * episode.burst:,.0f} {_BURST}" if episode.burst else ""
     place = "" if service is None else f" in {service}"
     texts = {
         signals.FAILURES: f"{now} of the {requests} failed instead of {usual}",

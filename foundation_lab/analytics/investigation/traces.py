@@ -108,7 +108,7 @@ def annotate_calls(calls: pl.DataFrame) -> pl.DataFrame:
 
 _KEPT: Final = (
     *("sequence", "start", "time", "service", "kind"),
-    *("operation", "route", "outcome", "duration", "caller"),
+    *("operation", "route", "outcome", "duration", "caller", "is_peer"),
 )
 
 

@@ -19,6 +19,7 @@ from foundation_lab.analytics.investigation.clues import (
 )
 from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.result import LEAST_BLAME, SERVICES
+from foundation_lab.analytics.investigation.sources.freezes import Freeze
 
 _MEASURED, _AMBIGUOUS = 6.0, 3.0
 """The strength that all the blame of the traces gives, if it rests on times or errors that are
@@ -59,6 +60,16 @@ class Verdict(NamedTuple):
         """Return the verdict with its clues, but without a suspect."""
         return self._replace(service=None, is_clear=False, services=self.services.clear())
 
+    def with_freeze(self, freeze: Freeze) -> Verdict:
+        """Return the verdict against a frozen service; the times of its calls prove nothing."""
+        clue = Clue(
+            freeze.service, "traces", USUAL + _MEASURED, f"{freeze.service}: {freeze.reason}"
+        )
+        others = [each for each in self.clues if each.source != "traces"]
+        services = with_sole_cause(self.services, freeze.service, freeze.reason)
+        verdict = Verdict(self.period, freeze.service, freeze.is_clear, services, [clue, *others])
+        return verdict._replace(is_confirmed=freeze.is_clear)
+
     def with_any_candidate(self) -> Verdict:
         """Return the verdict with the service of the `slight` clue, if no other is suspected."""
         if self.service is not None or self.slight is None:
@@ -96,6 +107,16 @@ def reach_verdict(
     has_queue = ranking.services["has_queue"].head(1).any()
     confirms = ranking.is_clear and ranking.services["is_worse_itself"][0]
     return Verdict(period, ranking.service, ranking.is_clear, services, clues, has_queue, confirms)
+
+
+def with_sole_cause(services: pl.DataFrame, service: str, reason: str) -> pl.DataFrame:
+    """Return `Investigation.services` with all the blame on one service."""
+    others = sorted(set(services["service"].drop_nulls()) - {service})
+    rows = [{"service": service, "blame": 1.0, "reason": reason}]
+    rows += [{"service": name, "blame": 0.0} for name in others]
+    return pl.DataFrame(rows, schema=SERVICES).update(
+        services.drop("blame", "reason"), on="service"
+    )
 
 
 def _clues_of(ranking: Ranking | None) -> list[Clue]:

@@ -16,8 +16,8 @@ from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.series.trends import Trend, trend
 
 LEAST_CHANGE: Final = 1.15
-"""The ratio between the beginning and the end from which a trend is reported. The value is a
-convention: a smaller change is rarely worth a reader's time, however significant it is."""
+"""The ratio between the beginning and the end from which a trend is trouble. The value is a
+convention: a smaller change is rarely worth an alarm, however significant it is."""
 
 _CONFIDENCE: Final = 0.999
 """Every report makes this test, so the usual 0.95 would give one in twenty a false trend."""
@@ -89,7 +89,7 @@ class Drift(NamedTuple):
         return float(np.interp(time, (times[0], times[-1]), (self.first, self.last)))
 
 
-def drift_of(requests: pl.DataFrame) -> Drift | None:
+def drift_of(requests: pl.DataFrame, least_change: float = LEAST_CHANGE) -> Drift | None:
     """Return the drift of rows with `time`, `outcome` and `duration`; ``None`` for too few."""
     series = _typical_latencies(requests)
     if series is None:
@@ -97,7 +97,7 @@ def drift_of(requests: pl.DataFrame) -> Drift | None:
     times, values = series["time"].to_numpy(), series["duration"].to_numpy()
     count = max(len(values) // _PARTS, 1)
     first, last = float(values[:count].mean()), float(values[-count:].mean())
-    if max(first, last) <= LEAST_CHANGE * min(first, last):
+    if max(first, last) <= least_change * min(first, last):
         return Drift(series, first, last)
     tested = trend(series, "duration", _CONFIDENCE)
     if tested.direction != ("increasing" if last > first else "decreasing"):

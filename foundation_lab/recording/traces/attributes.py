@@ -122,12 +122,16 @@ def read_with_routes(recording: Recording, keys: Collection[str]) -> pl.DataFram
 def attribute_values(recording: Recording, keys: Collection[str]) -> pl.DataFrame:
     """Return `sequence` and some attributes, as text, of the calls that may have any of them."""
     may_have_one = pl.col("attributes").str.contains_any([f'"{key}"' for key in keys])
-    own = attribute_texts(recording).filter(may_have_one)
+    own = _lazy_texts(recording).filter(may_have_one).collect(engine="streaming")
     return own.select("sequence").hstack(_decoded(own["attributes"], keys))
 
 
 def attribute_texts(recording: Recording) -> pl.DataFrame:
     """Return `sequence` and `attributes`, as JSON text, of the calls that have attributes."""
+    return _lazy_texts(recording).collect()
+
+
+def _lazy_texts(recording: Recording) -> pl.LazyFrame:
     frames = [
         recording.lazy_table(name).select("sequence", pl.col("attributes").cast(pl.String))
         for name in IMPORTED
@@ -139,8 +143,8 @@ def attribute_texts(recording: Recording) -> pl.DataFrame:
         own = described.unique("correlation_id", keep="last")
         frames.append(calls.join(own, on="correlation_id").drop("correlation_id"))
     if not frames:
-        return pl.DataFrame(schema={"sequence": pl.Int64, "attributes": pl.String})
-    return pl.concat(frames).collect()
+        return pl.LazyFrame(schema={"sequence": pl.Int64, "attributes": pl.String})
+    return pl.concat(frames)
 
 
 def columns_of(texts: pl.Series) -> pl.DataFrame:

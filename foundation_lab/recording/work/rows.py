@@ -39,6 +39,10 @@ _ENDS_OF_A_USE: Final = {
 }
 """The outcome of the use of a resource, by the last change of its request."""
 
+_EXPORT_DELAY: Final = 5.0
+"""The seconds for which OpenTelemetry's SDKs hold spans back by default. The last spans of a
+consumer may be missing from the files for that reason alone."""
+
 
 def with_core(rows: pl.DataFrame) -> pl.DataFrame:
     """Return rows that begin with the columns of `CORE`; those that they lack are null."""
@@ -91,9 +95,9 @@ def _unanswered_starts(recording: Recording) -> pl.DataFrame:
 
 
 def delays(recording: Recording, waiting: pl.DataFrame) -> pl.Series:
-    """Return the delay with which each of some messages was published."""
+    """Return the delay with which each of some messages was published, or its spans exported."""
     if queue.Published.event_name not in recording.counts:
-        return pl.zeros(len(waiting), eager=True)
+        return pl.repeat(_EXPORT_DELAY, len(waiting), eager=True)
     published = recording.frame(queue.Published, ["message_id", "delay"]).unique("message_id")
     return waiting.join(published, on="message_id", how="left", maintain_order="left")["delay"]
 

@@ -10,16 +10,27 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.investigation.timeline import explain_silence
+from foundation_lab.analytics.investigation.result import (
+    UNKNOWN_OUTCOMES,
+    basis,
+    can_have_cause,
+    further_clues,
+    meaning_of_gap,
+)
+from foundation_lab.analytics.investigation.timeline import describe_cause
 from foundation_lab.formatting import count_text, share_text
-from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS
+from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, Kind
+from foundation_lab.reporting.answer.totals import totals_of
 from foundation_lab.reporting.answer.trouble import other_trouble
 from foundation_lab.reporting.answer.wording import Answer, Line, as_sentence, listed
 from foundation_lab.reporting.answer.work import (
+    FAILED,
     USUAL_FAILURES,
     described,
     errors,
     failing_route,
+    has_failures,
+    latencies,
     overall,
     rise,
     slowest_within,
@@ -37,34 +48,15 @@ few may be the last requests of the period itself, and do not show a recovery.""
 
 def answer(evidence: Evidence, summary: Summary) -> Answer:
     """Return what went wrong, when, and which service is probably the cause."""
-    found, other = evidence.found, other_trouble(evidence, summary)
-    if found.start is not None:
-        further = [*_trouble_at_other_times(evidence), *other]
-        also = f" Also: {'; '.join(further)}." if further else ""
-        return Answer(_change(evidence) + also, is_trouble=True)
-    slowdowns = rise(evidence)
-    facts = []
-    if len(evidence.requests):
-        facts = [*slowdowns, overall(evidence, REQUESTS, evidence.requests)]
-    if evidence.weight == 1 and len(messages := evidence.imported_messages):
-        facts.append(overall(evidence, MESSAGES, messages))
-    is_trouble = found.during.errors > USUAL_FAILURES or bool(slowdowns)
-    if is_trouble or other:
-        sentence = "; ".join([*facts, *other] if is_trouble else [*other, *facts])
-    elif not facts:
-        sentence = "no request ended in this recording"
-        if sources := {*found.examined, *found.unexamined}:
-            result = "no period stands out" if found.examined else "a period must be given"
-            sentence = (
-                f"this recording has {' and '.join(sorted(sources))} but no requests; {result}"
-            )
-    elif "traces" not in found.examined:
-        sentence = f"too few requests to find a change: {'; '.join(facts)}"
-    else:
-        has_doubts = any([found.unexamined, len(found.clues), len(found.other_changes)])
-        verdict = "no period stands out" if has_doubts else "nothing unusual"
-        sentence = f"{verdict}: {'; '.join(facts)}"
-    return Answer(as_sentence(sentence), is_trouble or bool(other))
+    found = _of_search(evidence, summary)
+    if evidence.recording.facts.unknown_outcomes:
+        return found._replace(sentence=f"{found.sentence} {UNKNOWN_OUTCOMES}")
+    totals = None if len(evidence.requests) else totals_of(evidence.recording)
+    if totals is None:
+        return found
+    if found.is_trouble:
+        return found._replace(sentence=f"{found.sentence} {as_sentence(totals.text)}")
+    return Answer(as_sentence(totals.text), totals.failed > USUAL_FAILURES * totals.requests)
 
 
 def reasons(evidence: Evidence) -> list[Line]:
@@ -85,12 +77,52 @@ def reasons(evidence: Evidence) -> list[Line]:
 
 def clues(found: Investigation) -> list[Line]:
     """Return the further clues and the sources that were examined, as headings and sentences."""
-    from foundation_lab.analytics.investigation import result  # noqa: PLC0415  (it loads numpy)
-
     in_answer = _affected(found)
-    texts = "\n".join(f"{text}." for text in result.further_clues(found) if text not in in_answer)
-    named = {"Clues": texts, "Sources": result.basis(found), "Reach": found.reach}
+    texts = "\n".join(f"{text}." for text in further_clues(found) if text not in in_answer)
+    named = {"Clues": texts, "Sources": basis(found), "Reach": found.reach}
     return [(heading, text) for heading, text in named.items() if text]
+
+
+def _of_search(evidence: Evidence, summary: Summary) -> Answer:
+    found, other = evidence.found, other_trouble(evidence, summary)
+    if found.start is not None:
+        further = [*_trouble_at_other_times(evidence), *other]
+        also = f" Also: {'; '.join(further)}." if further else ""
+        return Answer(_change(evidence) + also, is_trouble=True)
+    slowdowns = rise(evidence)
+    facts = []
+    if len(evidence.requests):
+        facts = [*slowdowns, _overall(evidence, REQUESTS, evidence.requests)]
+    if evidence.weight == 1 and len(messages := evidence.imported_messages):
+        facts.append(_overall(evidence, MESSAGES, messages))
+    is_trouble = found.during.errors > USUAL_FAILURES or bool(slowdowns)
+    is_trouble |= evidence.weight == 1 and has_failures(messages)
+    if is_trouble or other:
+        sentence = "; ".join([*facts, *other] if is_trouble else [*other, *facts])
+    elif not facts:
+        sentence = "no request ended in this recording"
+        if sources := {*found.examined, *found.unexamined}:
+            result = "no period stands out" if found.examined else "a period must be given"
+            sentence = (
+                f"this recording has {' and '.join(sorted(sources))} but no requests; {result}"
+            )
+    elif "traces" not in found.examined:
+        sentence = f"too few requests to find a change: {'; '.join(facts)}"
+    else:
+        has_doubts = any([found.unexamined, len(found.clues), len(found.other_changes)])
+        verdict = (
+            "no period stands out" if has_doubts or not found.has_outcomes else "nothing unusual"
+        )
+        sentence = f"{verdict}: {'; '.join(facts)}"
+    return Answer(as_sentence(sentence), is_trouble or bool(other))
+
+
+def _overall(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> str:
+    """Return a clause on finished work; it has a success rate only if all outcomes are known."""
+    if not evidence.recording.facts.unknown_outcomes:
+        return overall(evidence, kind, rows)
+    text, failed = f"{kind.counted(len(rows))} ended{latencies(rows)}", len(rows.filter(FAILED))
+    return f"{text}; at least {failed:,} failed" if failed else text
 
 
 def _change(evidence: Evidence) -> str:
@@ -110,13 +142,12 @@ def _change(evidence: Evidence) -> str:
         parts.append(found.traffic)
     if found.confidence == "low":
         parts.append("this may be chance")
-    return f"{'; '.join([*parts, *_cause(found)])}."
+    parts += filter(None, [meaning_of_gap(found)])
+    return f"{'; '.join(parts + _cause(found) if can_have_cause(found) else parts)}."
 
 
 def _cause(found: Investigation) -> list[str]:
     """Return a clause on the cause of the change, or none if it would add no information."""
-    if found.is_silence:
-        return [explain_silence(found.incidents["symptom"][0])]
     if found.has_one_service:  # it is often named after its file, and its callees are not recorded
         return []
     if found.evidence != "strong":
@@ -140,12 +171,13 @@ def _trouble_at_other_times(evidence: Evidence) -> list[str]:
     is_steady = evidence.drift is not None and evidence.drift.is_steady
     is_separate = has_passed or is_steady  # or else the rise is the period itself
     texts = rise(evidence) if is_separate and not _is_only_a_rise(evidence) else []
-    others = evidence.periods.filter(pl.col("start") != found.start).height
+    others = evidence.incidents.filter(pl.col("start") != found.start, ~pl.col("is_spike"))
     if found.recurrence:
         texts.append(f"this {found.recurrence}")
-        others -= found.incidents.filter(pl.col("finding") == pl.first("finding")).height - 1
-    if others > 0:
-        texts.append(f"{count_text(others, 'other period')} stood out")
+        others = others.filter(pl.col("finding") != found.incidents["finding"][0])
+    if len(others):
+        texts.append(f"{count_text(len(others), 'other period')} stood out")
+    texts += filter(None, [found.spikes])
     states_failures = "failed instead of" in found.sentences[0] and not _is_only_a_rise(evidence)
     if found.before.errors > USUAL_FAILURES and not states_failures:
         texts.append(f"{share_text(found.before.errors)} of the requests failed at normal times")
@@ -167,8 +199,6 @@ def _affected(found: Investigation) -> list[str]:
 
 def _causes(evidence: Evidence) -> list[Line]:
     """Return the evidence for the cause, the next best candidate, and the other incidents."""
-    from foundation_lab.analytics.investigation.timeline import describe_cause  # noqa: PLC0415
-
     found = evidence.found
     if found.start is None:
         return []

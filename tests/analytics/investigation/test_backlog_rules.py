@@ -7,7 +7,7 @@ from foundation_lab.analytics.investigation.backlogs import (
     Backlog,
     _as_incident,
     _describe_incidents,
-    _find_unhandled,
+    _describe_unhandled,
 )
 from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.timeline import INCIDENTS
@@ -88,12 +88,12 @@ def test_ten_failures_are_a_backlog_if_their_share_has_more_than_doubled():
 
 
 def unhandled(handled, waiting, until):
-    return _find_unhandled("loader", handled, waiting, play([], until=until))
+    rows = (each.with_columns(subscription=None) for each in (handled, waiting))
+    return _describe_unhandled("loader", *rows, play([], until=until))
 
 
-def test_unhandled_messages_are_overdue_after_twice_the_usual_time_and_the_delay_of_an_export():
+def test_overdue_messages_are_a_backlog():
     handled, waiting = messages(10), messages(10, 10, every=0.5)
-    assert unhandled(handled, waiting, until=17) is None
     assert unhandled(handled, waiting, until=18) == Backlog(
         Period(10, 18),
         "loader",
@@ -102,25 +102,12 @@ def test_unhandled_messages_are_overdue_after_twice_the_usual_time_and_the_delay
         "recording ended",
         "it handled no message after 10 s, or its later spans are not in the files",
     )
-    assert unhandled(handled[1:], waiting, 99) is unhandled(handled, waiting[1:], 99) is None
+    assert not unhandled(handled, waiting[1:], 99).is_sure
 
 
 def test_consumer_that_still_works_is_too_slow():
-    found = unhandled(messages(20), messages(10, 10, every=0), until=27)
+    found = unhandled(messages(10, wait=16), messages(10, 10, every=0), until=27)
     assert found.reason == "it handled messages more slowly than they were sent"
-
-
-def test_usual_time_is_that_of_the_first_tenth_or_the_longest_pause_of_the_consumer():
-    def is_overdue(handled):
-        return unhandled(handled, messages(10, 980, every=0), until=1000) is not None
-
-    def slow_from(place):
-        return messages(200).with_columns(
-            duration=pl.when(pl.col("start") < place).then(1).otherwise(9)
-        )
-
-    assert [is_overdue(slow_from(place)) for place in (15, 20)] == [False, True]
-    assert [is_overdue(messages(10, every=each)) for each in (7, 8)] == [True, False]
 
 
 @pytest.mark.parametrize(
@@ -130,5 +117,5 @@ def test_sampled_messages_stand_for_more_in_the_row_of_an_incident(is_sure, conf
     row = _as_incident(Backlog(Period(10, 30), "loader", 11, "late", "slow", is_sure), 2.25)
     assert pl.DataFrame([row], schema=INCIDENTS).drop("finding").row(0) == (
         *(10, 30, 20, "late", 25, 24.75, [], "loader"),
-        *(confidence, "high", evidence, False),
+        *(confidence, "high", evidence, False, False),
     )

@@ -104,8 +104,12 @@ def test_gap_whose_requests_mostly_never_came_is_no_freeze(share):
     assert "The system or its logging was down, or nothing reached it." in found.sentences
 
 
+def test_server_with_few_workers_catches_up_slowly():
+    assert "frozen server" in str(analytics.investigate(frozen_server(1, catching_up=4.5)))
+
+
 def test_slightly_more_traffic_after_a_gap_is_no_burst():
-    found = analytics.investigate(frozen_server(1, catching_up=4.5))
+    found = analytics.investigate(frozen_server(1, catching_up=20))
     assert found.sentences[0].endswith("were due.")
 
 

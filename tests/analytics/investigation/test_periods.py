@@ -183,3 +183,24 @@ def test_result_that_an_earlier_version_pickled_can_be_shown(recurring):
     earlier.__setstate__(values[:20])
     assert "The cause is probably db" in str(earlier)
     assert str(pickle.loads(pickle.dumps(recurring))) == str(recurring)
+
+
+def test_outermost_service_of_a_table_without_kinds_can_be_the_cause():
+    rows = traffic(600, 3).with_columns(pl.col("duration") / 40)
+    calls = with_database(rows, pl.when(START.is_between(300, 420)).then(0.1).otherwise(0.02))
+    found = analytics.investigate(imported(calls.drop("time")))
+    assert (found.service, found.evidence) == ("web", "strong")
+
+
+def test_spikes_share_one_sentence_after_the_incident_that_lasted():
+    rows = changed(traffic(900, 10), START.is_between(400, 580), pl.col("duration") * 3)
+    is_spike = START.is_between(100, 120) | START.is_between(750, 770)
+    found = analytics.investigate(with_database(rows, pl.when(is_spike).then(3).otherwise(0.3)))
+    assert found.periods["service", "evidence"].rows() == [("db", "strong"), *[("web", "weak")] * 2]
+    (also,) = (each for each in found.sentences if each.startswith("Also"))
+    assert also.startswith("Also, there were 2 brief spikes of latency")
+
+
+def test_incident_that_lasts_to_the_end_leaves_no_later_usual_time():
+    rows = changed(traffic(300, 5), START > 200, pl.col("duration") * 9)
+    assert max(end for _, end in analytics.investigate(with_database(rows, 0.01)).normal) < 201

@@ -25,7 +25,7 @@ def found(services=(), incidents=(), clues=(), **fields):
     usual |= {"during": Requests(1000, 0, 3, 2), "before": USUAL}
     return Investigation(
         services=pl.DataFrame(every, SERVICES),
-        incidents=pl.DataFrame(list(incidents), INCIDENTS),
+        incidents=pl.DataFrame([each | {"is_spike": False} for each in incidents], INCIDENTS),
         clues=pl.DataFrame(list(clues), CLUES),
         **usual | fields,
     )

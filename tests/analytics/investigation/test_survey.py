@@ -59,6 +59,12 @@ def test_the_incident_is_found_and_the_result_says_what_was_loaded():
     assert "a sample of 1 trace in 2" in repr(found)
 
 
+def test_only_the_incident_that_was_loaded_is_judged():
+    second = analytics.investigate(shop(INCIDENT, (1_000, 1_100))).incidents.row(1, named=True)
+    assert (second["service"], second["cause_confidence"]) == ("db", "low")
+    assert second["requests"] == pytest.approx(200, abs=20)
+
+
 def test_a_given_period_is_loaded_instead():
     found = analytics.investigate(shop(INCIDENT, (1_000, 1_100)), start=1_000, end=1_100)
     assert (found.service, found.during.total) == ("db", pytest.approx(200, abs=2))

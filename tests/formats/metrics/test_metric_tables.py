@@ -186,3 +186,15 @@ def test_log_of_events_is_refused_unless_it_is_read_as_series():
         formats.read(rows)
     assert len(formats.read_series(rows)) == 10
     assert len(formats.read(rows.with_columns(patient=pl.col("time") % 2))) == 10
+
+
+def test_pairs_of_docker_stats_are_values_and_no_labels(tmp_path):
+    (path := tmp_path / "stats.csv").write_text(
+        "time,Name,CPUPerc,MemUsage,NET I/O\n1780000000,web,0.5%,1.5KiB / 2MiB,1.2kB / 0B\n"
+        "1780000001,web,--,-- / --,--\n",
+        encoding="utf-8",
+    )
+    samples = formats.read(path).frame("metric.sample")
+    assert dict(samples["metric", "value"].rows()) == {
+        "CPUPerc": 0.5, "MemUsage": 1536, "MemUsage_limit": 2**21, "NET_in": 1200, "NET_out": 0,
+    }  # fmt: skip

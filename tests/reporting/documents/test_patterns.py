@@ -41,7 +41,7 @@ def requests(shape, seed=1, service="api", count=4000):
 def findings(recording):
     evidence = Evidence(recording)
     found = answer(evidence, summarise(recording))
-    return found, *patterns(evidence)
+    return found, *patterns(evidence)[1:3]
 
 
 def of_rows(*frames):
@@ -51,9 +51,9 @@ def of_rows(*frames):
 def test_healthy_services_have_no_finding():
     found, *others = of_rows(requests(np.ones_like), requests(np.ones_like, 2, "db"))
     assert found.sentence.startswith("Nothing unusual")
-    assert [each[1:] for each in others] == [
-        ("Latency has no trend of more than 15 %.", False),
-        ("No two services clearly become slow and fast together.", False),
+    assert [each.sentence for each in others] == [
+        "Latency has no clear trend.",
+        "No two services clearly become slow and fast together.",
     ]
 
 
@@ -71,7 +71,6 @@ def test_steady_rise_is_the_answer_and_no_period(shape):
     assert found.is_trouble
     assert found.sentence.startswith("Latency rose steadily from about")
     assert found.sentence.startswith(trend.sentence.removesuffix("."))
-    assert trend.is_found
 
 
 @pytest.mark.parametrize(
@@ -116,7 +115,6 @@ def test_only_services_that_share_their_course_are_named():
     _, _, correlations = of_rows(*frames)
     assert "api with db (0." in correlations.sentence.replace("db with api", "api with db")
     assert "cache" not in correlations.sentence
-    assert correlations.is_found
 
 
 def test_caller_and_callee_are_no_finding():
@@ -126,8 +124,7 @@ def test_caller_and_callee_are_no_finding():
     api.endpoint(lambda _request: db.request(), "get")
     Workload(sim, "users", poisson(10), lambda: api.request("get"))
     sim.run(until=100)
-    _, correlations = patterns(Evidence(sim.recording))
-    assert not correlations.is_found
+    _, _, correlations, _ = patterns(Evidence(sim.recording))
     assert correlations.sentence.endswith("unless one calls the other.")
 
 
@@ -153,7 +150,7 @@ def test_incident_does_not_hide_failed_votes_or_an_open_breaker():
     assert first.startswith("During the errors of db from 40")
     assert "of agents failed" in also
     assert "open at the end: guard" in also
-    assert "fewer than two services" in page.select_one("#method").text
+    assert "fewer than two services" in page.text
 
 
 def test_a_trend_that_the_mix_of_clients_hides_is_named_with_its_client():
@@ -165,10 +162,33 @@ def test_a_trend_that_the_mix_of_clients_hides_is_named_with_its_client():
     _, trend, *_ = of_rows(visitors, fewer_buyers)
     assert "latency of visitors rose steadily" in trend.sentence.lower()
     assert "buyers" not in trend.sentence
-    assert trend.is_found
 
 
 def test_a_slowdown_that_recurs_is_counted_in_the_answer():
     found, *_ = of_rows(requests(lambda share: 1 + 9 * (abs(share * 6 % 1 - 0.5) < 0.06)))
     assert "Also: this happened 6 times" in found.sentence
     assert "other period" not in found.sentence
+
+
+def test_slight_trend_of_a_simulation_is_a_finding_but_no_trouble():
+    sim = Simulation(seed=1)
+    dice = np.random.default_rng(1)
+
+    def request():
+        yield sim.timeout(dice.uniform(0.09, 0.11) * (1 + 0.14 * sim.now / 100))
+
+    Workload(sim, "users", poisson(10), request)
+    sim.run(until=100)
+    assert not findings(sim.recording)[0].is_trouble
+    page = BeautifulSoup(render(sim.recording), "html.parser")
+    for folded in page.select("details"):
+        folded.extract()
+    for text in ("Percentiles", "Latency rose steadily", "Correlations", "No period stands out"):
+        assert text in page.text
+
+
+def test_percentiles_and_anomalies_have_their_figures():
+    rows = requests(lambda share: 1 + 19 * (abs(share - 0.55) < 0.04))
+    percentiles, *_, anomalies = patterns(Evidence(formats.read_calls(rows, unit="s")))
+    assert f"p50 {1000 * rows['duration'].median():.3g} ms" in percentiles.sentence
+    assert re.fullmatch(r"The requests were slow from 30\d s to 35\d s\.", anomalies.sentence)

@@ -21,25 +21,15 @@ from foundation_lab.telemetry import events
 from tests.reporting.worlds import play
 
 
-@pytest.mark.parametrize(
-    ("last", "trend", "ending"),
-    [
-        (0.114, None, "has no trend of more than 15 %."),
-        (0.116, None, "has no clear trend."),
-        (0.05, object(), "fell from about 100 ms to 50 ms, but not evenly."),
-    ],
-)
-def test_trend_is_worded_by_its_size_and_says_what_it_leaves_out(last, trend, ending):
+def test_trend_says_what_it_leaves_out():
     sim = Simulation(seed=1)
     Workload(sim, "web", poisson(5), Backend(sim, "db", service_time=0.1).request)
     sim.run(until=2)
     evidence = Evidence(sim.recording)
-    evidence.drift, evidence.hidden_drifts = Drift(pl.DataFrame(), 0.1, last, trend), {}
+    evidence.drift, evidence.hidden_drifts = Drift(pl.DataFrame(), 0.1, 0.05, object()), {}
     evidence.passing_periods = [(0, 1)]
-    assert patterns(evidence) == [
-        ("Trend", f"Apart from the faults, latency {ending}", trend is not None),
-        ("Correlations", "There are fewer than two services to compare.", False),
-    ]
+    expected = "Apart from the faults, latency fell from about 100 ms to 50 ms, but not evenly."
+    assert patterns(evidence)[1] == ("Trend", expected)
 
 
 @pytest.mark.parametrize("do_losses_delay", [True, False])
@@ -51,10 +41,9 @@ def test_sessions_are_compared_with_their_lost_messages(do_losses_delay):
         for route in ((name, f"{name}-{each}", "ada", "bela", "ping") for each in range(lost)):
             script += [(start, c.MessageSent(*route)), (start, c.MessageDropped(*route, "loss"))]
         script += [(start + took, c.PeerCompleted(name, "up", took))]
-    _, found = patterns(Evidence(play(script, until=300)))
+    _, _, found, _ = patterns(Evidence(play(script, until=300)))
     ending = r"correlated with lost messages \(0\.9\d\)" if do_losses_delay else "not clearly .*"
     assert re.fullmatch(rf"The duration of sessions is {ending}\.", found.sentence)
-    assert found.is_found == do_losses_delay
 
 
 def test_only_the_busiest_services_are_compared_and_opposite_courses_are_named():
@@ -67,9 +56,8 @@ def test_only_the_busiest_services_are_compared_and_opposite_courses_are_named()
     ]
     evidence = Evidence(formats.read_calls(pl.concat(calls), unit="s"))
     evidence.passing_periods = []
-    trend, found = patterns(evidence)
+    _, trend, found, _ = patterns(evidence)
     assert trend.sentence.startswith("Latency has no ")
-    assert found.is_found
     assert re.search(r"among the 8 busiest of 9: [ab] against [ab] \(-1\.00\)\.$", found.sentence)
 
 
@@ -90,7 +78,7 @@ def test_correlation_is_named_if_it_is_large_and_significant(
     calls = pl.DataFrame({"time": range(8), "duration": 0.1, "service": [*"abcdefgh"]})
     evidence = Evidence(formats.read_calls(calls, unit="s"))
     evidence.passing_periods = [(0, 1)]
-    assert patterns(evidence)[1].sentence == (
+    assert patterns(evidence)[2].sentence == (
         f"The mean durations of services are correlated: {named}."
         if named
         else "No two services clearly become slow and fast together."

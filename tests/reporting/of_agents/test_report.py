@@ -74,7 +74,7 @@ def test_the_answer_has_every_fault_of_the_voters():
         "During the crash of chen, dora and emil from 99 s to 174 s, 15 of 15 votes failed" in text
     )
     assert "During the added latency of chen, dora and emil from 399 s to 474 s, none of 15" in text
-    assert "Trend Apart from the faults, the duration of votes has no trend" in text
+    assert "Trend Apart from the faults, the duration of votes has no clear trend" in text
     tips = re.findall(r'title="(crash of [^"]*)"', page)
     assert tips
     assert all("chen" in tip and "emil" in tip for tip in tips), "faults share one band"

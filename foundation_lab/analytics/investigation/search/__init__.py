@@ -5,5 +5,5 @@
 incidents from harmless changes, and ranks them. Start with `signals`.
 
 `anomalies` adds the periods of `analytics.anomalies`, and `reach` says what a search could have
-found.
+found. `spikes` puts brief slowdowns behind the main incident.
 """

@@ -128,6 +128,11 @@ class Episode(NamedTuple):
         return Period(self.start, self.end)
 
     @property
+    def is_freeze(self) -> bool:
+        """Whether it is a gap that held requests up."""
+        return bool(self.waiting or self.burst)
+
+    @property
     def key(self) -> tuple[Signal, str | None, str]:
         """What identifies its series."""
         return self.signal, self.service, self.name

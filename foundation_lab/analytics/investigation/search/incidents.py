@@ -30,6 +30,7 @@ from foundation_lab.analytics.investigation.search.episodes import (
     find_episodes,
 )
 from foundation_lab.analytics.investigation.search.windows import Table
+from foundation_lab.analytics.series.gaps import Gap, burst_after
 
 Kind = Literal["incident", "recurring", "warm-up", "shift", "drift", "mix", "queue", "slight"]
 
@@ -87,10 +88,6 @@ _FEWEST_DAYS_OF_ERRORS: Final = 3
 """The days on which a change must recur to be a daily job. Errors need more, since two outages may
 begin at the same hour, and to call them harmless would be the worse mistake."""
 
-_CATCHING_UP: Final = 0.25
-"""The share of a gap's length in which a burst is sought after it. Half of the missing requests
-then triple the usual rate, which is five standard deviations even for the smallest gap."""
-
 _ALWAYS_HARMFUL: Final = (signals.FAILURES, *signals.GAPS)
 
 
@@ -104,6 +101,7 @@ class Change:
         episodes: The most harmful first, and then the heaviest.
         weight: Their weight as a multiple of what chance gives.
         kind: What it is; see `Investigation.other_changes`.
+        is_spike: Whether it is an incident of the lesser sort that `spikes` describes.
     """
 
     start: float
@@ -111,6 +109,7 @@ class Change:
     episodes: tuple[Episode, ...]
     weight: float = 0.0
     kind: Kind = "incident"
+    is_spike: bool = False
 
     @property
     def lead(self) -> Episode:
@@ -202,6 +201,7 @@ class Detector:
         for anomaly in anomalies:
             if not any(_shows(each, anomaly) for each in changes):
                 changes.append(self._with_kind(self._as_change(anomaly), anomalies))
+        changes = _with_whole_freezes(changes)
         jobs = [e for e in changes if e.kind == "recurring" and e.lead.signal is signals.MIX]
         changes = [replace(e, kind="mix") if _is_load_of_job(e, jobs) else e for e in changes]
         return sorted(changes, key=lambda each: (each.kind != "incident", -each.harm, -each.weight))
@@ -265,6 +265,8 @@ class Detector:
             return False
         if shared > _LEAST_OVERLAP * (longer + self._step):
             return True
+        if change.lead.is_at_start:  # a warm-up would hide an incident that begins near its end
+            return False
         # Without this, two more periods were announced for the same incidents.
         begins_with_it = abs(episode.start - change.start) <= shorter + self._step
         return begins_with_it or (self._is_noticed(episode) and longer < LASTING)
@@ -366,26 +368,36 @@ def unit_of(table: Table) -> float:
 
 
 def _with_waiting(episode: Episode, table: Table) -> Episode:
-    """Return an episode; if it is a gap that requests waited through, from their start to end."""
+    """Return an episode; a gap gets its burst, and the bounds of requests that waited in it."""
     if episode.signal is not signals.SILENCE:
         return episode
+    gap = Gap(episode.start, episode.end, episode.observations, math.exp(episode.rise))
+    if burst := burst_after(gap, lambda start, end: table.count_starts(Period(start, end))):
+        episode = episode._replace(burst=burst.extra, score=max(episode.score, burst.score))
     waiting = table.find_waiting(episode.period)
     if waiting.is_empty():
-        return _with_burst(episode, table)
+        return episode
     start, end, longest = waiting.select(pl.min("start"), pl.max("time", "duration")).row(0)
     return episode._replace(start=start, end=end, waiting=len(waiting), longest_wait=longest)
 
 
-def _with_burst(gap: Episode, table: Table) -> Episode:
-    """Return a gap; if most of the requests that it lacks began right after it, with their number.
+def _with_whole_freezes(changes: list[Change]) -> list[Change]:
+    """Return the changes; each freeze takes in those that only show how the server caught up."""
+    freezes = [each for each in changes if each.lead.is_freeze]
+    others = [each for each in changes if not each.lead.is_freeze]
+    whole = []
+    for freeze in freezes:
+        parts = [freeze, *(each for each in others if _is_aftermath(each, freeze.lead))]
+        others = [each for each in others if each not in parts]
+        episodes = tuple(episode for each in parts for episode in each.episodes)
+        end, weight = max(each.end for each in parts), max(each.weight for each in parts)
+        whole.append(replace(freeze, end=end, episodes=episodes, weight=weight))
+    return [*whole, *others]
 
-    A frozen server starts no span until it resumes, so its own spans do not include the wait.
-    """
-    due = _CATCHING_UP * gap.observations
-    burst = table.count_starts(Period(gap.end, gap.end + _CATCHING_UP * gap.length)) - due
-    if burst < gap.observations / 2:
-        return gap
-    return gap._replace(burst=burst, score=max(gap.score, burst / math.sqrt(due)))
+
+def _is_aftermath(change: Change, freeze: Episode) -> bool:
+    begins_with_it = freeze.period.distance_to(change.start) <= freeze.length / 2
+    return begins_with_it and change.period.length < FAR_LONGER * freeze.length
 
 
 def _threshold_for(table: Table, unit: float) -> float:

@@ -39,15 +39,18 @@ _MOST_STATED: Final = 2
 """The examples that fit into one sentence."""
 
 
-def describe_reach(table: Table, *, has_queue: bool = False) -> str | None:
+def describe_reach(
+    table: Table, *, has_queue: bool = False, has_outcomes: bool = True
+) -> str | None:
     """Return a sentence on the shortest incidents that would have been found, if any would.
 
     If the requests always queue, it promises nothing about latency: a slowdown may pass for chance.
     """
     examples: list[str] = []
+    is_blind = {signals.LATENCY: has_queue, signals.FAILURES: not has_outcomes}
     for signal, (fault_name, fault) in _PLANTED.items():
         own = [each for each in table.series if each.signal is signal]
-        if has_queue and signal is signals.LATENCY:
+        if is_blind.get(signal):
             continue
         if own and len(examples) < _MOST_STATED:
             busiest = max(own, key=lambda each: (each.counts.sum(), not each.name))

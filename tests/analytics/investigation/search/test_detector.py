@@ -325,3 +325,9 @@ def test_anomalies_recur_among_those_of_their_own_signal():
 
     assert found(first, second) == ["recurring"] * 2
     assert found(first, second._replace(signal=OWN_TIME)) == ["incident"] * 2
+
+
+def test_warm_up_does_not_hide_an_incident_that_begins_near_its_end():
+    warm_up = episode(start=0, length=600, factor=5, is_at_start=True)
+    found = judge(warm_up, episode(start=540, name="/pay"))
+    assert [(each.kind, each.start) for each in found] == [("incident", 540), ("warm-up", 0)]

@@ -1,0 +1,45 @@
+"""Which brief incidents are spikes, and which occasions are one finding."""
+
+import pytest
+
+from foundation_lab.analytics.investigation.search import signals
+from foundation_lab.analytics.investigation.search.incidents import Change
+from foundation_lab.analytics.investigation.search.spikes import is_usual_spike, rank_incidents
+from foundation_lab.analytics.investigation.timeline import describe_slowest_route, number_findings
+from tests.analytics.investigation.search.made import episode, table
+
+
+def incident(length, signal=signals.LATENCY, **fields):
+    return Change(0, length, (episode(signal, 0, length, **fields),))
+
+
+@pytest.mark.parametrize(
+    ("brief", "lasted", "is_spike"),
+    [
+        (incident(20), 180, True),
+        (incident(30), 80, False),
+        (incident(10), 50, False),
+        (incident(70), 900, False),
+        (incident(20, factor=25), 180, False),
+        (incident(20, signals.FAILURES), 180, False),
+    ],
+)
+def test_spike_follows_an_incident_that_lasted_even_without_harm(brief, lasted, is_spike):
+    first, second = rank_incidents([brief, incident(lasted, signals.OWN_TIME)], table())
+    assert (first.end == lasted, second.is_spike) == (is_spike, is_spike)
+
+
+@pytest.mark.parametrize(("factor", "occasions", "is_usual"), [(5, 2, 1), (5, 3, 0), (15, 1, 0)])
+def test_spike_must_recur_or_stand_out(factor, occasions, is_usual):
+    spikes = rank_incidents([incident(9, factor=factor), incident(8), incident(7)], table())
+    assert is_usual_spike(spikes[0], spikes, occasions) == is_usual
+
+
+def test_periods_of_very_different_size_are_not_one_finding():
+    made = [incident(8, factor=40), incident(8, factor=4), incident(20, factor=3), incident(200)]
+    assert number_findings(made, [{}] * 4) == [0, 1, 1, 2]
+
+
+def test_slowdown_that_the_percentiles_hide_names_its_route():
+    made = Change(0, 9, (episode(factor=2), episode(name="/pay", factor=4)))
+    assert describe_slowest_route(made) == "requests for /pay took 4.0 times as long"

@@ -1,0 +1,60 @@
+"""The answer states the totals that a file has, and no success that it lacks."""
+
+import polars as pl
+import pytest
+from bs4 import BeautifulSoup
+
+from foundation_lab import analytics, formats
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.answer import answer
+from foundation_lab.reporting.report import render
+from foundation_lab.reporting.views.evidence import Evidence
+
+
+def answer_to(lines, path):
+    path.write_text("\n".join(lines) + "\n", encoding="utf-8")
+    recording = formats.read(path)
+    return answer(Evidence(recording), summarise(recording))
+
+
+@pytest.mark.parametrize(
+    ("steps", "failing", "ending"),
+    [
+        ([0, 1, 2, 2], 2, "4 of 20 requests failed (20 %); response times: median 19 s."),
+        ([1, 2], 0, "0 of 20 requests failed (0 %); response times: median 19 s."),
+        ([1, 2, 0, 3], 2, "10 of 50 requests failed (20 %)."),
+    ],
+)
+def test_history_of_locust_has_its_totals(steps, failing, ending, tmp_path):
+    lines = ["Timestamp,Name,Total Request Count,Total Failure Count,Total Median Response Time"]
+    for time, n in enumerate(steps, 1_780_000_000):
+        lines += [f"{time},Aggregated,{10 * n},{failing * n},19000", f"{time},/cart,{n},0,5"]
+    found = answer_to(lines, tmp_path / "history.csv")
+    assert found.sentence.endswith(ending)
+    assert found.is_trouble == bool(failing)
+
+
+def test_counters_give_their_increase(tmp_path):
+    rates = {
+        'requests_total{code="200"}': 9,
+        'requests_total{code="503"}': 1,
+        "request_duration_seconds_count": 10,
+        "request_duration_seconds_sum": 2,
+    }
+    lines = [
+        f"http_{name} {rate * step} {1000 * time}"
+        for name, rate in rates.items()
+        for time, step in enumerate([7, 8, 1, 2], 1_780_000_000)
+    ]
+    found = answer_to(lines, tmp_path / "metrics.txt")
+    assert found.sentence.endswith("3 of 30 requests failed (10 %); response times: mean 200 ms.")
+
+
+def test_unknown_outcomes_are_no_success():
+    rows = pl.select(time=pl.int_range(800) / 2, duration=0.04, service=pl.int_range(800) % 2)
+    recording = formats.read_calls(rows.with_columns(path=pl.format("/a{}", "service")), unit="s")
+    page = BeautifulSoup(render(recording), "html.parser")
+    assert "name it with outcome=" in page.select_one("#answer").text
+    assert not any(each in page.text for each in ("Success rate", "succeeded", "an outage"))
+    assert not {"success", "ok", "error rate"} & {each.text for each in page.select("th")}
+    assert "It is unknown how many" in str(analytics.investigate(recording.between(10, 390)))
