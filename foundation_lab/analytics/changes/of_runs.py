@@ -41,6 +41,11 @@ _FEW_FAILURES: Final = 0.01
 _MANY_FAILURES: Final = 0.05
 """A larger move counts whatever its ratio, as one of the share of traffic does."""
 
+_SPELL: Final = 4
+"""Unless the faults differ, the mean wait and a few failures must change this many times as
+clearly. One slow spell moves them far, and the calmer run may have had none: without this factor, a
+quarter of the busy queues differed from themselves with another seed."""
+
 _SILENCE: Final = 5
 """Work has stopped if none begins for this many times the longest pause of the other run."""
 
@@ -95,7 +100,9 @@ class TwoRuns:
         found = pair.overall(measure)
         low, high = sorted([found.before.item(), found.after.item()])
         sides = pair.before, pair.after
-        is_clear = found.is_clear(self._deviations).item()
+        is_bursty = measure == "wait" or (measure == "errors" and high - low < _MANY_FAILURES)
+        may_be_spell = is_bursty and len(set(self._time_under_faults)) == 1
+        is_clear = found.is_clear(self._deviations * (_SPELL if may_be_spell else 1)).item()
         match measure:
             case "rate" if self._is_missing(pair):
                 return (is_clear or _falls_silent(pair)) and high > LEAST_RATIO["latency"] * low
@@ -160,24 +167,23 @@ class TwoRuns:
 def merged(of_runs: Sequence[Change], searched: Changes) -> tuple[Change, ...]:
     """Return the findings of the comparison, made more exact by the search; the worst come first.
 
-    Where the search found the slices that changed, they replace the finding on all the main work.
-    So they do if the mix of routes changed, since only the search holds each route against itself.
+    A finding of the search replaces one that says the same of all the main work. If the mix of
+    routes changed, only the search can judge latency, since it holds each route against itself.
     """
-    sliced = {each.measure for each in searched.findings if each.conditions}
-    of_mix = {"latency", "wait", "rate"} if "traffic" in sliced else set()
-    exact = [each for each in searched.findings if each.measure in {*sliced, *of_mix, "tail"}]
+    has_other_mix = any(each.measure == "traffic" for each in searched.findings)
+    of_all = f"all {searched.noun}s"
+    has_stopped = any(each.measure == "begun" and each.slice == of_all for each in of_runs)
+    exact = [each for each in searched.findings if not (has_stopped and each.measure == "rate")]
     findings = list(exact)
     for change in of_runs:
-        is_of_mix = change.measure in of_mix and change.slice == f"all {searched.noun}s"
+        is_of_mix = (
+            has_other_mix
+            and change.slice == of_all
+            and change.measure in {"latency", "wait", "rate"}
+        )
         wider = [each for each in findings if each.conditions in ({}, change.conditions)]
         if not is_of_mix and not any(_tells(each, change) for each in (*exact, *wider)):
-            same = (
-                each
-                for each in searched.findings
-                if (each.measure, each.slice, each.ratio > 1)
-                == (change.measure, change.slice, change.ratio > 1)
-            )
-            findings.append(next(same, change))  # its ratio allows for the routes
+            findings.append(change)
     return tuple(sorted(findings, key=lambda each: (not each.is_regression, -_size(each))))
 
 

@@ -108,8 +108,9 @@ class Pair:
         with np.errstate(invalid="ignore"):
             before, after = sums / counts
         deviation = np.sqrt(self._dispersion(measure) * (1 / np.maximum(counts, 1)).sum(axis=0))
-        if measure == "wait":  # while both runs are busier than usual, they also vary more
-            deviation *= np.fmax(np.minimum(before, after) / self.whole._usual_wait, 1)
+        if measure == "wait":  # waits vary more in busy times, and less in quiet ones
+            level = np.fmax(np.minimum(before, after), self._usual_wait)
+            deviation *= level / self.whole._usual_wait
         return Difference(before, after, deviation)
 
     def values(self, measure: Measure, pieces: Pieces) -> tuple[np.ndarray, np.ndarray]:

@@ -26,6 +26,9 @@ _TOLERANCE: Final = 0.2
 _LEAST_EVIDENCE: Final = 3
 """The pieces of work that must follow a recovery. One or two may get through a broken system."""
 
+_FEW: Final = 16
+"""The mean wait of fewer pieces says little: even without a queue, it varies by a quarter."""
+
 _LEAST_CALM: Final = 1 / 3
 """A slow recovery must hold for this share of the trouble's length; less may be a lull."""
 
@@ -64,7 +67,7 @@ def harmed_measures(pair: Pair, period: Period) -> tuple[Measure, ...]:
         return ()
     times = _times(pair, period.start, period.until)
     # The first few pieces are not tested alone, unless the faults lasted no longer.
-    doubling = 2 ** np.arange(4, len(times).bit_length())
+    doubling = _FEW * 2 ** np.arange((len(times) // _FEW).bit_length())
     ends = np.array([*times[doubling - 1], period.last_change, period.until])
     first = min([period.start, *pair.before.start[:1], *pair.after.start[:1]])
     starts = np.full(len(ends), first)
@@ -76,7 +79,7 @@ def harmed_measures(pair: Pair, period: Period) -> tuple[Measure, ...]:
 
 def recovery_of(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> Recovery:
     """Return from when harmed work was served as without the faults, and stayed so."""
-    time = _end_of_harm(pair, period)
+    time = _end_of_harm(pair, period, has_waited="wait" in harmed)
     if "unfinished" in harmed or _leaves_backlog(pair, time):
         return Recovery(None, is_lasting=True)
     usual, later = (each[each.start >= time] for each in (pair.before, pair.after))
@@ -117,7 +120,7 @@ def _leaves_backlog(pair: Pair, time: float) -> bool:
     )
 
 
-def _end_of_harm(pair: Pair, period: Period) -> float:
+def _end_of_harm(pair: Pair, period: Period, *, has_waited: bool) -> float:
     """Return the first time at which no period begins that is clearly worse, short or long."""
     times = _times(pair, period.last_change, period.until)
     places = np.arange(len(times))
@@ -125,6 +128,9 @@ def _end_of_harm(pair: Pair, period: Period) -> float:
     ends = times[np.minimum(places + lengths[:, None], len(times) - 1)]
     starts = np.broadcast_to(times, ends.shape)
     is_harmed = np.any([_is_worse(pair, each, starts, ends) for each in MEASURES], axis=(0, 1))
+    if has_waited:  # a fading backlog sinks into the noise of a busy queue long before it has gone
+        soon = times[np.minimum(places + _FEW, len(times) - 1)]
+        is_harmed |= _is_worse(pair, "wait", times, soon, deviations=0)
     return float(times[np.argmin(is_harmed)])
 
 

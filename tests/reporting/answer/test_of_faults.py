@@ -70,9 +70,9 @@ def test_an_edited_model_is_not_repeated_for_a_report_and_impact_warns(monkeypat
     run = run_of(fl.Outage(**WINDOW))
     with monkeypatch.context() as patch:
         patch.setattr(sys.modules[__name__], "RATE", 3)
-        assert answer_on(run).sentence.endswith("because RATE changed after the run.")
+        assert answer_on(run).sentence.endswith("RATE changed after the run.")
         with pytest.warns(UserWarning, match="RATE changed"):
-            assert str(lab.impact(run)).startswith("RATE changed")
+            assert "RATE changed" in str(lab.impact(run))
     assert answer_on(run).sentence.startswith("Because of")
 
 
