@@ -69,6 +69,13 @@ def ctrl_c_is_heard() -> Iterator[None]:
     signal.signal(signal.SIGINT, before)
 
 
+@pytest.fixture(autouse=True)
+def clocks_start_at_the_present() -> None:
+    """Forget the times that earlier tests have shown, so that no test depends on their order."""
+    if start_times := sys.modules.get("foundation_lab.simulation.clocks.start_times"):
+        start_times.HISTORY.shown = start_times.Times()
+
+
 @pytest.fixture(scope="session")
 def build_backends(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A folder with the packages that `downloads.sources` needs."""

@@ -31,9 +31,10 @@ from foundation_lab.simulation.kernel.process import ABANDONED
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator, Iterator
 
-    from foundation_lab.simulation.asyncio_loop.clock import CoroutineClock
+    from foundation_lab.simulation.asyncio_loop.executor import Inline
     from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
     from foundation_lab.simulation.asyncio_loop.poller import Poller
+    from foundation_lab.simulation.clocks.clock import Clock
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
     from foundation_lab.simulation.kernel.waiting import Blocked
@@ -49,7 +50,8 @@ class Coroutines:
 
     Attributes:
         loop: The event loop; ``None`` until the first coroutine.
-        clock: What `time` and `datetime` show to coroutines; ``None`` until the first one.
+        clock: What `time` and `datetime` show; ``None`` until it is needed.
+        executor: Replaces the loop's default executor while threads are virtual.
         rest_of_run: Blocks that end with the present run; ``None`` outside of runs.
         poller: The poller of real files; ``None`` until it is needed.
         loops_are_blocked: Whether a coroutine is in a blocking call; see `block_the_loop`.
@@ -59,7 +61,8 @@ class Coroutines:
     def __init__(self, sim: Simulation) -> None:
         self._sim = sim
         self.loop: VirtualLoop | None = None
-        self.clock: CoroutineClock | None = None
+        self.clock: Clock | None = None
+        self.executor: Inline | None = None
         self.rest_of_run: ExitStack | None = None
         self.poller: Poller | None = None
         self.loops_are_blocked = False

@@ -19,12 +19,19 @@ from simpy.core import StopSimulation
 
 from foundation_lab.simulation.asyncio_loop.handles import SoonHandle, TimerHandle
 from foundation_lab.simulation.kernel.events import GONE, Event
+from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import describe_event
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.simulation.engine import Simulation
+
+
+def can_block_the_loop(sim: Simulation) -> bool:
+    """Return whether the caller is a callback of one of the simulation's event loops."""
+    is_in_a_loop = getattr(asyncio._get_running_loop(), "sim", None) is sim
+    return is_in_a_loop and not isinstance(sim.active_process, Process)
 
 
 def block_the_loop(sim: Simulation, event: Any) -> Any:

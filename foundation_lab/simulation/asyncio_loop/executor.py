@@ -19,7 +19,9 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.quantities import seconds
 from foundation_lab.simulation.asyncio_loop.poller import PollEntry, poller_of
 from foundation_lab.simulation.asyncio_loop.tasks import Future, settle
+from foundation_lab.simulation.clocks import real_threads, thread_waits
 from foundation_lab.simulation.kernel.events import GONE
+from foundation_lab.simulation.patching.dispatch import call_for_the_application
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -29,6 +31,8 @@ if TYPE_CHECKING:
 
 POLL = 0.01
 """Seconds of real time between two checks whether a thread is busy."""
+
+_WAITING_MODULES = {each.__name__ for each in (threading, thread_waits, real_threads)}
 
 
 class Inline:
@@ -73,7 +77,7 @@ class Inline:
         sleeps: list[float] = []
         try:
             with loop.clock.as_in_a_thread() as sleeps:
-                value = function(*args)
+                value = call_for_the_application(function, *args)
         except (SystemExit, KeyboardInterrupt):
             raise
         except BaseException as raised:  # noqa: BLE001  (set on the future)
@@ -215,7 +219,7 @@ class ClockHold:
 def is_running_code(ident: int | None) -> bool:
     """Return whether a thread is busy, and does not wait for work or for a result."""
     frame = sys._current_frames().get(ident or 0)
-    while frame is not None and frame.f_code.co_filename == threading.__file__:
+    while frame is not None and frame.f_globals.get("__name__") in _WAITING_MODULES:
         frame = frame.f_back
     if frame is None:
         return False

@@ -44,7 +44,6 @@ from foundation_lab.simulation.asyncio_loop.blocking import (
     resume_running_loop,
     suspend_running_loop,
 )
-from foundation_lab.simulation.asyncio_loop.clock import READS_AT_ONCE, CoroutineClock
 from foundation_lab.simulation.asyncio_loop.executor import (
     POLL,
     ClockHold,
@@ -72,10 +71,11 @@ from foundation_lab.simulation.asyncio_loop.tasks import (
     Task,
     TaskEmitter,
     blocked_tasks,
-    calling_line,
     cancel_unless_done,
     line_of_task,
 )
+from foundation_lab.simulation.clocks.clock import READS_AT_ONCE, clock_of
+from foundation_lab.simulation.clocks.real_threads import waits_for_its_turn
 from foundation_lab.simulation.kernel.events import GONE, Event
 from foundation_lab.simulation.kernel.run_loop import process_until_stopped
 from foundation_lab.simulation.kernel.waiting import Wait
@@ -158,12 +158,12 @@ class VirtualLoop(_Loop):
         uptime: tuple[Lateness, Reading] | None = None,
         apart: bool = False,
     ) -> None:
-        coroutines = sim._coroutines
-        self.clock = coroutines.clock = coroutines.clock or CoroutineClock(sim)
+        self.clock = clock_of(sim)
         self._shows_clock = uptime is None  # else the block of virtual time shows its own
         if uptime is None:
             uptime = Lateness(read_cost), Exact(sim.now)
-            self.clock.read_cost = uptime[0].cost
+            if not self.clock.is_in_a_block:
+                self.clock.cost = uptime[0].cost
         asyncio.BaseEventLoop.__init__(self)
         self._transports: Any = WeakValueDictionary()
         self._unix_server_sockets: dict[Any, int] = {}
@@ -185,7 +185,6 @@ class VirtualLoop(_Loop):
         self._inbox: deque[Any] = deque()
         self._instant = -inf
         self._callbacks = 0
-        self._reads = 0
         self._tasks: list[weakref.ref[Any]] = []
         self._of_finalizers = Numbered()
         self._cleanup_size = 1000
@@ -194,6 +193,7 @@ class VirtualLoop(_Loop):
         self._kept: set[int] = set()
         self.apart = apart
         self.has_run = False
+        self._has_default_executor = executor is None
         self.executor = Inline() if executor is None else executor
         self.network = network_of(sim, network)
         self.program = self.network.running_program() if apart else None
@@ -240,7 +240,6 @@ class VirtualLoop(_Loop):
     def running(self) -> Iterator[None]:
         """Make this the running loop of a run, with seeded functions for libraries."""
         sim = self.sim
-        # The clock comes first, because its imports must not draw seeded numbers.
         with self._clock_shown(), sim.stream.shared(), refuse_blocking_clients(sim), self.entered():
             yield
 
@@ -295,6 +294,8 @@ class VirtualLoop(_Loop):
             self.network.close(self)
             self._cancel_callbacks()
             self.executor.shutdown()
+            if not self.apart:
+                self.clock.threads.release()
             self._close_now()
 
     def freeze(self) -> None:
@@ -320,20 +321,10 @@ class VirtualLoop(_Loop):
         Raises:
             LivelockError: One callback reads the clock too often; the message names its line.
         """
-        now = self.sim._now
-        if now != self._instant:
-            self._another_instant(now)
-        self._reads += 1
-        if self._reads > self.reads_at_once:
-            self._reads = 0
-            raise LivelockError(
-                f"{calling_line()} has read the clock {self.reads_at_once:,} times at t={now:g}. "
-                "The clock moves only while all tasks wait: a busy wait would never end; "
-                "await asyncio.sleep(seconds)"
-            )
+        self.clock.count_reading(self.reads_at_once)
         lateness = self._lateness
         lateness.late += lateness.cost
-        return self._reading.seconds(now + lateness.late)
+        return self._reading.seconds(self.sim._now + lateness.late)
 
     def call_soon(  # type: ignore[override]
         self, callback: Callable[..., object], *args: Any, context: Variables | None = None
@@ -669,7 +660,8 @@ class VirtualLoop(_Loop):
         self._check_closed()
         if executor is None:
             executor = self._default_executor  # type: ignore[attr-defined]
-        return self.executor.run(self, executor, func, args)
+        of_the_block = self.sim._coroutines.executor if self._has_default_executor else None
+        return (of_the_block or self.executor).run(self, executor, func, args)
 
     async def shutdown_default_executor(
         self,
@@ -854,11 +846,7 @@ class VirtualLoop(_Loop):
             poller_of(self.sim).poll()
             if self.woken.wait(POLL):
                 self.woken.clear()
-            elif not self.sim._ready and not any(
-                is_running_code(thread.ident)
-                for thread in threading.enumerate()
-                if thread not in others
-            ):
+            elif not (_may_report(others) or self.sim._ready):
                 return False
         poller_of(self.sim).wake()
         return True
@@ -914,7 +902,9 @@ class VirtualLoop(_Loop):
         if sim._now != self._instant:
             self._instant = sim._now
             self._callbacks = 0
-        self._reads = self.clock.reads = 0
+        clock = self.clock
+        if clock.reads and clock.when_busy is None:  # a suite also counts polls across callbacks
+            clock.reads, clock.is_spinning = 0, False
         self._callbacks += 1
         if self._callbacks > self.callbacks_at_once:
             handle._waiter = self._due
@@ -973,10 +963,6 @@ class VirtualLoop(_Loop):
             "handle": handle,
         }
         self.call_exception_handler(what)
-
-    def _another_instant(self, now: float) -> None:
-        self._instant = now
-        self._callbacks = self._reads = 0
 
     def _livelock(self, owner: object) -> LivelockError:
         self._callbacks = 0
@@ -1077,6 +1063,14 @@ class VirtualLoop(_Loop):
         names = ("server_hostname", "ssl_handshake_timeout", "ssl_shutdown_timeout")
         given = {name: options[name] for name in names if name in options}
         return SSLProtocol(self, protocol, context, handshake, server_side, **given)
+
+
+def _may_report(older: set[threading.Thread]) -> bool:
+    """Return whether a thread that began during the run is busy, or may still be woken."""
+    threads = set(threading.enumerate()) - {threading.current_thread()}
+    if all(map(waits_for_its_turn, threads)):
+        return False
+    return any(is_running_code(thread.ident) for thread in threads - older)
 
 
 class Idle(Wait):

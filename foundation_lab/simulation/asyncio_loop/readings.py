@@ -9,9 +9,12 @@ remembers its last float reading, and exceeds it by as little as possible.
 from __future__ import annotations
 
 from math import ceil, inf, nextafter, ulp
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from foundation_lab.quantities import seconds as length_of_time
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 SECOND: Final = 10**9
 """One second in nanoseconds."""
@@ -21,6 +24,12 @@ HALF_STEP: Final = 2.0**-53
 
 NOISE: Final = 64 * HALF_STEP
 """Fraction of a virtual time below which differences count as rounding errors."""
+
+COARSE: Final = 2**20
+"""The seconds (12 days) above which differences of floats are no longer exact to a nanosecond."""
+
+LONG_UPTIME: Final = 2**24
+"""An uptime in seconds (194 days) that few machines exceed; its floats are 4 ns apart."""
 
 
 class Lateness:
@@ -48,12 +57,22 @@ class Reading:
     Args:
         start: The current reading in nanoseconds.
         instant: The current virtual time.
+
+    Attributes:
+        on_reading: Called with the nanoseconds of each reading.
     """
 
     def __init__(self, start: int, instant: float) -> None:
+        self.on_reading: Callable[[int], None] | None = None
         self._instant = self._shown_at = instant
         self._count = self._shown_count = start
         self._shown = start / SECOND
+        self._offset = 0  # see `Uptime`
+
+    @property
+    def latest(self) -> float:
+        """The latest reading in seconds, or the start."""
+        return self._shown
 
     @classmethod
     def since(cls, start: float, instant: float) -> Reading:
@@ -62,7 +81,7 @@ class Reading:
 
     def seconds(self, instant: float) -> float:
         """Return the reading at a virtual time in seconds."""
-        count = self.nanoseconds(instant)
+        count = self._advance(instant)
         if count != self._shown_count:
             least, passed = (count - self._shown_count) / SECOND, instant - self._shown_at
             if passed > least:  # it may not be a whole number of nanoseconds
@@ -73,10 +92,21 @@ class Reading:
                 seconds = int(shown)
                 self._count = max(count, seconds * SECOND + int((shown - seconds) * SECOND))
             self._shown, self._shown_at, self._shown_count = shown, instant, self._count
+        self._report()
         return self._shown
 
     def nanoseconds(self, instant: float) -> int:
         """Return the reading at a virtual time in nanoseconds."""
+        self._advance(instant)
+        return self._report()
+
+    def _report(self) -> int:
+        count = self._count + self._offset
+        if self.on_reading is not None:
+            self.on_reading(count)
+        return count
+
+    def _advance(self, instant: float) -> int:
         if instant > self._instant:
             noise = min(0.5, NOISE * instant * SECOND)
             self._count += ceil((instant - self._instant) * SECOND - noise)
@@ -95,6 +125,10 @@ class Reading:
     def instant_of(self, reading: float, instant: float) -> float:
         """Return the virtual time of a later reading, calculated at the virtual time `instant`."""
         left = reading - self.seconds(instant)
+        if COARSE < reading < inf:
+            microseconds = round(left, 6)
+            if -HALF_STEP * reading <= microseconds - left <= NOISE * reading:
+                return instant + microseconds
         whole = (left * 1e9 + 0.5) // 1 / 1e9
         is_whole = -HALF_STEP * reading <= whole - left <= HALF_STEP * reading
         return instant + (whole if is_whole else left)
@@ -102,6 +136,27 @@ class Reading:
     def advance_to(self, count: int) -> None:
         """Make the clock show at least `count` nanoseconds from now on."""
         self._count = max(self._count, count)
+
+
+class Uptime(Reading):
+    """A monotonic clock whose floats are rounded alike, however long the machine has been up.
+
+    It counts from `LONG_UPTIME`, and shifts each result. The start must be an exact float.
+    """
+
+    def __init__(self, start: int, instant: float) -> None:
+        super().__init__(max(start, LONG_UPTIME * SECOND), instant)
+        self._offset = start - self._count
+
+    @property
+    def latest(self) -> float:
+        """The latest reading in seconds, or the start."""
+        return self._shown + self._offset / SECOND
+
+    def seconds(self, instant: float) -> float:
+        """Return the reading at a virtual time in seconds."""
+        super().seconds(instant)
+        return self.latest
 
 
 class Exact(Reading):

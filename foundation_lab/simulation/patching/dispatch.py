@@ -12,13 +12,12 @@ block applies to the whole process (`dispatched`), or to one thread (`dispatched
 from __future__ import annotations
 
 import _datetime  # type: ignore[import-not-found]
-import _thread
 import datetime as dt
 import sys
 import time
 import uuid
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from functools import cache
 from types import FrameType, ModuleType
 from typing import Any, ClassVar, Final
@@ -29,11 +28,9 @@ from foundation_lab.simulation.patching.originals import (
     CLOCKS,
     TOOLS,
     Aliases,
-    acquire_really,
-    new_lock,
     running_thread,
 )
-from foundation_lab.simulation.patching.patches import replaced, undone_by
+from foundation_lab.simulation.patching.patches import SharedBlock, replaced, undone_by
 
 # At its import, time-machine takes whatever has these names for C functions, and later writes into
 # them. A mock or one of freezegun's classes must not be there.
@@ -70,10 +67,21 @@ _BESIDE_COROUTINES: Final = WAITING - {"asyncio"} | {
 }
 """Packages that `dispatched_in_thread` leaves alone: they wait or measure in real time."""
 
+BESIDE_REAL_LOOPS: Final = _BESIDE_COROUTINES | {"asyncio"}
+"""The same for threads whose event loops are real."""
+
+FOLLOWERS: Final[dict[int, Mapping[str, Callable[..., Any]]]] = {}
+"""The replacements for real threads that follow the clock of another thread, by identifier."""
+
+_LOGGERS: Final = frozenset({"logging", "structlog", "loguru"})
+
 
 @contextmanager
 def dispatched(
-    functions: Mapping[str, Callable[..., Any]], *, owner: object = None, threads: bool = True
+    functions: Mapping[str, Callable[..., Any]],
+    *,
+    owner: object = None,
+    spared: frozenset[str] = frozenset(),
 ) -> Iterator[None]:
     """Let the clocks call other functions during the block; blocks may be nested.
 
@@ -81,17 +89,19 @@ def dispatched(
         functions: Replacements of the functions of `time`, by name. Dates use ``now``, which
             returns nanoseconds since 1970. Clocks without a replacement stay real.
         owner: The simulation whose time they show.
-        threads: Whether locks and queues wait in virtual time.
+        spared: Packages that keep the real clocks.
     """
-    target = _Target(functions, owner, frozenset() if threads else WAITING - {"asyncio"})
+    target = _Target(functions, owner, spared)
     with clock_patches(), replaced([(_Target, "active", target)]):
         yield
 
 
 @contextmanager
-def dispatched_in_thread(functions: Mapping[str, Callable[..., Any]]) -> Iterator[None]:
+def dispatched_in_thread(
+    functions: Mapping[str, Callable[..., Any]], spared: frozenset[str] = _BESIDE_COROUTINES
+) -> Iterator[None]:
     """Like `dispatched`, but only for the calling thread; each thread may have such blocks."""
-    target = _Target(functions, None, _BESIDE_COROUTINES)
+    target = _Target(functions, None, spared)
     targets = _OF_THREADS.setdefault(target.thread, [])
 
     def leave() -> None:
@@ -109,15 +119,47 @@ def is_dispatched_to(owner: object) -> bool:
     return _Target.active is not None and _Target.active.owner is owner
 
 
+def is_in_virtual_time() -> bool:
+    """Return whether a block of `dispatched` shows the time of any simulation."""
+    return _Target.active is not None and _Target.active.owner is not None
+
+
+@SharedBlock
 @contextmanager
 def clock_patches() -> Iterator[None]:
-    """Replace the clocks during the block; outside of `dispatched`, they show real time.
-
-    Blocks of several threads may overlap. The first one patches, and the last one restores.
-    """
-    _INSTALLATION.add_user()
-    with undone_by(_INSTALLATION.remove_user):
+    """Replace the clocks during the block; outside of `dispatched`, they show real time."""
+    with _dates(), _functions():
         yield
+
+
+@contextmanager
+def keeping_dates(block: AbstractContextManager[None]) -> Iterator[None]:
+    """Enter a block of other clocks without a jump of a date that the test has set.
+
+    Unless they are frozen, time-machine and freezegun add the time that the clock below them has
+    advanced. The change to another clock and back must not count.
+    """
+    entered = ExitStack()
+    with _same_dates():
+        entered.enter_context(block)
+    try:
+        yield
+    finally:
+        with _same_dates():
+            entered.close()
+
+
+def reading_frame() -> FrameType:
+    """Return the frame of the code that is reading a virtual clock."""
+    frame = sys._getframe(1)
+    while frame.f_back and _package_of(frame.f_globals.get("__name__")) in {None, "foundation_lab"}:
+        frame = frame.f_back
+    return frame
+
+
+def is_read_by_a_logger() -> bool:
+    """Return whether a clock is being read for the timestamp of a log record."""
+    return _package_of(reading_frame().f_globals.get("__name__")) in _LOGGERS
 
 
 def reaches_every_reference() -> bool:
@@ -134,40 +176,6 @@ def travelled_time() -> int | None:
     """Return the nanoseconds since 1970 that a test has set with time-machine, if it has."""
     others = _TRAVELLERS[1:]
     return others[-1].time_ns() if others else None
-
-
-class _Installation:
-    """The patches of the clocks, and the number of blocks that need them."""
-
-    def __init__(self) -> None:
-        self._lock = new_lock()
-        self._users = 0
-        self._patches = ExitStack()
-
-    def add_user(self) -> None:
-        acquire_really(self._lock)
-        try:
-            if not self._users:
-                with ExitStack() as patches:
-                    patches.enter_context(_dates())
-                    patches.enter_context(_functions())
-                    self._patches = patches.pop_all()
-            self._users += 1
-        finally:
-            _release(self._lock)
-
-    def remove_user(self) -> None:
-        acquire_really(self._lock)
-        try:
-            self._users -= 1
-            if not self._users:
-                self._patches.close()
-        finally:
-            _release(self._lock)
-
-
-_INSTALLATION: Final = _Installation()
-_release: Final = _thread.LockType.release
 
 
 class _Target:
@@ -198,18 +206,28 @@ def _replacement(name: str, caller: FrameType | None) -> Callable[..., Any] | No
     """Return the virtual function for a caller, or ``None`` if it gets the real one."""
     target, thread = _Target.active, running_thread()
     own = _OF_THREADS.get(thread)
-    if target is None and not own:
+    if target is None and not own and thread not in FOLLOWERS:
         return None
     package = _package_of(caller and caller.f_globals.get("__name__"))
-    if package is None:
+    if package is None and not (caller and caller.f_code is call_for_the_application.__code__):
         return None
     if own and own[-1].outer is target and package not in own[-1].spared:
         function = own[-1].functions.get(name)
         if function is not None:
             return function
-    if target is None or package in (target.spared if thread == target.thread else WAITING):
+    if not own and (followed := FOLLOWERS.get(thread)):
+        is_a_job = caller is not None and caller.f_code.co_name == "run"  # ``submit(time.time)``
+        return followed.get(name) if is_a_job or package not in BESIDE_REAL_LOOPS else None
+    if target is None or package in target.spared:
+        return None
+    if thread != target.thread and package in WAITING:
         return None
     return target.functions.get(name)
+
+
+def call_for_the_application(function: Callable[..., Any], *args: Any) -> Any:
+    """Call a function such as `time.sleep`, which must not take this package for its caller."""
+    return function(*args)
 
 
 @cache
@@ -245,7 +263,16 @@ class _Function(ModuleType):
         return resolve_name, (f"time:{self.__name__}",)
 
 
-_FUNCTIONS: Final = {name: _Function(name) for name in CLOCKS}
+def _replace_functions() -> dict[str, _Function]:
+    """Return the replacements. During a travel, they must not take its functions for real ones."""
+    with ExitStack() as interruption:
+        if _TRAVELLERS:
+            _HOOKS.unpatch()
+            interruption.callback(_HOOKS.patch)
+        return {name: _Function(name) for name in CLOCKS}
+
+
+_FUNCTIONS: Final = _replace_functions()
 _REDIRECTIONS: Final = [each.redirection for each in _FUNCTIONS.values() if each.redirection]
 _BY_NAME: Final = [name for name, each in _FUNCTIONS.items() if each.redirection is None]
 _ALIASES: Final = Aliases({(time, name): CLOCKS[name] for name in _BY_NAME}, TOOLS)
@@ -312,6 +339,19 @@ def _dates() -> Iterator[None]:
     _TRAVELLERS.insert(0, _Traveller)
     with undone_by(leave), replaced([(_HOOKS, "original_time_ns", _Traveller.time_ns)]):
         yield
+
+
+@contextmanager
+def _same_dates() -> Iterator[None]:
+    """Undo what the block does to the ticking dates of time-machine and freezegun."""
+    freezers = getattr(sys.modules.get("freezegun.api"), "freeze_factories", ())
+    ticking = [(each, each()) for each in freezers if hasattr(each, "start")]
+    travels = [(each, each.time_ns()) for each in _TRAVELLERS or () if each is not _Traveller]
+    yield
+    for traveller, before in travels:
+        traveller.shift((before - traveller.time_ns()) / 1e9)
+    for freezer, before in ticking:
+        freezer.start += freezer() - before
 
 
 def _require_private_names() -> None:

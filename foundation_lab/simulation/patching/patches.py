@@ -9,10 +9,12 @@ from __future__ import annotations
 import gc
 import os
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from functools import partial, wraps
 from types import BuiltinMethodType, SimpleNamespace
 from typing import Any, Final, TypeAlias
+
+from foundation_lab.simulation.patching.originals import acquire_really, new_lock
 
 Patch: TypeAlias = tuple[Any, str, Any]
 """A module, class or object, the name of an attribute, and its new value."""
@@ -66,6 +68,34 @@ class replaced_below_mocks(replaced):  # noqa: N801  (as its base)
     def _restore_own(self) -> None:
         mocked = {key for key, own in self._own.items() if vars(key[0]).get(key[1]) is not own}
         _restore([each for each in self._before if each[:2] not in mocked])
+
+
+class SharedBlock:
+    """A block that several threads may be in: the first one enters it, and the last one leaves."""
+
+    def __init__(self, block: Callable[[], AbstractContextManager[None]]) -> None:
+        self._block = block
+        self._lock = new_lock()
+        self._users = 0
+        self._entered = ExitStack()
+
+    @contextmanager
+    def __call__(self) -> Iterator[None]:
+        """Be in the block."""
+        self._count_users(1)
+        with undone_by(partial(self._count_users, -1)):
+            yield
+
+    def _count_users(self, change: int) -> None:
+        acquire_really(self._lock)
+        try:
+            if not self._users:
+                self._entered.enter_context(self._block())
+            self._users += change
+            if not self._users:
+                self._entered.close()
+        finally:
+            self._lock.release()
 
 
 class MethodsInC:

@@ -16,6 +16,13 @@ _SECOND: Final = 10**9
 """A second in nanoseconds."""
 
 
+def length_of_sleep(seconds: float) -> float:
+    """Return the argument of `time.sleep` as a float, or raise the error of that function."""
+    if not seconds >= 0:
+        raise ValueError("sleep length must be non-negative")
+    return float(seconds)
+
+
 def clock_and_date_functions(
     read: Callable[[], float], wall: Reading, uptime: Reading
 ) -> dict[str, Callable[..., Any]]:

@@ -109,8 +109,8 @@ def set_up_again(item: Any, plan: Plan) -> Round | None:
 
 def run_on(bench: Bench, item: Any, nextitem: Any) -> Round:
     """Run a test once on a bench, without reporting it."""
+    from foundation_lab.simulation.clocks.start_times import same_start  # noqa: PLC0415  (heavy)
     from foundation_lab.testing.expecting.pending import gathering  # noqa: PLC0415  (as the others)
-    from foundation_lab.virtual_runtime.clocks.readings import same_start  # noqa: PLC0415  (heavy)
 
     item.stash[BENCH] = bench
     item._report_sections.clear()  # the output of earlier rounds

@@ -1,4 +1,4 @@
 """The clocks of `time` and `datetime`, and the timers of `signal`, in virtual time.
 
-Start with `patched_time`, the virtual clock; `readings` has its start values.
+The clock itself is in `simulation.clocks`. `patched_time` shows it to `virtual_threads`.
 """

@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from concurrent.futures import Executor
     from contextlib import AbstractContextManager
 
+    from foundation_lab.simulation.clocks.clock import Clock
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.virtual_runtime.clocks.readings import VirtualClocks
 
 OF_ANOTHER_TEST: Final = (
     "Event loop is closed: it runs on the clock of another simulation, such as that of an earlier "
@@ -49,7 +49,7 @@ _LOOPS: Final = Numbered()
 
 
 @contextmanager
-def event_loops(sim: Simulation, clocks: VirtualClocks, *, threads: bool) -> Iterator[None]:
+def event_loops(sim: Simulation, clock: Clock, *, threads: bool) -> Iterator[None]:
     """Create event loops on the simulation's clock; those of other simulations count as closed."""
     home = running_thread()
 
@@ -62,7 +62,7 @@ def event_loops(sim: Simulation, clocks: VirtualClocks, *, threads: bool) -> Ite
         if kind is not None and is_in_python and not kind.__module__.startswith("asyncio."):
             return kind()  # it waits in virtual time, too: see `real_loops`
         executor: Any = VirtualExecutor() if threads else Inline()
-        uptime = clocks.clock, clocks.uptime
+        uptime = clock, clock.uptime
         loop = StandaloneLoop(sim, Waits.active.block, uptime=uptime, executor=executor)
         _LOOPS.add(loop)
         return loop

@@ -34,6 +34,7 @@ from foundation_lab.simulation.patching.patches import Patch, outermost, replace
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
 from foundation_lab.virtual_runtime.stand_ins import in_place_of, picklable_originals
 from foundation_lab.virtual_runtime.threads.body import ThreadBody, mark_as_ended
+from foundation_lab.virtual_runtime.threads.event_loops import VirtualExecutor
 from foundation_lab.virtual_runtime.threads.locals import owner_of_values
 from foundation_lab.virtual_runtime.threads.locks import (
     VirtualLock,
@@ -278,6 +279,7 @@ def _fresh_state(scheduler: ThreadScheduler) -> list[Patch]:
     """Return the patches that each block needs anew."""
     return [
         (VirtualLock, "scheduler", scheduler),
+        (scheduler.sim._coroutines, "executor", VirtualExecutor()),
         (threading, "_counter", count(1).__next__),  # thread names start from 1 in each block
         (pools.ThreadPoolExecutor, "_counter", count().__next__),
         (pools, "_global_shutdown_lock", VirtualLock()),

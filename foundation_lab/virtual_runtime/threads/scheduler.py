@@ -27,6 +27,7 @@ from foundation_lab.simulation.kernel.waiting import describe_event
 from foundation_lab.simulation.patching.dispatch import real
 from foundation_lab.simulation.patching.originals import running_thread
 from foundation_lab.simulation.patching.patches import replaced
+from foundation_lab.simulation.patching.time_functions import length_of_sleep
 from foundation_lab.virtual_runtime.threads import parked as parked_threads
 from foundation_lab.virtual_runtime.threads.body import FirstThread, ThreadBody, mark_as_ended
 from foundation_lab.virtual_runtime.threads.child_processes import terminate_pool
@@ -220,9 +221,7 @@ class ThreadScheduler:
         if not self.is_here():
             real("sleep", seconds)
             return
-        if not seconds >= 0:
-            raise ValueError("sleep length must be non-negative")
-        self.block(float(seconds))
+        self.block(length_of_sleep(seconds))
 
     def get_ident(self) -> int:
         """Return the identifier of the running thread."""

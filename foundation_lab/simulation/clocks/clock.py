@@ -1,0 +1,331 @@
+"""The clock of a simulation, as `time` and `datetime` show it.
+
+A block of `virtual_time` shows it to the whole process. Without one, the event loop shows it from
+its first callback to the end of the run, to its own thread and to the threads that it starts.
+"""
+
+from __future__ import annotations
+
+import threading
+from contextlib import ExitStack, contextmanager, nullcontext
+from copy import copy
+from functools import cache, partial
+from math import inf
+from typing import TYPE_CHECKING, Any, ClassVar, Final
+
+from foundation_lab.errors import LivelockError, warn
+from foundation_lab.simulation.asyncio_loop.blocking import block_the_loop, can_block_the_loop
+from foundation_lab.simulation.asyncio_loop.readings import SECOND, Lateness, Reading, Uptime
+from foundation_lab.simulation.asyncio_loop.tasks import calling_line
+from foundation_lab.simulation.clocks.real_threads import RealThreads
+from foundation_lab.simulation.clocks.start_times import HISTORY, UPTIME, rounded_up
+from foundation_lab.simulation.clocks.time_windows import caller_computes_a_window
+from foundation_lab.simulation.patching import dispatch
+from foundation_lab.simulation.patching.originals import CLOCKS
+from foundation_lab.simulation.patching.patches import replaced
+from foundation_lab.simulation.patching.time_functions import (
+    clock_and_date_functions,
+    length_of_sleep,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from contextlib import AbstractContextManager
+
+    from foundation_lab.simulation.engine import Simulation
+
+READS_AT_ONCE: Final = 100_000
+"""The readings without a wait above which they count as a busy wait. Ordinary code reads the clock
+far less often between two waits, and a busy wait gets there within a moment."""
+
+BUSY_STEP: Final = 0.001
+"""The seconds by which each further reading of a busy wait is later than the last. A wait of a
+second then ends after a thousand more readings, and at most a millisecond late."""
+
+BUSY: Final = 500
+"""Number of readings at one instant between two calls of `Clock.when_busy`."""
+
+_TICK: Final = SECOND // 512
+"""The uptime of coroutines starts at an odd multiple of this (2 ms), which is an exact float."""
+
+_READING_ERROR: Final = 1e-8
+"""The seconds by which rounding can change the difference between two readings of `Uptime`."""
+
+
+def clock_of(sim: Simulation) -> Clock:
+    """Return the clock of a simulation."""
+    coroutines = sim._coroutines
+    if coroutines.clock is None:
+        coroutines.clock = Clock(sim)
+    return coroutines.clock
+
+
+class Clock(Lateness):
+    """The clock that a simulation shows to the code that it runs.
+
+    Attributes:
+        wall: The time of day, once the clock has started.
+        uptime: The monotonic time, likewise.
+        is_shown: Whether the event loop shows the clock now.
+        reads: Number of readings since the last wait; the event loop resets it.
+        is_spinning: Whether these readings are a busy wait; the event loop resets it.
+        all_reads: Number of all readings.
+        threads: The real threads that coroutines have started.
+        when_busy: Called after every `BUSY` readings, with their number; it may sleep.
+        when_read: Called at every reading; it may sleep.
+    """
+
+    wall: Reading
+    uptime: Reading
+    when_busy: Callable[[int], None] | None = None
+    when_read: ClassVar[Callable[[], None] | None] = None
+
+    def __init__(self, sim: Simulation) -> None:
+        super().__init__(0.0)
+        self._sim = sim
+        self.is_shown = False
+        self.reads = self.all_reads = 0
+        self.is_spinning = False
+        self.threads = RealThreads(sim, self)
+        self._instant = sim.now
+        self._start: float | None = None
+        self._has_started = False
+        self._limit_of_block: int | None = None
+        self._warned: set[str] = set()
+
+    # -- reading -------------------------------------------------------------------------------
+
+    def read(self) -> float:
+        """Return the virtual time in seconds; see `count_reading`."""
+        if Clock.when_read is not None:
+            Clock.when_read()
+        self.count_reading(self._limit_of_block)
+        if self.when_busy is not None and not self.reads % BUSY:
+            self.when_busy(self.reads)
+        self.late += BUSY_STEP if self.is_spinning else self.cost
+        now: float = self._sim._now
+        return now + self.late
+
+    def count_reading(self, limit: int | None) -> None:
+        """Count a reading, and end a busy wait, which would otherwise last forever.
+
+        Args:
+            limit: The readings after which the wait ends with an error. Without it, the clock runs
+                ahead after `READS_AT_ONCE`, for code that has not asked for virtual time.
+
+        Raises:
+            LivelockError: The limit is exceeded; the message names the line.
+        """
+        now = self._sim._now
+        if now != self._instant:
+            self._instant, self.reads, self.is_spinning = now, 0, False
+        self.reads += 1
+        self.all_reads += 1
+        allowed = READS_AT_ONCE if limit is None else limit
+        if self.reads <= allowed:
+            return
+        self.reads = 0
+        problem = f"has read the clock {allowed:,} times"
+        reason = "The clock advances only while all code waits, so"
+        if limit is not None:
+            raise LivelockError(
+                f"{calling_line()} {problem} at t={now:g}. {reason} a busy wait never ends; "
+                "sleep instead"
+            )
+        self.reads, self.is_spinning = 1, True
+        self._warn_once(
+            f"{problem} without waiting. {reason} it now runs ahead of the simulation to end this "
+            "busy wait; sleep instead"
+        )
+
+    def functions(self) -> dict[str, Callable[..., Any]]:
+        """Return the replacements of the functions that read the time."""
+        return clock_and_date_functions(self.read, self.wall, self.uptime)
+
+    def check_deadline(self, when: float) -> None:
+        """Warn if a time of the event loop was calculated from `time.monotonic`.
+
+        The uptime starts at an odd fraction of a second. So only such a time is a whole number of
+        milliseconds after the latest uptime, and not after the time of the loop.
+        """
+        if not (self.is_shown and self.uptime.latest <= when < inf):
+            return
+        is_of_the_uptime = _is_whole_milliseconds(when - self.uptime.latest)
+        if is_of_the_uptime and not _is_whole_milliseconds(when - self._sim.now):
+            self._warn_once(
+                "has set a deadline of the event loop from time.monotonic(), which starts at "
+                "another value than loop.time(). Use loop.time(), or asyncio.run in virtual_time"
+            )
+
+    # -- in a block of virtual time --------------------------------------------------------------
+
+    def start_block(self, start: float | None) -> None:
+        """Set the readings for a block of virtual time.
+
+        Args:
+            start: The time of day at virtual 0; the uptime is `UPTIME` then. ``None``: both
+                continue from the latest times shown.
+        """
+        if not self._has_started or start != self._start or isinstance(self.uptime, Uptime):
+            now, self.late = self._sim.now, 0.0
+            self._begin(start, Reading.since(float(start or 0), now), Reading.since(UPTIME, now))
+        if start is None:
+            first = HISTORY.next_start(of_a_block=True)
+            self.wall.advance_to(first.wall)
+            self.uptime.advance_to(first.uptime)
+
+    def end_block(self) -> None:
+        """Let the next simulation continue from the end of a block, even if nothing read it."""
+        for reading in (self.wall, self.uptime):
+            reading.nanoseconds(self._sim.now + self.late)
+
+    def in_a_block(self, read_cost: float, reads_at_once: int = READS_AT_ONCE) -> replaced:
+        """Return a block in which readings have a cost, and a busy wait is an error."""
+        self.reads, self.is_spinning = 0, False
+        cost = Lateness(read_cost).cost
+        return replaced([(self, "cost", cost), (self, "_limit_of_block", reads_at_once)])
+
+    # -- in a run of the event loop --------------------------------------------------------------
+
+    @property
+    def is_in_a_block(self) -> bool:
+        """Whether a block of virtual time shows this clock."""
+        return dispatch.is_dispatched_to(self._sim)
+
+    def shown(self) -> AbstractContextManager[None]:
+        """Show this clock during the block, and for the rest of a run that has begun."""
+        if self.is_shown or self.is_in_a_block:
+            return nullcontext()
+        rest_of_run = self._sim._coroutines.rest_of_run
+        if rest_of_run is None:
+            return self._dispatched()
+        rest_of_run.enter_context(self._dispatched())
+        return nullcontext()
+
+    def hidden(self) -> AbstractContextManager[None]:
+        """Show the real clocks again during the block."""
+        return dispatch.dispatched_in_thread({}) if self.is_shown else nullcontext()
+
+    @contextmanager
+    def as_in_a_thread(self) -> Iterator[list[float]]:
+        """Let sleeps advance only the clocks of the block; yield the list of their lengths."""
+        sleeps: list[float] = []
+        if not (self.is_shown or (self.is_in_a_block and self._has_started)):
+            yield sleeps
+            return
+        slept = 0.0
+
+        def sleep(seconds: float) -> None:
+            nonlocal slept
+            if not sleeps:
+                wall, uptime = copy(self.wall), copy(self.uptime)
+                functions.update(
+                    clock_and_date_functions(lambda: self.read() + slept, wall, uptime)
+                )
+            sleeps.append(length_of_sleep(seconds))
+            slept += sleeps[-1]
+            self.reads = 0
+
+        functions = {**self.functions(), "sleep": sleep}
+        with dispatch.dispatched_in_thread(functions):
+            yield sleeps
+
+    def in_a_worker(self, function: Callable[..., Any]) -> Callable[..., Any]:
+        """Return a function for a thread of `Workers`, which warns if it reads the real time."""
+        if not self.is_shown:
+            return function
+
+        def read(name: str) -> Any:
+            if not dispatch.is_read_by_a_logger():
+                self._warn_once(
+                    "reads the clock in a real thread of the executor, where time is real. Use "
+                    "the default executor Inline(), or run the code in virtual_time",
+                    f" (in the thread {threading.current_thread().name!r})",
+                )
+            return dispatch.real("time_ns" if name == "now" else name)
+
+        def call(*args: Any) -> Any:
+            functions = {name: partial(read, name) for name in ("monotonic", "time", "now")}
+            with dispatch.dispatched_in_thread(functions):
+                return function(*args)
+
+        return call
+
+    # -- private -------------------------------------------------------------------------------
+
+    def _begin(self, start: float | None, wall: Reading, uptime: Reading) -> None:
+        self._has_started, self._start, self.wall, self.uptime = True, start, wall, uptime
+        uptime.on_reading = HISTORY.note_uptime
+        if start is None:
+            wall.on_reading = self._note_date
+
+    def _start_for_coroutines(self) -> None:
+        now, first = self._sim.now, HISTORY.next_start()
+        start = None if self._sim.start is None else self._sim.start.timestamp()
+        wall = Reading(first.wall, now) if start is None else Reading.since(start, now)
+        ticks = rounded_up(first.uptime, _TICK) // _TICK | 1  # odd, for `check_deadline`
+        self._begin(start, wall, Uptime(ticks * _TICK, now))
+
+    def _note_date(self, count: int) -> None:
+        HISTORY.note_wall(count)
+        HISTORY.date_readings += not dispatch.is_read_by_a_logger()
+        if self.is_shown and HISTORY.planned is None and caller_computes_a_window():
+            self._warn_once(
+                "depends on the time of day at which the simulation starts, so the same seed can "
+                "give another run. Give a date, as in Simulation(start=datetime(2030, 1, 1, "
+                "tzinfo=UTC))"
+            )
+
+    @contextmanager
+    def _dispatched(self) -> Iterator[None]:
+        _warn_of_unreachable_clocks()
+        if not self._has_started:
+            self._start_for_coroutines()
+        functions = {**self.functions(), "sleep": self._sleep}
+        with ExitStack() as block:
+            try:
+                block.enter_context(
+                    dispatch.keeping_dates(dispatch.dispatched_in_thread(functions))
+                )
+            except RuntimeError as error:  # the installed time-machine does not fit
+                warn(f"coroutines see real time, because {error}", RuntimeWarning)
+            with replaced([(self, "is_shown", True)]), self.threads.running():
+                yield
+
+    def _sleep(self, seconds: float) -> None:
+        """Block the event loop in virtual time; outside of it, sleep in real time."""
+        sim, length = self._sim, length_of_sleep(seconds)
+        if not length:
+            CLOCKS["sleep"](0)
+        elif can_block_the_loop(sim):
+            block_the_loop(sim, sim.timeout(length))
+        else:
+            self._warn_once(
+                "calls time.sleep outside of the simulation's coroutines, so it waits in real time "
+                "while the clock stands still. In a process, yield the seconds; run other blocking "
+                "code in virtual_time"
+            )
+            CLOCKS["sleep"](length)
+            self.late += length  # a loop that sleeps until a deadline must end
+
+    def _warn_once(self, problem: str, where: str = "") -> None:
+        """Warn that the running line of user code has a problem."""
+        if problem not in self._warned:
+            self._warned.add(problem)
+            warn(f"{calling_line()}{where} {problem}", RuntimeWarning)
+
+
+@cache
+def _warn_of_unreachable_clocks() -> None:
+    if not dispatch.reaches_every_reference():
+        warn(
+            "on this build of Python, a clock that is stored in a default argument or an object "
+            "shows real time in a simulation, as in TTLCache(timer=time.monotonic). Pass "
+            "'timer=lambda: time.monotonic()', or use CPython with the GIL and without the JIT",
+            RuntimeWarning,
+        )
+
+
+def _is_whole_milliseconds(seconds: float) -> bool:
+    """Return whether a time is whole milliseconds, but for the rounding of readings."""
+    return abs(seconds - round(seconds, 3)) < _READING_ERROR
