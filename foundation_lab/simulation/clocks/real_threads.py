@@ -97,6 +97,10 @@ class RealThreads(Hold):
         self._blocked_for = 0.0
         self._has_warned = False
 
+    def __contains__(self, thread: object) -> bool:
+        """Return whether a thread continues when the simulation runs."""
+        return any(each.thread is thread for each in self._members())
+
     @contextmanager
     def running(self) -> Iterator[None]:
         """Take over the threads that start in the block, and those that wait for work."""
@@ -473,9 +477,3 @@ def _processor_time_of_others() -> float:
 def waits_for_its_turn(thread: Any) -> bool:
     """Return whether a thread is in a wait that a simulation knows of."""
     return any(each.thread is thread and each.waiting is not None for each in tuple(_THREADS))
-
-
-def is_on_the_clock_of(sim: Simulation, thread: Any) -> bool:
-    """Return whether a thread continues when a simulation runs."""
-    clock = sim._coroutines.clock
-    return clock is not None and any(each.thread is thread for each in clock.threads._members())

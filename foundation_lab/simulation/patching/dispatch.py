@@ -220,9 +220,7 @@ def _replacement(name: str, caller: FrameType | None) -> Callable[..., Any] | No
         return followed.get(name) if is_a_job or package not in BESIDE_REAL_LOOPS else None
     if target is None or package in target.spared:
         return None
-    if thread != target.thread and package in WAITING:
-        return None
-    return target.functions.get(name)
+    return None if thread != target.thread and package in WAITING else target.functions.get(name)
 
 
 def call_for_the_application(function: Callable[..., Any], *args: Any) -> Any:

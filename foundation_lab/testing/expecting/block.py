@@ -20,6 +20,7 @@ from foundation_lab.testing.expecting.run_until import (
     thread_of,
 )
 from foundation_lab.testing.formatting import seconds
+from foundation_lab.testing.guarding.vacuous import warn
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Sequence
@@ -278,8 +279,12 @@ class Expectation(Listener):
             raise AssertionError(message)
         failure = self._verdict(ending)
         if failure is not None:
-            raise AssertionError(failure)
-        if self.passes_on_absence and not self.records:
+            raise self._failure(failure)
+        self._warn_of_a_stray_event()
+        forbids_more = self._guards and self._decisive is None
+        if forbids_more and (reason := self._why_on_another_clock()):
+            warn(f"{self} could not have failed: {reason}")
+        elif self.passes_on_absence and not self.records:
             period = self._period if self.within == 0 else None
             self._warn_if_vacuous(self._idle, period.why_too_short() if period else None)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
@@ -24,8 +23,6 @@ from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.listener import Listener
 from foundation_lab.testing.expecting.run_until import Ending
 from foundation_lab.testing.formatting import describe_record, record_lines
-from foundation_lab.testing.guarding.vacuous import warn
-from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 
 
 class CountExpectation(Expectation):
@@ -176,10 +173,6 @@ class Refutation(Expectation):
 
     passes_on_absence = True
 
-    def _attach(self) -> None:
-        self._threads = set(threading.enumerate())
-        super()._attach()
-
     def _see(self, record: Record) -> None:
         if self._wanted[0].matches(record):
             self.records.append(record)
@@ -196,7 +189,6 @@ class Refutation(Expectation):
                 [f"it was {describe_record(self._decisive)}"],
                 describe_simulation(self._sim),
             )
-        self._warn_of_threads()
         if ending.kind in ("stopped", "livelock", "wall"):
             return compose(
                 f"{self._wanted[0]} did not happen, but the run ended early: it still may",
@@ -204,15 +196,6 @@ class Refutation(Expectation):
                 describe_simulation(self._sim),
             )
         return None
-
-    def _warn_of_threads(self) -> None:
-        """Warn if the block started threads in real time that are still running."""
-        late = set(threading.enumerate()) - self._threads if VirtualLock.scheduler is None else ()
-        for name in sorted(thread.name for thread in late):
-            warn(
-                f"the thread {name!r} still runs, in real time: what it emits later is not seen "
-                "here. Join it in the block, or let the test take the fixture 'virtual_time'"
-            )
 
 
 class Capture(Listener):
@@ -296,7 +279,12 @@ class Capture(Listener):
         if self._is_empty and self._broken is None and not self._missed_events:
             # Between two runs, a test may well check that a plain function emits nothing.
             period, has_run = self._period, self._sim._runs > 0
-            self._warn_if_vacuous(period.why_idle(only_new_work=has_run) if period else None)
+            idle = period.why_idle(only_new_work=has_run) if period else None
+            self._warn_if_vacuous(
+                idle
+                or (self._why_on_another_clock() if period and period.has_time_passed else None)
+            )
+        self._warn_of_a_stray_event()
         if self._consume and (self._missed_events or not self._receives_events):
             raise AssertionError(
                 f"{self} may have missed events at t={self._sim.now:.9g}: telemetry was "

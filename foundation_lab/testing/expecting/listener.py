@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import threading
 import warnings
 from itertools import count
 from typing import TYPE_CHECKING, Any, Self
@@ -11,7 +12,9 @@ from foundation_lab.testing.expecting.history import past_records, sequence_at
 from foundation_lab.testing.expecting.pending import attempt
 from foundation_lab.testing.guarding.activity import Period
 from foundation_lab.testing.guarding.guard import warn_if_vacuous
+from foundation_lab.testing.guarding.other_clocks import stray_thread, why_on_another_clock
 from foundation_lab.testing.guarding.subject import Subject
+from foundation_lab.testing.guarding.vacuous import warn
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -62,6 +65,8 @@ class Listener:
         self._broken: Exception | None = None
         self._pauses = 0
         self._period: Period | None = None
+        self._older_threads: set[threading.Thread] = set()
+        self._stray: str | None = None
 
     @property
     def events(self) -> list[Any]:
@@ -72,6 +77,7 @@ class Listener:
         if self._entered:
             raise RuntimeError(f"{self} was entered before; make a new one for each block")
         self._entered = True
+        self._older_threads = set(threading.enumerate())
         self.since = self._sim.telemetry.sequence
         self._pauses = self._sim.telemetry.pauses
         if self.passes_on_absence and self._mark is None:
@@ -149,6 +155,23 @@ class Listener:
         __tracebackhide__ = True
         warn_if_vacuous(self, Subject(self._sim), self._wanted, idle, short)
 
+    def _why_on_another_clock(self) -> str | None:
+        """Return a reason if the application could not act while the simulation's time passed."""
+        if self._wanted and all(each.pattern.startswith("foundation.") for each in self._wanted):
+            return None  # only simulated components emit these
+        return why_on_another_clock(self._sim, self._older_threads)
+
+    def _failure(self, message: str) -> AssertionError:
+        """Return the error of a failed check, with what threads and other loops did to it."""
+        headline, *details = message.split("\n")
+        reason = self._stray or self._why_on_another_clock()
+        return AssertionError("\n".join([headline, *([reason] if reason else []), *details]))
+
+    def _warn_of_a_stray_event(self) -> None:
+        __tracebackhide__ = True
+        if self._stray is not None:
+            warn(f"{self} counted an event of another test: {self._stray}")
+
     # -- private -------------------------------------------------------------------------------
 
     def _attach(self) -> None:
@@ -194,7 +217,10 @@ class Listener:
         if self._broken is not None:
             return
         try:
+            matches = len(self.records)
             self._see(record)
+            if len(self.records) > matches and (thread := stray_thread()):
+                self._stray = f"{record.name} came from {thread}; join or stop it in that test"
         except Exception as error:  # noqa: BLE001  (the emitter is not to blame for a predicate)
             self._broken = from_the_test(error)
             self._wake()

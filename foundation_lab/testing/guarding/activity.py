@@ -84,6 +84,11 @@ class Period:
         )
 
     @property
+    def has_time_passed(self) -> bool:
+        """Whether the simulation's clock has advanced."""
+        return self._sim.now != self._began[1]
+
+    @property
     def _has_events(self) -> bool:
         return self._sim.telemetry.sequence != self._sequence
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import sys
 import warnings
+from contextlib import AbstractContextManager, nullcontext
 from functools import wraps
 from inspect import isasyncgenfunction, iscoroutinefunction
 from typing import TYPE_CHECKING, Any
@@ -45,6 +47,7 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
         collecting_monitors(simulation) as monitors,
         receiving(simulation.telemetry),
         refuse_blocking_clients(simulation),
+        _clocks_of(request.node),
     ):
         yield simulation
     try:
@@ -67,6 +70,16 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
                 warn_of_defects(simulation._ending.conclude())
     finally:
         simulation.telemetry.seal()
+
+
+def _clocks_of(item: pytest.Item) -> AbstractContextManager[None]:
+    """Return the block in which a test's own code is as far ahead as its simulation will be."""
+    has_shown_a_time = "foundation_lab.simulation.clocks.clock" in sys.modules
+    if not has_shown_a_time or uses_our_fixture(item, "virtual_time"):
+        return nullcontext()
+    from foundation_lab.simulation.clocks.preparation import clocks_of_a_test  # noqa: PLC0415  (heavy)
+
+    return clocks_of_a_test()
 
 
 def _warn_of_pending_expectations(simulation: Simulation) -> None:

@@ -75,18 +75,25 @@ class Round:
 
 
 def run_round(
-    item: Any, trial: Trial, plan: Plan, nextitem: Any, watch: HangWatch | None = None
+    item: Any,
+    trial: Trial,
+    plan: Plan,
+    nextitem: Any,
+    watch: HangWatch | None = None,
+    *,
+    is_compared: bool = True,
 ) -> Round:
     """Run a test once, with its own fixtures, without reporting it.
 
     If the same test follows, `nextitem` is its parent, which keeps the fixtures of modules and
-    classes. A search passes the `watch` of its first round.
+    classes. A search passes the `watch` of its first round. Rounds that are compared with each
+    other start at the same date; the clocks of other rounds continue.
     """
     bench = Bench(trial, plan, is_a_round=True)
     if watch is not None:
         bench.watch = watch
     bench.has_own_clock = can_have_own_clock(item, trial, plan)
-    done = run_on(bench, item, nextitem)
+    done = run_on(bench, item, nextitem, is_compared=is_compared)
     item.stash.setdefault(_FIRST, bench.watch)
     return done
 
@@ -107,7 +114,7 @@ def set_up_again(item: Any, plan: Plan) -> Round | None:
     return done
 
 
-def run_on(bench: Bench, item: Any, nextitem: Any) -> Round:
+def run_on(bench: Bench, item: Any, nextitem: Any, *, is_compared: bool = True) -> Round:
     """Run a test once on a bench, without reporting it."""
     from foundation_lab.simulation.clocks.start_times import same_start  # noqa: PLC0415  (heavy)
     from foundation_lab.testing.expecting.pending import gathering  # noqa: PLC0415  (as the others)
@@ -116,7 +123,7 @@ def run_on(bench: Bench, item: Any, nextitem: Any) -> Round:
     item._report_sections.clear()  # the output of earlier rounds
     with ExitStack() as block:
         block.enter_context(gathering(bench.verdicts))
-        if not runs_unchanged(item):  # whose modules may have stored a time; its clocks continue
+        if is_compared and not runs_unchanged(item):  # whose modules may have stored a time
             item.stash[_BEGAN] = block.enter_context(same_start(item.stash.get(_BEGAN, None)))
         return Round(bench, runtestprotocol(item, log=False, nextitem=nextitem))
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from foundation_lab.testing import thread_origins
 from foundation_lab.testing.expecting.pending import Attempt, begin_attempt
 from foundation_lab.testing.plugin.long_tracebacks import put_reason_first
 from foundation_lab.testing.plugin.own_names import uses_our_fixture
@@ -108,6 +109,7 @@ def _needs_a_round(item: pytest.Item, plan: Plan) -> bool:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Fail a test with invalid markers."""
     item.stash[_ATTEMPT] = begin_attempt()
+    thread_origins.begin_test()
     try:
         if is_virtual(item):
             bench_of(item)
@@ -122,6 +124,7 @@ def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[Any]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """Store whether the test passed, and add sections to the report of a failure."""
+    thread_origins.end_phase(item.nodeid, call.when)
     report = yield
     if not report.passed and _ATTEMPT in item.stash:
         item.stash[_ATTEMPT].cut_short = True

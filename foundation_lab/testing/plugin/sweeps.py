@@ -32,7 +32,7 @@ def swept(item: Any, plan: Plan, nextitem: Any) -> Round:
     for number, trial in enumerate(plan.trials):
         # Only the last round may tear down fixtures that outlive the test.
         after = nextitem if number == len(plan.trials) - 1 else item.parent
-        done = run_round(item, trial, plan, after)
+        done = run_round(item, trial, plan, after, is_compared=False)
         if done.broken or done.failed_as_expected:
             _add_command(item, plan, done, number - len(skipped))
             return done

@@ -1,0 +1,102 @@
+"""The date at which a model with coroutines starts.
+
+Its code may read `time` and `datetime`, so each run starts at the same time of day. Clocks never go
+back, so the date is a later one each time.
+"""
+
+from __future__ import annotations
+
+import inspect
+import sys
+from contextlib import nullcontext, suppress
+from functools import partial
+from types import CodeType, FunctionType, MethodType, ModuleType
+from typing import TYPE_CHECKING, Any, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from contextlib import AbstractContextManager
+
+DEPENDS_ON_THE_DATE: Final = (
+    "{name} reads the date, and gave other events with the same seed. Clocks never go back, so "
+    "each run starts on a later day. Fix the date with Simulation(start=datetime(2030, 1, 1, "
+    "tzinfo=UTC)), and create caches and rate limiters inside the function"
+)
+
+_NAMES_OF_COROUTINES: Final = frozenset({"asyncio", "run_async", "event_loop", "virtual_time"})
+
+
+def at_a_fixed_time_of_day(*model: object) -> AbstractContextManager[None]:
+    """Return the block for one run of a function with some arguments.
+
+    A model of plain generators keeps the real clocks, and loads nothing.
+    """
+    if not _has_coroutines(model):
+        return nullcontext()
+    from foundation_lab.simulation.clocks.preparation import clocks_of_a_model  # noqa: PLC0415  (heavy)
+
+    return clocks_of_a_model()
+
+
+def date_readings() -> int:
+    """Return how often code other than loggers has read a virtual date that `start` did not fix."""
+    start_times = sys.modules.get("foundation_lab.simulation.clocks.start_times")
+    return 0 if start_times is None else int(start_times.HISTORY.date_readings)
+
+
+def _has_coroutines(model: tuple[object, ...]) -> bool:
+    """Return whether some objects define or name coroutines, directly or through the user's code."""
+    pending, seen = list(model), {}
+    while pending:
+        thing = pending.pop()
+        if id(thing) in seen:
+            continue
+        seen[id(thing)] = thing
+        if type(thing) is CodeType:
+            is_async = thing.co_flags & (inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR)
+            if is_async or _NAMES_OF_COROUTINES.intersection(thing.co_names):
+                return True
+        else:
+            pending.extend(_parts(thing))
+    return False
+
+
+def _parts(thing: Any) -> Iterator[object]:
+    kind = type(thing)  # `isinstance` would make lazy proxies load what they stand for
+    if kind is partial:
+        yield from (thing.func, *thing.args, *thing.keywords.values())
+    elif kind is MethodType:
+        yield from (thing.__func__, thing.__self__)
+    elif kind in (staticmethod, classmethod):
+        yield thing.__func__
+    elif kind is FunctionType:
+        yield from _parts_of_a_function(thing)
+    elif not issubclass(kind, type):
+        yield kind
+    elif not _is_of_python_or_the_lab(thing):
+        yield from (*vars(thing).values(), *thing.__bases__)
+
+
+def _parts_of_a_function(function: FunctionType) -> Iterator[object]:
+    if _is_of_python_or_the_lab(function):
+        return
+    yield vars(function).get("__wrapped__")
+    if "-packages" in function.__code__.co_filename:  # what a library calls is too much to follow
+        yield function.__code__ if inspect.iscoroutinefunction(function) else None
+        return
+    codes = [function.__code__]
+    for code in codes:
+        codes += (each for each in code.co_consts if type(each) is CodeType)
+    names = {name for code in codes for name in code.co_names}
+    used = [*map(function.__globals__.get, names), *(function.__defaults__ or ())]
+    for cell in function.__closure__ or ():
+        with suppress(ValueError):  # it is empty
+            used.append(cell.cell_contents)
+    yield from (*codes, *used)
+    for module in (each for each in used if type(each) is ModuleType):
+        yield from map(vars(module).get, names)
+
+
+def _is_of_python_or_the_lab(thing: Any) -> bool:
+    package = str(thing.__module__).partition(".")[0]
+    return package in {"foundation_lab", "simpy"} or package in sys.stdlib_module_names

@@ -1,0 +1,166 @@
+# lab: allow-sleep-in-file no sleep is awaited to its end in real time
+import asyncio
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, nullcontext
+
+import pytest
+from anyio.from_thread import start_blocking_portal
+
+from foundation_lab import Backend, Simulation, telemetry, testing
+from foundation_lab.testing import VacuousWait
+from tests.testing.inner import run_pytest
+
+pytest_plugins = ["pytester"]
+
+EVENT = "shop.card.charged"
+
+
+async def charge_later():
+    await asyncio.sleep(500)
+    telemetry.emit("shop.card.charged")
+
+
+def refutation(sim):
+    with testing.refute_event(sim, EVENT, within=600):
+        pass
+
+
+def upper_count(sim):
+    with testing.assert_count(sim, EVENT, exactly=1, within=600):
+        sim.telemetry.emit(EVENT)
+
+
+def capture(sim):
+    with testing.capture_events(sim, EVENT):
+        sim.run(until=600)
+
+
+def monitor(sim):
+    with testing.monitor(sim, testing.never(EVENT)):
+        sim.run(until=600)
+
+
+CHECKS = [refutation, upper_count, capture, monitor]
+
+
+@contextmanager
+def application_in_a_thread():
+    """Run an event loop in a thread, as Starlette's `TestClient` does."""
+    with start_blocking_portal() as portal:
+        portal.call(lambda: [asyncio.create_task(charge_later())])
+        yield
+
+
+@pytest.mark.parametrize("check", CHECKS)
+@pytest.mark.parametrize(
+    "start",
+    [
+        lambda loop: loop.create_task(charge_later()),
+        lambda loop: loop.call_later(500, telemetry.emit, EVENT),
+    ],
+)
+def test_check_in_a_coroutine_of_a_real_loop_warns_if_work_waits_there(check, start):
+    async def test():
+        check(Simulation())
+        work = start(asyncio.get_running_loop())
+        with pytest.warns(VacuousWait, match=r"\(\) waits on another event loop.*virtual_time"):
+            check(Simulation())
+        work.cancel()
+
+    asyncio.run(test())
+
+
+@pytest.mark.parametrize("check", CHECKS)
+@pytest.mark.parametrize("block", [nullcontext, testing.virtual_time])
+def test_check_beside_a_loop_in_another_thread_warns(check, block):
+    with (
+        application_in_a_thread(),
+        block(Simulation()) as sim,
+        pytest.warns(VacuousWait, match=r"charge_later\(\) waits in real time"),
+    ):
+        check(sim)
+
+
+def test_failures_name_the_other_loop(sim):
+    with application_in_a_thread():
+        with pytest.raises(AssertionError, match="waits in real time"):
+            testing.assert_event(sim, EVENT, block=int)
+        with pytest.raises(AssertionError, match="waits in real time"):
+            testing.wait_for(sim, bool)
+
+
+def test_application_that_starts_in_virtual_time_fails_the_refutation(virtual_time):
+    with application_in_a_thread(), pytest.raises(AssertionError, match="although it must not"):
+        refutation(virtual_time)
+
+
+def test_checks_that_need_no_time_of_the_application_are_quiet(sim, recwarn):
+    db = Backend(sim, "db", service_time=1)
+    with application_in_a_thread():
+        testing.refute_event(sim, EVENT, within=0, block=int)
+        testing.refute_event(sim, db.Stopped, within=5, block=db.request)
+    with ThreadPoolExecutor() as pool:
+        pool.submit(int).result()
+        refutation(sim)
+    assert not recwarn
+
+
+def test_timer_that_the_test_started_before_the_check_warns(sim):
+    timer = threading.Timer(500, telemetry.emit, [EVENT])
+    timer.start()
+    try:
+        with pytest.warns(VacuousWait, match="still runs, in real time"):
+            refutation(sim)
+    finally:
+        timer.cancel()
+        timer.join()
+
+
+def test_thread_of_an_earlier_test_is_named(pytester):
+    pytester.makepyfile(
+        """
+        import queue, threading, pytest
+        from foundation_lab import telemetry
+
+        orders = queue.Queue()
+        NAMED = "'cashier', which the earlier test .*::test_first left behind"
+
+        def work():
+            for _ in range(2):
+                orders.get()
+                telemetry.emit("shop.paid")
+                orders.task_done()
+
+        def meanwhile():
+            orders.put(1)
+            orders.join()
+
+        def test_first():
+            threading.Thread(target=work, name="cashier", daemon=True).start()
+
+        def test_second(refute_event, assert_event):
+            with pytest.raises(AssertionError, match=NAMED):
+                refute_event("shop.paid", block=meanwhile)
+            with pytest.warns(UserWarning, match=NAMED):
+                assert_event("shop.paid", block=meanwhile)
+        """
+    )
+    run_pytest(pytester).assert_outcomes(passed=2)
+
+
+@pytest.mark.parametrize("block", [nullcontext, testing.virtual_time])
+def test_wait_sees_an_entry_expire_although_nothing_is_scheduled(block):
+    async def store():
+        return time.monotonic() + 30
+
+    async def store_and_wait():
+        ends = await store()
+        await testing.wait_for(sim, lambda: time.monotonic() > ends, within=60)
+
+    with block(Simulation()) as sim:
+        ends = sim.run_async(store())
+        testing.wait_for(sim, lambda: time.monotonic() > ends, within=60)
+        sim.run_async(store_and_wait())
+    assert sim.now == pytest.approx(60, abs=0.2)
