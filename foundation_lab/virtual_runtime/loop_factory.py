@@ -43,10 +43,9 @@ class LoopFactory:
       reported so far. If you set your own exception handler, it receives them instead.
     - A task that a finalizer starts cannot fail the run, and is not run when schedules are
       explored.
-    - Real threads may use ``call_soon_threadsafe``, but the timing of those calls is not
-      reproducible. The clock waits only for threads of the loop's executor. Other threads do not
-      stop the clock. But no `DeadlockError` is raised while a thread that began during this run of
-      the loop is busy.
+    - Threads that coroutines start take turns on the simulation's clock, which waits for them.
+      Older threads may use ``call_soon_threadsafe``, but they do not stop the clock, and the timing
+      of their calls is not reproducible.
     - The loop detects a busy wait after 100,000 clock readings in one callback (option
       `reads_at_once`), or after a million callbacks at one instant (`callbacks_at_once`). The
       option `read_cost` makes each reading of ``loop.time()`` later than the last.

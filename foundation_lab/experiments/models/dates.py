@@ -45,7 +45,7 @@ def date_readings() -> int:
 
 
 def _has_coroutines(model: tuple[object, ...]) -> bool:
-    """Return whether some objects define or name coroutines, directly or through the user's code."""
+    """Return whether objects define or name coroutines, directly or through the user's code."""
     pending, seen = list(model), {}
     while pending:
         thing = pending.pop()

@@ -61,7 +61,7 @@ from foundation_lab.simulation.asyncio_loop.network.memory import (
 )
 from foundation_lab.simulation.asyncio_loop.network.relay import Relay, other_end
 from foundation_lab.simulation.asyncio_loop.peers import INTERNET, describe_file, is_loopback
-from foundation_lab.simulation.asyncio_loop.poller import Watch, poller_of
+from foundation_lab.simulation.asyncio_loop.poller import PATIENCE, Watch, poller_of
 from foundation_lab.simulation.asyncio_loop.readings import Exact, Lateness
 from foundation_lab.simulation.asyncio_loop.system import PolledSelector, start_child
 from foundation_lab.simulation.asyncio_loop.tasks import (
@@ -183,7 +183,7 @@ class VirtualLoop(_Loop):
         self._sleeping.until, self._sleeping.rank = -inf, -1
         self._here = False
         self._inbox: deque[Any] = deque()
-        self._instant = -inf
+        self._instant = self._read_at = -inf
         self._callbacks = 0
         self._tasks: list[weakref.ref[Any]] = []
         self._of_finalizers = Numbered()
@@ -322,6 +322,7 @@ class VirtualLoop(_Loop):
             LivelockError: One callback reads the clock too often; the message names its line.
         """
         self.clock.count_reading(self.reads_at_once)
+        self._read_at = self.sim._now
         lateness = self._lateness
         lateness.late += lateness.cost
         return self._reading.seconds(self.sim._now + lateness.late)
@@ -393,8 +394,8 @@ class VirtualLoop(_Loop):
         if self._debug:
             self._check_thread()
             self._check_callback(callback, "call_at")
-        if self.clock.reads:
-            self.clock.check_deadline(when)
+        if self.clock.reads and self._shows_clock:
+            self.clock.check_deadline(when, follows_loop_time=self._read_at == self.sim._now)
         now, late = self.sim._now, self._lateness.late
         time = self._reading.instant_of(when, now + late) - late
         handle = TimerHandle(when, callback, args, self, context)
@@ -842,11 +843,13 @@ class VirtualLoop(_Loop):
 
     def _a_thread_reports(self, others: set[threading.Thread]) -> bool:
         """Wait while other threads are busy; return whether one of them scheduled an event."""
+        silence = 0.0
         while not self.sim._ready:
+            silence += POLL
             poller_of(self.sim).poll()
             if self.woken.wait(POLL):
                 self.woken.clear()
-            elif not (_may_report(others) or self.sim._ready):
+            elif not (_may_report(others, silence) or self.sim._ready):
                 return False
         poller_of(self.sim).wake()
         return True
@@ -1065,10 +1068,10 @@ class VirtualLoop(_Loop):
         return SSLProtocol(self, protocol, context, handshake, server_side, **given)
 
 
-def _may_report(older: set[threading.Thread]) -> bool:
-    """Return whether a thread that began during the run is busy, or may still be woken."""
+def _may_report(older: set[threading.Thread], silence: float) -> bool:
+    """Return whether a thread of this run is busy, or may be woken after seconds of silence."""
     threads = set(threading.enumerate()) - {threading.current_thread()}
-    if all(map(waits_for_its_turn, threads)):
+    if all(map(waits_for_its_turn, threads if silence < PATIENCE else threads - older)):
         return False
     return any(is_running_code(thread.ident) for thread in threads - older)
 

@@ -133,6 +133,10 @@ class Reading:
         is_whole = -HALF_STEP * reading <= whole - left <= HALF_STEP * reading
         return instant + (whole if is_whole else left)
 
+    def was_read_at(self, instant: float) -> bool:
+        """Return whether the clock was started or read at a virtual time, or later."""
+        return self._instant >= instant
+
     def advance_to(self, count: int) -> None:
         """Make the clock show at least `count` nanoseconds from now on."""
         self._count = max(self._count, count)

@@ -142,16 +142,20 @@ class Clock(Lateness):
         """Return the replacements of the functions that read the time."""
         return clock_and_date_functions(self.read, self.wall, self.uptime)
 
-    def check_deadline(self, when: float) -> None:
+    def check_deadline(self, when: float, *, follows_loop_time: bool) -> None:
         """Warn if a time of the event loop was calculated from `time.monotonic`.
 
-        The uptime starts at an odd fraction of a second. So only such a time is a whole number of
-        milliseconds after the latest uptime, and not after the time of the loop.
+        Such a time is a whole number of milliseconds after the latest uptime. To rule out
+        ``loop.time()``, the uptime of coroutines starts at an odd fraction of a second. That of a
+        block does not; there, `follows_loop_time` tells whether it was read at this instant.
         """
-        if not (self.is_shown and self.uptime.latest <= when < inf):
+        if not (self._has_started and self.uptime.latest <= when < inf):
             return
         is_of_the_uptime = _is_whole_milliseconds(when - self.uptime.latest)
-        if is_of_the_uptime and not _is_whole_milliseconds(when - self._sim.now):
+        is_of_the_loop = _is_whole_milliseconds(when - self._sim.now)
+        if not self.is_shown:
+            is_of_the_loop = follows_loop_time or not self.uptime.was_read_at(self._sim.now)
+        if is_of_the_uptime and not is_of_the_loop:
             self._warn_once(
                 "has set a deadline of the event loop from time.monotonic(), which starts at "
                 "another value than loop.time(). Use loop.time(), or asyncio.run in virtual_time"
@@ -268,7 +272,9 @@ class Clock(Lateness):
 
     def _note_date(self, count: int) -> None:
         HISTORY.note_wall(count)
-        HISTORY.date_readings += not dispatch.is_read_by_a_logger()
+        if self.when_busy is not None or dispatch.is_read_by_a_logger():
+            return  # an unchanged suite expects the present date
+        HISTORY.date_readings += 1
         if self.is_shown and HISTORY.planned is None and caller_computes_a_window():
             self._warn_once(
                 "depends on the time of day at which the simulation starts, so the same seed can "

@@ -14,6 +14,7 @@ import threading
 import time
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
+from itertools import count
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
@@ -63,6 +64,9 @@ LONGEST_COMPUTATION: Final = 20.0
 """Real seconds after which a thread is taken to compute until the clock advances, and so forever.
 It is a third of the time after which the watchdog fails a test."""
 
+TURNS_AT_ONCE: Final = 200_000
+"""The same for threads that keep waking each other; so many turns take about as long."""
+
 _RESOLUTION: Final = 7
 """Decimal places of timeouts. The standard library calculates them from rounded readings."""
 
@@ -71,6 +75,8 @@ _LONG_AGO: Final = 2**24
 therefore passed when a thread returns to real time, instead of lying far ahead."""
 
 _real_now: Final[Callable[[], float]] = partial(real, "monotonic")
+
+_PLACES: Final = count()
 
 _THREADS: Final[list[_Thread]] = []
 """The threads that are on a clock, or still in a wait that began on one; the oldest is first."""
@@ -179,7 +185,7 @@ class RealThreads(Hold):
                 left, self._blocked_for = left - step, self._blocked_for + step
             else:
                 sleeper = min(self._members(), key=lambda thread: thread.deadline)
-                self.give_up(sleeper, "sleeps while code outside of the coroutines waits")
+                self.give_up(sleeper, "sleeps while a process or asyncio.to_thread waits for it")
 
     def time_of_timeouts(self) -> float:
         """Return a time that advances with the real and with the virtual parts of waits."""
@@ -226,11 +232,14 @@ class RealThreads(Hold):
 
     def _give_turns(self) -> None:
         """Let each thread run that can, until none can."""
-        self.last_seen, began = _real_now(), inf
-        while ran := [thread for thread in self._members() if thread.take_turn()]:
-            began = min(began, _real_now())  # the first turns may be many long computations
-            if _real_now() - began > LONGEST_COMPUTATION:
-                self.give_up(ran[0], "exchanges work with other threads without ever sleeping")
+        self.last_seen, turns = _real_now(), 0
+        while thread := next(filter(_Thread.take_turn, self._longest_waiting_first()), None):
+            turns += 1
+            if turns > TURNS_AT_ONCE:
+                self.give_up(thread, "exchanges work with other threads without ever sleeping")
+
+    def _longest_waiting_first(self) -> list[_Thread]:
+        return sorted(self._members(), key=lambda thread: thread.place_in_line)
 
     def _is_unsettled(self) -> bool:
         return any(thread.is_unsettled for thread in self._members())
@@ -269,6 +278,7 @@ class _Thread:
         home: The identifier of the thread that runs this simulation.
         waiting: Its present wait; ``None`` while it runs.
         resumed_at: The real time at which its last wait ended.
+        place_in_line: Orders the threads by the start of their waits, so that locks are fair.
     """
 
     def __init__(self, thread: threading.Thread, owner: RealThreads, home: int) -> None:
@@ -278,6 +288,7 @@ class _Thread:
         self.is_on_the_clock = True
         self.waiting: _Wait | None = None
         self.resumed_at = self._progressed_at = self._released_at = _real_now()
+        self.place_in_line = next(_PLACES)
         self._ident = 0
         self._origin = 0
         self._used = 0.0
@@ -438,6 +449,7 @@ class _Thread:
             real("sleep", 0)
 
     def _wait_for(self, is_ready: Callable[[], bool], seconds: float) -> None:
+        self.place_in_line = next(_PLACES)
         wait = self.waiting = _Wait(is_ready, self.owner.sim.now + seconds)
         self._report_pause()
         self._stay_in(wait)

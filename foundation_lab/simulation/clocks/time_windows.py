@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from types import CodeType
 
 _CONVERSIONS: Final = r"(?:call |\.timestamp )*"  # as in ``int(now.timestamp())``
-_DIVISOR: Final = r"(?!load:10{3,} )load:\S+ (?:\.\w+ )*"  # but not a change of the unit
+_DIVISOR: Final = r"(?!load:10{3,}\b)load:\S+ (?:\.\w+ )*"  # but not a change of the unit
 _WINDOW: Final = rf"{_CONVERSIONS}(?:{_DIVISOR}(?://|/|%)|\.(?:hour|minute|second|weekday)) "
 
 

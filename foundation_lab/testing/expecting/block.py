@@ -282,8 +282,9 @@ class Expectation(Listener):
             raise self._failure(failure)
         self._warn_of_a_stray_event()
         forbids_more = self._guards and self._decisive is None
-        if forbids_more and (reason := self._why_on_another_clock()):
-            warn(f"{self} could not have failed: {reason}")
+        if forbids_more and (reason := self._why_on_another_clock(has_waited=self.within > 0)):
+            doubt = "may have missed events" if self.records else "could not have failed"
+            warn(f"{self} {doubt}: {reason}")
         elif self.passes_on_absence and not self.records:
             period = self._period if self.within == 0 else None
             self._warn_if_vacuous(self._idle, period.why_too_short() if period else None)

@@ -281,8 +281,7 @@ class Capture(Listener):
             period, has_run = self._period, self._sim._runs > 0
             idle = period.why_idle(only_new_work=has_run) if period else None
             self._warn_if_vacuous(
-                idle
-                or (self._why_on_another_clock() if period and period.has_time_passed else None)
+                idle or (period.why_in_real_time(self._wanted) if period else None)
             )
         self._warn_of_a_stray_event()
         if self._consume and (self._missed_events or not self._receives_events):

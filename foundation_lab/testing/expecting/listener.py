@@ -155,11 +155,10 @@ class Listener:
         __tracebackhide__ = True
         warn_if_vacuous(self, Subject(self._sim), self._wanted, idle, short)
 
-    def _why_on_another_clock(self) -> str | None:
+    def _why_on_another_clock(self, *, has_waited: bool = True) -> str | None:
         """Return a reason if the application could not act while the simulation's time passed."""
-        if self._wanted and all(each.pattern.startswith("foundation.") for each in self._wanted):
-            return None  # only simulated components emit these
-        return why_on_another_clock(self._sim, self._older_threads)
+        sim, older = self._sim, self._older_threads
+        return why_on_another_clock(sim, self._wanted, older, has_waited=has_waited)
 
     def _failure(self, message: str) -> AssertionError:
         """Return the error of a failed check, with what threads and other loops did to it."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import math
+import threading
 from functools import partial
 from types import CellType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final
@@ -12,12 +13,14 @@ from foundation_lab.services import Service
 from foundation_lab.simulation.ending.call_watch import is_unstarted
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import STARTING
+from foundation_lab.testing.guarding.other_clocks import why_on_another_clock
 from foundation_lab.testing.guarding.subject import INTRODUCTIONS, is_of_this_package
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.testing.expecting.expected_event import Wanted
 
 DEPTH: Final = 5
 """How many references are followed from a process to a service. The longest usual path has five:
@@ -31,6 +34,7 @@ class Period:
         self._sim = sim
         self._began = (sim._runs, sim.now)
         self._sequence = sim.telemetry.sequence
+        self._threads = set(threading.enumerate())
         self._had_work = sim.peek() < math.inf
         self._unstarted = set(map(id, unstarted(sim)))
         self._under_way = {id(each) for each in sim._living if each._target is not STARTING}
@@ -83,10 +87,11 @@ class Period:
             "Give the time that this work needs, as in within=5"
         )
 
-    @property
-    def has_time_passed(self) -> bool:
-        """Whether the simulation's clock has advanced."""
-        return self._sim.now != self._began[1]
+    def why_in_real_time(self, absent: Iterable[Wanted]) -> str | None:
+        """Return a reason if time has passed, but not for the code that emits some events."""
+        if self._sim.now == self._began[1]:
+            return None
+        return why_on_another_clock(self._sim, absent, self._threads, has_waited=True)
 
     @property
     def _has_events(self) -> bool:

@@ -15,10 +15,11 @@ from foundation_lab.simulation.patching.originals import TOOLS, running_thread
 from foundation_lab.testing.thread_origins import earlier_test_of, is_of_this_test
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
     from types import FrameType
 
     from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.testing.expecting.expected_event import Wanted
 
 _NOT_THE_APPLICATION: Final = TOOLS | {
     *("foundation_lab", "pytest_asyncio", "tornado", "zmq", "IPython"),
@@ -30,22 +31,30 @@ _SERVING: Final = frozenset({"concurrent", "anyio", "asyncio", "socketserver"})
 """Packages whose threads work for any caller, and so for any test."""
 
 
-def why_on_another_clock(sim: Simulation, older: set[threading.Thread]) -> str | None:
+def why_on_another_clock(
+    sim: Simulation, wanted: Iterable[Wanted], older: set[threading.Thread], *, has_waited: bool
+) -> str | None:
     """Return a reason if the application has unfinished work in real time.
 
     Args:
         sim: The watched simulation.
+        wanted: The events that the check is about; a condition has none.
         older: The threads that existed before the check.
+        has_waited: Whether the check covers a span of time. If not, only its own threads matter.
     """
+    if {each.pattern.partition(".")[0] for each in wanted} == {"foundation"}:
+        return None  # only simulated components emit these
     asyncio: Any = sys.modules.get("asyncio")
     loop = None if asyncio is None else asyncio._get_running_loop()
     is_another = loop is not None and getattr(loop, "sim", None) is not sim
-    if is_another and (work := next(_work_of(loop), None)):
+    if has_waited and is_another and (work := next(_work_of(loop), None)):
         return (
             f"{work} waits on another event loop, where the simulation's time does not pass. Let "
             "the test take the fixture 'virtual_time', and write 'async with'"
         )
     for thread, frames in _real_threads(sim):
+        if thread in older and not has_waited:
+            continue
         loops = (each.f_locals.get("self") for each in frames if _runs_a_loop(each))
         if work := next((work for loop in loops for work in _work_of(loop)), None):
             return (
@@ -99,9 +108,11 @@ def _work_of(loop: Any) -> Iterator[str]:
     """Yield the application's tasks and timers on a loop, except for the caller's own task."""
     asyncio: Any = sys.modules["asyncio"]
     own = asyncio.current_task() if loop is asyncio._get_running_loop() else None
-    for task in sorted(asyncio.all_tasks(loop) - {own}, key=lambda each: each.get_name()):
-        frame = getattr(task.get_coro(), "cr_frame", None)
-        if frame is None or frame.f_code.co_qualname.startswith("TestRunner."):  # anyio's plugin
+    frames = [
+        getattr(each.get_coro(), "cr_frame", None) for each in asyncio.all_tasks(loop) - {own}
+    ]
+    for frame in sorted(filter(None, frames), key=_users_code_first):
+        if frame.f_code.co_qualname.startswith("TestRunner."):  # of anyio's plugin for pytest
             continue
         if _package(frame) not in _NOT_THE_APPLICATION:
             yield f"the task {frame.f_code.co_qualname.rpartition('<locals>.')[2]}()"
@@ -111,6 +122,10 @@ def _work_of(loop: Any) -> Iterator[str]:
         is_an_emit = module == "foundation_lab.telemetry.application"
         if is_an_emit or module.partition(".")[0] not in _NOT_THE_APPLICATION | _SERVING:
             yield f"the callback {getattr(function, '__name__', function)}()"
+
+
+def _users_code_first(frame: FrameType) -> tuple[bool, str]:
+    return _package(frame) in _SERVING, frame.f_code.co_qualname
 
 
 def _runs_a_loop(frame: FrameType) -> bool:

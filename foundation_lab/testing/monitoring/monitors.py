@@ -294,6 +294,8 @@ class Monitor:
         for machine in self._machines:
             if machine.verdict(end).holds:
                 short = machine.why_too_short(end)
+                if short is None and self._period is not None:
+                    short = self._period.why_in_real_time(machine.absent())
                 warn_if_vacuous(f"'{machine}'", subject, machine.absent(), idle, short)
 
     def _verdicts(self) -> list[Verdict]:

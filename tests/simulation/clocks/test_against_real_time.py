@@ -161,7 +161,15 @@ def by_run_async_in_virtual_time(main):
         return sim.run_async(main)
 
 
-WAYS = [by_run_async, in_a_task, step_by_step, in_a_mailbox, in_a_runner, in_virtual_time, by_run_async_in_virtual_time]
+WAYS = [
+    by_run_async,
+    in_a_task,
+    step_by_step,
+    in_a_mailbox,
+    in_a_runner,
+    in_virtual_time,
+    by_run_async_in_virtual_time,
+]
 
 
 @cache

@@ -7,15 +7,20 @@ import threading
 import time
 import warnings
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 
 import pytest
 
 from foundation_lab import Simulation, Workers
 from foundation_lab.agents import Network
-from foundation_lab.simulation.asyncio_loop import clock
+from foundation_lab.simulation.clocks import clock, start_times
 from foundation_lab.testing import virtual_time
 
 HOUR = 3600
+
+
+def set_uptime(monkeypatch, nanoseconds):
+    monkeypatch.setattr(start_times, "present", lambda: start_times.Times(0, nanoseconds))
 
 
 async def elapsed_in_an_hour(timer=time.monotonic):  # bound early, as in `TTLCache`
@@ -63,7 +68,7 @@ def test_differences_do_not_depend_on_the_uptime(monkeypatch):
 
     seen = set()
     for uptime in (12_345_678_901, 9_876_543_210_987_654):
-        monkeypatch.setitem(clock.CLOCKS, "monotonic_ns", lambda uptime=uptime: uptime)
+        set_uptime(monkeypatch, uptime)
         seen.add(Simulation().run_async(differences()))
     assert len(seen) == 1
 
@@ -99,15 +104,12 @@ def test_task_sees_the_clock_in_single_steps():
     assert task.result() == HOUR
 
 
-def test_other_threads_and_progress_keep_real_time(monkeypatch):
+def test_progress_keeps_real_time(monkeypatch):
     monkeypatch.setattr("foundation_lab.simulation.kernel.run_loop.PROGRESS_EVERY", 1)
     sim, seen = Simulation(), []
 
     async def main():
         await asyncio.sleep(HOUR)
-        thread = threading.Thread(target=lambda: seen.append(time.monotonic()))
-        thread.start()
-        thread.join()
 
     sim.task(main())
     sim.run(progress=lambda now: seen.append(time.monotonic()))
@@ -204,21 +206,24 @@ def test_blocking_sleep_of_a_process_warns():
         sim.run(sim.process(process()))
 
 
-def test_real_uptime_in_a_worker_warns():
+@pytest.mark.parametrize("timer", [time.monotonic, time.time, dt.datetime.now])
+def test_real_clock_in_a_worker_warns(timer):
     sim = Simulation()
     sim.event_loop(executor=Workers())
     with pytest.warns(RuntimeWarning, match="real thread of the executor.*virtual_time"):
-        sim.run_async(asyncio.to_thread(lambda: time.monotonic()))  # noqa: PLW0108  (a line of user code)
+        sim.run_async(asyncio.to_thread(lambda: timer()))  # noqa: PLW0108  (a line of user code)
 
 
-def test_only_a_deadline_from_the_other_clock_warns():
+@pytest.mark.parametrize("block", [nullcontext, virtual_time])
+def test_only_a_deadline_from_the_other_clock_warns(block):
     async def main(now):
         time.monotonic()
         asyncio.get_running_loop().call_at(now() + 10**8, print)
 
-    Simulation().run_async(main(lambda: asyncio.get_running_loop().time()))
-    with pytest.warns(RuntimeWarning, match=r"Use loop.time\(\)"):
-        Simulation().run_async(main(time.monotonic))
+    with block(Simulation()) as sim:
+        sim.run_async(main(lambda: asyncio.get_running_loop().time()))
+    with block(Simulation()) as sim, pytest.warns(RuntimeWarning, match=r"Use loop.time\(\)"):
+        sim.run_async(main(time.monotonic))
 
 
 def test_model_without_coroutines_loads_no_patches():
@@ -299,7 +304,7 @@ def test_clock_may_be_read_up_to_the_limit_in_each_callback(monkeypatch):
 
 @pytest.mark.parametrize("ticks", [1024, 1025])
 def test_deadline_from_an_uptime_of_whole_seconds_warns_too(monkeypatch, ticks):
-    monkeypatch.setitem(clock.CLOCKS, "monotonic_ns", lambda: ticks * 10**9 // 512)
+    set_uptime(monkeypatch, ticks * 10**9 // 512)
 
     async def main():
         asyncio.get_running_loop().call_at(time.monotonic() + 0.001, print).cancel()
@@ -309,7 +314,7 @@ def test_deadline_from_an_uptime_of_whole_seconds_warns_too(monkeypatch, ticks):
 
 
 def test_later_deadline_of_the_loop_is_not_taken_for_one_of_the_uptime(monkeypatch):
-    monkeypatch.setitem(clock.CLOCKS, "monotonic_ns", lambda: 1)
+    set_uptime(monkeypatch, 1)
 
     async def main():
         asyncio.get_running_loop().call_at(time.monotonic() + 1.0004, print).cancel()
@@ -343,3 +348,27 @@ def test_hundred_thousand_readings_at_one_instant_are_no_busy_wait_yet():
 
     with pytest.warns(RuntimeWarning, match="has read the clock 100,000 times"):
         assert Simulation().run_async(main()) == 3
+
+
+def test_sleep_of_no_length_takes_no_real_time(monkeypatch):
+    really_slept = []
+    monkeypatch.setitem(clock.CLOCKS, "sleep", really_slept.append)
+
+    async def main():
+        time.sleep(0)  # noqa: ASYNC251  (the subject)
+
+    Simulation().run_async(main())
+    assert really_slept == [0]  # which only lets real threads run
+
+
+@pytest.mark.parametrize("threads", [True, False])
+def test_run_async_in_virtual_time_runs_a_function_that_sleeps(threads):
+    with virtual_time(Simulation(), threads=threads) as sim:
+        sim.run_async(asyncio.to_thread(time.sleep, 3))
+    assert sim.now == 3
+
+
+def test_sleep_itself_may_be_passed_to_a_thread():
+    sim = Simulation()
+    sim.run_async(asyncio.to_thread(time.sleep, 3))
+    assert sim.now == 3

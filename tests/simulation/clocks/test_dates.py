@@ -30,7 +30,12 @@ def today():
     return dt.datetime.now(dt.UTC).date().isoformat()
 
 
-@pytest.mark.parametrize("travel", [time_machine.travel, freeze_time])
+def freeze(date, tick):
+    """Keep freezegun from searching all modules, which would load each of their lazy names."""
+    return freeze_time(date, tick=tick, ignore=[name for name in sys.modules if "." not in name])
+
+
+@pytest.mark.parametrize("travel", [time_machine.travel, freeze])
 @pytest.mark.parametrize(("tick", "days"), [(True, [1, 2, 3, 3]), (False, [1, 1, 1, 1])])
 def test_date_that_a_test_has_set_continues_in_its_runs(travel, tick, days):
     Simulation().run_async(after(100 * DAY, today))
@@ -71,6 +76,7 @@ def window_of_a_variable(length=60):
         lambda: dt.datetime.now(dt.UTC).hour,
         window_of_a_variable,
     ],
+    ids=["quotient", "remainder", "attribute", "hour", "variable"],
 )
 def test_window_of_the_date_warns_unless_the_start_is_given(read):
     Simulation(start=NOON).run_async(after(1, read))
@@ -86,6 +92,7 @@ def test_window_of_the_date_warns_unless_the_start_is_given(read):
         lambda: time.time_ns() / 1e9,
         partial(logging.makeLogRecord, {}),
     ],
+    ids=["difference", "milliseconds", "seconds", "logger"],
 )
 def test_other_uses_of_the_date_do_not_warn(read, recwarn):
     Simulation().run_async(after(1, read))
@@ -97,20 +104,21 @@ def test_deadline_that_a_test_sets_before_its_run_holds_after_other_tests_and_se
         """
         import asyncio, time, pytest
 
-        SEEN = {time.time: [], time.monotonic: []}
+        SEEN = {"time": [], "monotonic": []}
 
         @pytest.mark.lab(seeds=2)
-        @pytest.mark.parametrize("timer", [*SEEN, *SEEN], ids="abcd")
-        def test_it(sim, timer):
+        @pytest.mark.parametrize("name", [*SEEN, *SEEN], ids="abcd")
+        def test_it(sim, name):
+            timer = getattr(time, name)
             deadline = timer() + 900
 
             async def main():
-                assert max(SEEN[timer], default=0) <= timer() < deadline
+                assert max(SEEN[name], default=0) <= timer() < deadline
                 await asyncio.sleep(3600)
-                SEEN[timer].append(timer())
+                SEEN[name].append(timer())
 
             sim.run_async(main())
-            assert timer() < deadline < SEEN[timer][-1]
+            assert timer() < deadline < SEEN[name][-1]
         """
     )
     run_pytest(pytester).assert_outcomes(passed=4)

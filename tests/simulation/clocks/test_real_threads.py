@@ -214,7 +214,9 @@ def test_run_leaves_no_patches():
 
 
 @pytest.mark.parametrize(
-    "program", [lambda: started(int).join(), lambda: asyncio.run(asyncio.to_thread(time.sleep, 1))]
+    "program",
+    [lambda: started(int).join(), lambda: asyncio.run(asyncio.to_thread(time.sleep, 1))],
+    ids=["thread", "executor"],
 )
 def test_virtual_time_without_greenlet_names_the_extra(program):
     with (

@@ -2,6 +2,7 @@
 
 # lab: allow-sleep-in-file every sleep is on the virtual clock
 
+import asyncio
 import datetime as dt
 import time
 
@@ -9,8 +10,8 @@ import pytest
 
 from foundation_lab import Simulation
 from foundation_lab.errors import LivelockError
+from foundation_lab.simulation.clocks import start_times
 from foundation_lab.testing import virtual_time
-from foundation_lab.virtual_runtime.clocks import readings
 
 SECOND = 10**9
 TWELVE_DAYS = 2**20
@@ -20,9 +21,7 @@ TWELVE_DAYS = 2**20
 def machine(monkeypatch):
     """The real clocks of a process in which no simulation has run, in nanoseconds."""
     clocks = {"time_ns": 5000 * SECOND + 1, "monotonic_ns": 0, "perf_counter_ns": 0}
-    monkeypatch.setattr(readings, "real", clocks.__getitem__)
-    monkeypatch.setattr(readings, "_seen", {"wall": 0, "uptime": 0})
-    monkeypatch.setattr(readings, "_noted", {"uptime": 0})
+    monkeypatch.setattr(start_times, "real", clocks.__getitem__)
     return clocks
 
 
@@ -79,37 +78,54 @@ def test_later_block_of_a_simulation_keeps_its_lateness_but_has_its_own_read_cos
     assert first_readings(sim=sim, start=0, read_cost=0) == (2, 1002)
 
 
-@pytest.mark.parametrize(("reached", "then"), [(TWELVE_DAYS, TWELVE_DAYS), (TWELVE_DAYS + 1, 1000)])
-def test_uptime_starts_again_after_twelve_days(reached, then):
-    first_readings(sleep=reached - 1000)
-    assert first_readings()[1] == then
+def test_uptime_continues_after_years_and_timeouts_stay_exact():
+    async def time_out():
+        deadline = time.monotonic() + 0.7
+        for _ in range(3):
+            await asyncio.sleep(0.1)
+            time.monotonic()
+        async with asyncio.timeout_at(deadline):
+            await asyncio.sleep(1)
+
+    first_readings(sleep=10**8)
+    assert first_readings()[1] == 10**8 + 1000
+    with virtual_time(Simulation()) as sim, pytest.raises(TimeoutError):
+        asyncio.run(time_out())
+    assert sim.now == pytest.approx(0.7, abs=1e-12)
+
+
+def test_clocks_go_back_with_a_warning_after_centuries():
+    first_readings(sleep=10**10)
+    with pytest.warns(RuntimeWarning, match="go back to the present"):
+        assert first_readings() == (5001, 1000)
+
+
+def test_coroutines_that_read_no_clock_do_not_move_later_starts():
+    Simulation().run_async(asyncio.sleep(3600))
+    assert first_readings() == (5001, 1000)
 
 
 @pytest.mark.parametrize("clock", ["monotonic_ns", "perf_counter_ns"])
-def test_uptime_of_a_suite_is_never_below_the_real_one(machine, clock):
+def test_uptime_is_never_below_the_real_one(machine, clock):
     real = 5 * TWELVE_DAYS
     machine[clock] = real * SECOND - 1
-    readings.continue_real_uptime()
     assert first_readings(sleep=60)[1] == real
-    readings.continue_real_uptime()
     assert first_readings(sleep=TWELVE_DAYS)[1] == real + 60
-    assert first_readings()[1] == real
 
 
 def test_repeated_runs_start_alike_and_later_ones_continue_after_the_longest(machine):
     first_readings(sleep=600)
-    with readings.same_start(None) as wall:
+    with start_times.same_start(None) as wall:
         assert (wall, first_readings(sleep=900)) == (5001 * SECOND, (5001, 1000))
     machine["time_ns"] += 30 * SECOND
-    with readings.same_start(wall) as again:
+    with start_times.same_start(wall) as again:
         assert (again, first_readings(sleep=10)) == (wall, (5001, 1000))
     assert first_readings() == (5901, 1900)
 
 
 def test_more_than_100_000_reads_at_one_instant_are_a_busy_wait():
-    sim = Simulation()
-    clock = readings.clocks_of(sim, 0, 0).clock
-    for _ in range(100_000):
-        clock.read()
-    with pytest.raises(LivelockError, match="100,000 times"):
-        clock.read()
+    with virtual_time(Simulation()):
+        for _ in range(100_000):
+            time.monotonic()
+        with pytest.raises(LivelockError, match="100,000 times"):
+            time.monotonic()

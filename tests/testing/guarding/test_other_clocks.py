@@ -60,6 +60,7 @@ def application_in_a_thread():
         lambda loop: loop.create_task(charge_later()),
         lambda loop: loop.call_later(500, telemetry.emit, EVENT),
     ],
+    ids=["task", "timer"],
 )
 def test_check_in_a_coroutine_of_a_real_loop_warns_if_work_waits_there(check, start):
     async def test():

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from foundation_lab.simulation.clocks import start_times
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.testing import virtual_time
-from foundation_lab.virtual_runtime.clocks import readings as clock_readings
 from tests.testing.inner import run_pytest
 
 if TYPE_CHECKING:
@@ -260,11 +260,9 @@ def test_clocks_start_after_times_stored_by_modules(
     monkeypatch: pytest.MonkeyPatch,
     uptime: float,
 ) -> None:
-    for noted in ("_seen", "_noted"):  # they outlive a run
-        monkeypatch.setattr(clock_readings, noted, {"wall": 0, "uptime": 0})
     shown = {"monotonic": uptime, "perf_counter": uptime, "monotonic_ns": int(uptime * 1e9)}
     readings = {"time_ns": time.time_ns()}
-    monkeypatch.setattr(clock_readings, "real", lambda name: readings.get(name, int(uptime * 1e9)))
+    monkeypatch.setattr(start_times, "real", lambda name: readings.get(name, int(uptime * 1e9)))
     pytester.makepyfile(
         f"""
         import asyncio
