@@ -38,7 +38,7 @@ MOVED: Final = {
     "reporting.summary": "summary",
     "reporting.units": "formatting",
     "simulation.active_queue_management": "simulation.queues.shedding",
-    "simulation.asyncio_loop.clock": "simulation.clocks.clock",
+    "simulation.asyncio_loop.clock": "simulation.asyncio_loop.clocks.clock",
     "simulation.distributions": "distributions",
     "simulation.events": "simulation.kernel.events",
     "simulation.faults": "faults",
@@ -51,7 +51,7 @@ MOVED: Final = {
     "simulation.workload": "workloads.workload",
     "virtual_runtime.clocks.c_functions": "simulation.patching.c_functions",
     "virtual_runtime.clocks.dispatch": "simulation.patching.dispatch",
-    "virtual_runtime.clocks.readings": "simulation.clocks.start_times",
+    "virtual_runtime.clocks.readings": "simulation.asyncio_loop.clocks.start_times",
     "virtual_runtime.originals": "simulation.patching.originals",
     "virtual_runtime.patches": "simulation.patching.patches",
 }

@@ -72,7 +72,7 @@ def ctrl_c_is_heard() -> Iterator[None]:
 @pytest.fixture(autouse=True)
 def clocks_start_at_the_present() -> None:
     """Forget the times that earlier tests have shown, so that no test depends on their order."""
-    if start_times := sys.modules.get("foundation_lab.simulation.clocks.start_times"):
+    if start_times := sys.modules.get("foundation_lab.simulation.asyncio_loop.clocks.start_times"):
         start_times.HISTORY.shown = start_times.Times()
 
 

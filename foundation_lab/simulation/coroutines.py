@@ -31,10 +31,10 @@ from foundation_lab.simulation.kernel.process import ABANDONED
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator, Iterator
 
+    from foundation_lab.simulation.asyncio_loop.clocks.clock import Clock
     from foundation_lab.simulation.asyncio_loop.executor import Inline
     from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
     from foundation_lab.simulation.asyncio_loop.poller import Poller
-    from foundation_lab.simulation.clocks.clock import Clock
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
     from foundation_lab.simulation.kernel.waiting import Blocked

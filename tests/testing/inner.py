@@ -11,7 +11,7 @@ from unittest import mock
 
 # An inner run unloads modules that it imported first, and numpy cannot be imported twice.
 import foundation_lab.recording.recording
-import foundation_lab.simulation.clocks.preparation
+import foundation_lab.simulation.asyncio_loop.clocks.preparation
 import foundation_lab.simulation.engine  # noqa: F401
 from foundation_lab.testing import plugin
 

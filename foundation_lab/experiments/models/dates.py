@@ -8,20 +8,24 @@ from __future__ import annotations
 
 import inspect
 import sys
+from collections import deque
 from contextlib import nullcontext, suppress
+from dataclasses import dataclass
 from functools import partial
+from operator import attrgetter
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.errors import warn
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from contextlib import AbstractContextManager
 
-DEPENDS_ON_THE_DATE: Final = (
-    "{name} reads the date, and gave other events with the same seed. Clocks never go back, so "
-    "each run starts on a later day. Fix the date with Simulation(start=datetime(2030, 1, 1, "
-    "tzinfo=UTC)), and create caches and rate limiters inside the function"
-)
+    from foundation_lab.experiments.models.function import FunctionSource
+
+_DATED_RUNS: Final[deque[_DatedRun]] = deque(maxlen=32)
+"""The latest runs that have read the date; few are kept, since each keeps its arguments alive."""
 
 _NAMES_OF_COROUTINES: Final = frozenset({"asyncio", "run_async", "event_loop", "virtual_time"})
 
@@ -33,15 +37,55 @@ def at_a_fixed_time_of_day(*model: object) -> AbstractContextManager[None]:
     """
     if not _has_coroutines(model):
         return nullcontext()
-    from foundation_lab.simulation.clocks.preparation import clocks_of_a_model  # noqa: PLC0415  (heavy)
+    from foundation_lab.simulation.asyncio_loop.clocks.preparation import clocks_of_a_model  # noqa: PLC0415  (heavy)
 
     return clocks_of_a_model()
 
 
 def date_readings() -> int:
     """Return how often code other than loggers has read a virtual date that `start` did not fix."""
-    start_times = sys.modules.get("foundation_lab.simulation.clocks.start_times")
+    start_times = sys.modules.get("foundation_lab.simulation.asyncio_loop.clocks.start_times")
     return 0 if start_times is None else int(start_times.HISTORY.date_readings)
+
+
+def compare_with_earlier_run(model: FunctionSource, digest: str) -> None:
+    """Note a complete run that has read the date; warn if the same call gave another one."""
+    earlier = _earlier_run(model)
+    if earlier is None:
+        _DATED_RUNS.append(_DatedRun(model, digest))
+        return
+    earlier.was_repeated = True
+    if earlier.digest != digest and not earlier.has_warned:
+        earlier.has_warned = True
+        warn(
+            f"{model.name} reads the date, and gave other events with the same seed. Clocks never "
+            "go back, so each run starts at a later date. Fix it with Simulation(start=datetime("
+            "2030, 1, 1, tzinfo=UTC)), and create caches and rate limiters inside the function",
+            RuntimeWarning,
+        )
+
+
+def may_depend_on_the_date(model: FunctionSource) -> bool:
+    """Return whether a run has read the date, and no repeat has shown yet whether that matters."""
+    earlier = _earlier_run(model)
+    return earlier is not None and not earlier.was_repeated
+
+
+@dataclass
+class _DatedRun:
+    model: FunctionSource
+    digest: str
+    was_repeated: bool = False
+    has_warned: bool = False
+
+
+def _earlier_run(model: FunctionSource) -> _DatedRun | None:
+    call_of = attrgetter("function", "seed", "until", "arguments")
+    for run in _DATED_RUNS:
+        with suppress(ValueError, TypeError):  # arrays and dataframes cannot be compared like this
+            if call_of(run.model) == call_of(model) and not run.model.edits():
+                return run
+    return None
 
 
 def _has_coroutines(model: tuple[object, ...]) -> bool:

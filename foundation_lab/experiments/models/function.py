@@ -20,7 +20,7 @@ import simpy
 from foundation_lab.errors import EventsNotKept, SimulationFailed
 from foundation_lab.experiments.failures import UnusableModel, WithDefects
 from foundation_lab.experiments.layout import Layout
-from foundation_lab.experiments.models import parameters
+from foundation_lab.experiments.models import dates, parameters
 from foundation_lab.experiments.models.edits import Definition, has_recordings
 from foundation_lab.experiments.reuse.fingerprint import package_of
 from foundation_lab.experiments.running.seeding import seeded
@@ -225,22 +225,30 @@ class FunctionSource:
         **watching: Any,
     ) -> tuple[Any, str | None]:
         """Return the recording, aggregates or numbers of a run, and its `obstacle`."""
-        model = self.function, self.arguments
+        model, date_readings = (self.function, self.arguments), dates.date_readings()
         try:
             with calling(model, purpose, package_of(self.function)) as call:
                 result, obstacle = self._run(
                     prepare, self.until if end is None else end, **watching
                 )
-                return _concluded(result, call), obstacle
+                result = _concluded(result, call)
         finally:
             if self.definition is not None:
                 self.definition.settle()
+        is_unchanged = purpose == "run" or (purpose == "repeat" and prepare is None)
+        is_complete = isinstance(result, Recording) and result.facts.status == "complete"
+        if is_unchanged and is_complete and end is None and dates.date_readings() > date_readings:
+            dates.compare_with_earlier_run(self, result.digest)
+        return result, obstacle
 
     def _run(
         self, prepare: Callable[[Simulation], object] | None, end: float | None, **watching: Any
     ) -> tuple[Any, str | None]:
         obstacle: str | None = f"{self.name} runs its simulation itself, instead of returning it"
-        with seeded(self._seed_of_generators()):
+        with (
+            dates.at_a_fixed_time_of_day(self.function, *self.arguments.values()),
+            seeded(self._seed_of_generators()),
+        ):
             returned = self._call()
             if isinstance(returned, Simulation):
                 if not returned._runs:

@@ -8,12 +8,14 @@ first use.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from os import PathLike
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 import simpy
 
-from foundation_lab.errors import InvalidRecording, warn
+from foundation_lab.errors import InvalidRecording, SimulationFailed, warn
+from foundation_lab.experiments.models.dates import may_depend_on_the_date
 from foundation_lab.experiments.models.function import FunctionSource
 from foundation_lab.experiments.settings import printable
 from foundation_lab.output.ownership import MANIFEST
@@ -113,10 +115,16 @@ def source_of(
 def repeatable(recording: Recording) -> Repeatable:
     """Return the model of a recording; unlike `model_of`, also the scenario of a stored one.
 
+    A run that has read the date is repeated once, which warns if its repeats cannot equal it.
+
     Raises:
         InvalidRecording: The model is not known; the message says why, and gives a remedy.
     """
-    return _recorded_model(recording)
+    model = _recorded_model(recording)
+    if isinstance(model, FunctionSource) and may_depend_on_the_date(model):
+        with suppress(SimulationFailed):  # the caller's own repeat reports that
+            model.repeat()
+    return model
 
 
 def warn_of_edits(model: Repeatable) -> None:

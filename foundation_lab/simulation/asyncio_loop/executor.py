@@ -17,9 +17,9 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.quantities import seconds
+from foundation_lab.simulation.asyncio_loop.clocks import real_threads, thread_waits
 from foundation_lab.simulation.asyncio_loop.poller import PollEntry, poller_of
 from foundation_lab.simulation.asyncio_loop.tasks import Future, settle
-from foundation_lab.simulation.clocks import real_threads, thread_waits
 from foundation_lab.simulation.kernel.events import GONE
 from foundation_lab.simulation.patching.dispatch import call_for_the_application
 

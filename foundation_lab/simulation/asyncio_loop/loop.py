@@ -44,6 +44,8 @@ from foundation_lab.simulation.asyncio_loop.blocking import (
     resume_running_loop,
     suspend_running_loop,
 )
+from foundation_lab.simulation.asyncio_loop.clocks.clock import READS_AT_ONCE, clock_of
+from foundation_lab.simulation.asyncio_loop.clocks.real_threads import waits_for_its_turn
 from foundation_lab.simulation.asyncio_loop.executor import (
     POLL,
     ClockHold,
@@ -74,8 +76,6 @@ from foundation_lab.simulation.asyncio_loop.tasks import (
     cancel_unless_done,
     line_of_task,
 )
-from foundation_lab.simulation.clocks.clock import READS_AT_ONCE, clock_of
-from foundation_lab.simulation.clocks.real_threads import waits_for_its_turn
 from foundation_lab.simulation.kernel.events import GONE, Event
 from foundation_lab.simulation.kernel.run_loop import process_until_stopped
 from foundation_lab.simulation.kernel.waiting import Wait
@@ -99,6 +99,7 @@ NO_TLS: Final = "hosts of the simulation have no TLS: leave ssl out, or use http
 
 _new_task: Final[Any] = asyncio.Task.__new__
 _start_task: Final[Any] = asyncio.Task.__init__
+_CHECK_OF_A_DEADLINE: Final = asyncio.Timeout.reschedule.__code__  # it reads the time, too
 
 DESTROYED = "Task was destroyed but it is pending!"
 """What asyncio reports when a task that waits is garbage-collected."""
@@ -322,7 +323,8 @@ class VirtualLoop(_Loop):
             LivelockError: One callback reads the clock too often; the message names its line.
         """
         self.clock.count_reading(self.reads_at_once)
-        self._read_at = self.sim._now
+        if self.clock.is_shown or sys._getframe(1).f_code is not _CHECK_OF_A_DEADLINE:
+            self._read_at = self.sim._now
         lateness = self._lateness
         lateness.late += lateness.cost
         return self._reading.seconds(self.sim._now + lateness.late)

@@ -74,10 +74,10 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
 
 def _clocks_of(item: pytest.Item) -> AbstractContextManager[None]:
     """Return the block in which a test's own code is as far ahead as its simulation will be."""
-    has_shown_a_time = "foundation_lab.simulation.clocks.clock" in sys.modules
+    has_shown_a_time = "foundation_lab.simulation.asyncio_loop.clocks.clock" in sys.modules
     if not has_shown_a_time or uses_our_fixture(item, "virtual_time"):
         return nullcontext()
-    from foundation_lab.simulation.clocks.preparation import clocks_of_a_test  # noqa: PLC0415  (heavy)
+    from foundation_lab.simulation.asyncio_loop.clocks.preparation import clocks_of_a_test  # noqa: PLC0415  (heavy)
 
     return clocks_of_a_test()
 

@@ -116,7 +116,7 @@ def set_up_again(item: Any, plan: Plan) -> Round | None:
 
 def run_on(bench: Bench, item: Any, nextitem: Any, *, is_compared: bool = True) -> Round:
     """Run a test once on a bench, without reporting it."""
-    from foundation_lab.simulation.clocks.start_times import same_start  # noqa: PLC0415  (heavy)
+    from foundation_lab.simulation.asyncio_loop.clocks.start_times import same_start  # noqa: PLC0415  (heavy)
     from foundation_lab.testing.expecting.pending import gathering  # noqa: PLC0415  (as the others)
 
     item.stash[BENCH] = bench

@@ -7,8 +7,8 @@ import warnings
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.simulation.asyncio_loop.clocks.clock import READS_AT_ONCE, clock_of
 from foundation_lab.simulation.asyncio_loop.readings import Exact, Reading
-from foundation_lab.simulation.clocks.clock import READS_AT_ONCE, clock_of
 from foundation_lab.simulation.patching.dispatch import dispatched
 from foundation_lab.simulation.patching.patches import replaced
 from foundation_lab.simulation.patching.time_functions import clock_functions

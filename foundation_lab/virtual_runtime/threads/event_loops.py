@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from concurrent.futures import Executor
     from contextlib import AbstractContextManager
 
-    from foundation_lab.simulation.clocks.clock import Clock
+    from foundation_lab.simulation.asyncio_loop.clocks.clock import Clock
     from foundation_lab.simulation.engine import Simulation
 
 OF_ANOTHER_TEST: Final = (

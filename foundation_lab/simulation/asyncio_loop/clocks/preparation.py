@@ -9,9 +9,14 @@ from __future__ import annotations
 from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.simulation.asyncio_loop.clocks.clock import READS_AT_ONCE
+from foundation_lab.simulation.asyncio_loop.clocks.start_times import (
+    HISTORY,
+    Times,
+    present,
+    rounded_up,
+)
 from foundation_lab.simulation.asyncio_loop.readings import SECOND, Reading
-from foundation_lab.simulation.clocks.clock import READS_AT_ONCE
-from foundation_lab.simulation.clocks.start_times import HISTORY, Times, present, rounded_up
 from foundation_lab.simulation.patching import dispatch
 from foundation_lab.simulation.patching.patches import replaced
 from foundation_lab.simulation.patching.time_functions import clock_and_date_functions

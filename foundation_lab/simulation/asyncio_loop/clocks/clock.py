@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from foundation_lab.errors import LivelockError, warn
 from foundation_lab.simulation.asyncio_loop.blocking import block_the_loop, can_block_the_loop
+from foundation_lab.simulation.asyncio_loop.clocks.real_threads import RealThreads
+from foundation_lab.simulation.asyncio_loop.clocks.start_times import HISTORY, UPTIME, rounded_up
+from foundation_lab.simulation.asyncio_loop.clocks.time_windows import caller_computes_a_window
 from foundation_lab.simulation.asyncio_loop.readings import SECOND, Lateness, Reading, Uptime
 from foundation_lab.simulation.asyncio_loop.tasks import calling_line
-from foundation_lab.simulation.clocks.real_threads import RealThreads
-from foundation_lab.simulation.clocks.start_times import HISTORY, UPTIME, rounded_up
-from foundation_lab.simulation.clocks.time_windows import caller_computes_a_window
 from foundation_lab.simulation.patching import dispatch
 from foundation_lab.simulation.patching.originals import CLOCKS
 from foundation_lab.simulation.patching.patches import replaced

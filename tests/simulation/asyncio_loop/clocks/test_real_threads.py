@@ -12,7 +12,7 @@ from unittest import mock
 import pytest
 
 from foundation_lab import Simulation
-from foundation_lab.simulation.clocks import real_threads
+from foundation_lab.simulation.asyncio_loop.clocks import real_threads
 from foundation_lab.testing import virtual_time
 
 HOUR = 3600

@@ -21,17 +21,17 @@ from typing import TYPE_CHECKING, Any, Final
 from foundation_lab.errors import warn
 from foundation_lab.instants import reached
 from foundation_lab.simulation.asyncio_loop.blocking import block_the_loop, can_block_the_loop
+from foundation_lab.simulation.asyncio_loop.clocks.thread_waits import (
+    PARTICIPANTS,
+    watched_starts,
+    watched_waits,
+)
 from foundation_lab.simulation.asyncio_loop.poller import (
     PATIENCE,
     STANDSTILL,
     Hold,
     Watch,
     poller_of,
-)
-from foundation_lab.simulation.clocks.thread_waits import (
-    PARTICIPANTS,
-    watched_starts,
-    watched_waits,
 )
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.patching.dispatch import (
@@ -47,7 +47,7 @@ from foundation_lab.simulation.patching.time_functions import length_of_sleep
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from foundation_lab.simulation.clocks.clock import Clock
+    from foundation_lab.simulation.asyncio_loop.clocks.clock import Clock
     from foundation_lab.simulation.engine import Simulation
 
 LOOK: Final = 0.02
@@ -216,7 +216,7 @@ class RealThreads(Hold):
             loop, has_events = self.sim._coroutines.loop, self.sim.peek() < inf
             goes_on = has_events or (loop is not None and bool(loop.pending_tasks()))
             self._set_timer(self._next_deadline(of_daemons=goes_on))
-            self._give_up_on_stuck_threads(is_urgent=self.sim.now < self.sim.peek() < inf)
+            self._give_up_on_stuck_threads(is_urgent=self.sim.peek() < inf and not self.sim._ready)
         if not self._members():
             self._stop_watching()
 
@@ -251,7 +251,7 @@ class RealThreads(Hold):
                 continue
             if thread.quiet_for() > (STANDSTILL if is_urgent else PATIENCE):
                 self.give_up(thread, "waits for a socket, a process or C code")
-            elif is_urgent and _real_now() - thread.resumed_at > LONGEST_COMPUTATION:
+            elif is_urgent and thread.running_for() > LONGEST_COMPUTATION:
                 self.give_up(thread, f"has computed for {LONGEST_COMPUTATION:g} s without waiting")
 
 
@@ -277,7 +277,6 @@ class _Thread:
         owner: The threads of the simulation on whose clock it is, or was last.
         home: The identifier of the thread that runs this simulation.
         waiting: Its present wait; ``None`` while it runs.
-        resumed_at: The real time at which its last wait ended.
         place_in_line: Orders the threads by the start of their waits, so that locks are fair.
     """
 
@@ -287,7 +286,7 @@ class _Thread:
         self.home = home
         self.is_on_the_clock = True
         self.waiting: _Wait | None = None
-        self.resumed_at = self._progressed_at = self._released_at = _real_now()
+        self._resumed_at = self._progressed_at = self._released_at = _real_now()
         self.place_in_line = next(_PLACES)
         self._ident = 0
         self._origin = 0
@@ -390,8 +389,12 @@ class _Thread:
 
     def is_computing(self) -> bool:
         """Return whether the thread runs, and has not yet done so for too long."""
-        is_recent = _real_now() - self.resumed_at < LONGEST_COMPUTATION
+        is_recent = self.running_for() < LONGEST_COMPUTATION
         return self.waiting is None and is_recent and self.quiet_for() < QUIET
+
+    def running_for(self) -> float:
+        """Return the real seconds since its last wait ended."""
+        return _real_now() - self._resumed_at
 
     def quiet_for(self) -> float:
         """Return the real seconds for which the running thread has not computed."""
@@ -405,8 +408,8 @@ class _Thread:
         """Wait for the end of a turn, unless the thread seems to need the others meanwhile."""
         while self.waiting is None and not self._has_ended:
             has_paused = acquire_really(self._paused, timeout=LOOK)
-            now = self.owner.last_seen = _real_now()
-            if not has_paused and (self.quiet_for() > QUIET or now - self.resumed_at > STANDSTILL):
+            self.owner.last_seen = _real_now()
+            if not has_paused and (self.quiet_for() > QUIET or self.running_for() > STANDSTILL):
                 return
 
     def _is_due(self, wait: _Wait) -> bool:
@@ -414,7 +417,7 @@ class _Thread:
         return has_expired or wait.is_ready()
 
     def _resume(self) -> None:
-        self.resumed_at = self._progressed_at = _real_now()
+        self._resumed_at = self._progressed_at = _real_now()
         self.waiting = None
 
     def _unregister(self) -> None:
@@ -474,7 +477,8 @@ class _Thread:
         owner = self.owner
         left = wait.deadline - owner.sim.now
         if not self.is_on_the_clock:
-            return wait.is_ready() or _real_now() - self._released_at >= left
+            really_passed = _real_now() - self._released_at
+            return wait.is_ready() or really_passed >= left
         if self.thread.daemon and not (owner.is_running or self._is_due(wait)):
             return False  # its sleep continues in the next run
         unattended = _real_now() - owner.last_seen

@@ -10,7 +10,7 @@ import pytest
 
 from foundation_lab import Simulation
 from foundation_lab.errors import LivelockError
-from foundation_lab.simulation.clocks import start_times
+from foundation_lab.simulation.asyncio_loop.clocks import start_times
 from foundation_lab.testing import virtual_time
 
 SECOND = 10**9

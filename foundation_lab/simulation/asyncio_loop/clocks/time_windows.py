@@ -19,19 +19,20 @@ if TYPE_CHECKING:
     from types import CodeType
 
 _CONVERSIONS: Final = r"(?:call |\.timestamp )*"  # as in ``int(now.timestamp())``
-_DIVISOR: Final = r"(?!load:10{3,}\b)load:\S+ (?:\.\w+ )*"  # but not a change of the unit
+_DIVISOR: Final = r"load:\S+ (?:\.\w+ )*"
 _WINDOW: Final = rf"{_CONVERSIONS}(?:{_DIVISOR}(?://|/|%)|\.(?:hour|minute|second|weekday)) "
 
 
 def caller_computes_a_window() -> bool:
     """Return whether the code that reads the date divides it, or takes a field such as the hour."""
     frame = reading_frame()
-    is_of_time_machine = frame.f_globals.get("__name__") == "time_machine"
-    return not is_of_time_machine and _computes_a_window(frame.f_code, frame.f_lasti)
+    return _computes_a_window(frame.f_code, frame.f_lasti)
 
 
 @lru_cache(maxsize=1024)
 def _computes_a_window(code: CodeType, call: int) -> bool:
+    if "time_ns" in code.co_names:  # they are divided to change the unit, as for an identifier
+        return False
     later = (each for each in dis.get_instructions(code) if each.offset > call)
     steps = "".join(f"{word} " for each in later for word in _words(each))
     variable = re.match(rf"{_CONVERSIONS}store:(\w+) ", steps)

@@ -88,11 +88,11 @@ def test_window_of_the_date_warns_unless_the_start_is_given(read):
     "read",
     [
         lambda: (time.time() - DAY) // 60,
-        lambda: time.time_ns() // 1_000_000,
+        lambda: time.time_ns() // 100,
         lambda: time.time_ns() / 1e9,
         partial(logging.makeLogRecord, {}),
     ],
-    ids=["difference", "milliseconds", "seconds", "logger"],
+    ids=["difference", "uuid", "seconds", "logger"],
 )
 def test_other_uses_of_the_date_do_not_warn(read, recwarn):
     Simulation().run_async(after(1, read))

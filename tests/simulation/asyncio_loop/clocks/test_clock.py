@@ -13,7 +13,7 @@ import pytest
 
 from foundation_lab import Simulation, Workers
 from foundation_lab.agents import Network
-from foundation_lab.simulation.clocks import clock, start_times
+from foundation_lab.simulation.asyncio_loop.clocks import clock, start_times
 from foundation_lab.testing import virtual_time
 
 HOUR = 3600
@@ -218,7 +218,8 @@ def test_real_clock_in_a_worker_warns(timer):
 def test_only_a_deadline_from_the_other_clock_warns(block):
     async def main(now):
         time.monotonic()
-        asyncio.get_running_loop().call_at(now() + 10**8, print)
+        async with asyncio.timeout_at(now() + 10**8):
+            await asyncio.sleep(0)
 
     with block(Simulation()) as sim:
         sim.run_async(main(lambda: asyncio.get_running_loop().time()))
