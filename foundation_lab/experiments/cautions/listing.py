@@ -22,8 +22,8 @@ def work_in(outcome: Outcome) -> dict[str, Client]:
     found = {f"requests of {each.name}": each for each in outcome.clients}
     found |= {kind.plural: work for kind, work in outcome.kinds}
     if outcome.consumers and outcome.work != MESSAGES:
-        found.pop(MESSAGES.plural, None)
-        found |= {f"jobs of {each.name}": each for each in outcome.consumers}
+        noun = MESSAGES.plural if found.pop(MESSAGES.plural, None) else "jobs"
+        found |= {f"{noun} of {each.name}": each for each in outcome.consumers}
     return found
 
 

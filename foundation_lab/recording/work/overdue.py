@@ -45,6 +45,10 @@ _CHANCE: Final = 0.001
 """Work is overdue if a healthy run would leave it open with less than this probability. The value
 is a tenth of the false alarms that are acceptable, because the fitted tail is only rough."""
 
+_BEYOND_ANY_TAIL: Final = 10
+"""A tail that is fitted to a few dozen durations would explain almost any age. So with at least
+this many of them, no tail explains this multiple of the longest."""
+
 _SHARE_OF_RUN: Final = 0.1
 """Without durations to compare with, a wait for this share of the run is too long; a convention."""
 
@@ -204,6 +208,10 @@ class _Tail(NamedTuple):
     longest: Floats
     size: int
 
+    def rules_out(self, age: float) -> bool:
+        """Return whether an age is too great for any tail."""
+        return bool(self.size >= _BEYOND_ANY_TAIL and age > _BEYOND_ANY_TAIL * self.longest[0])
+
     def share_beyond(self, ages: Floats) -> Floats:
         """Return the share of healthy work that takes longer than each age.
 
@@ -233,7 +241,7 @@ def _late_among(ages: Floats, ended: Ended, now: float, chance: float) -> OpenWo
     overtaken = (ages > now - starts.max()).sum()
     independent = unexcused[unexcused <= overtaken]
     count = int(unexcused[-1]) + 1
-    is_overdue = _is_unlikely(independent, expected, chance)
+    is_overdue = tail.rules_out(ages[0]) or _is_unlikely(independent, expected, chance)
     return OpenWork(count) if is_overdue else OpenWork(doubtful=count)
 
 
@@ -332,4 +340,4 @@ def _is_late(
     every_age = np.linspace(now - work.first_start, pause, _MOST_ESTIMATED)
     of_earlier = tail.share_beyond(every_age[every_age > ages[0]]).sum() / _MOST_ESTIMATED
     expected = of_earlier * work.started + tail.share_beyond(ages).cumsum()
-    return True, _is_unlikely(unexcused, expected, chance)
+    return True, tail.rules_out(ages[0]) or _is_unlikely(unexcused, expected, chance)

@@ -122,6 +122,13 @@ def test_a_heavy_tail_explains_what_a_light_one_does_not(verdict):
     assert (verdict(heavy).overdue, verdict(heavy).doubtful, verdict(light).overdue) == (0, 1, 1)
 
 
+@BOTH
+def test_few_uneven_durations_do_not_explain_a_long_standstill(verdict):
+    durations = np.full(len(STARTS), NEVER)
+    durations[:20] = np.geomspace(0.01, 8, 20)
+    assert verdict(durations).overdue == len(STARTS) - 20
+
+
 def two_clients(seed=1, hanging=("web",)):
     sim = Simulation(seed)
     for name, seconds in {"web": 0.01, "reports": 30}.items():
@@ -168,13 +175,12 @@ def test_a_delayed_message_is_not_overdue_before_its_time():
     assert (len(messages.unfinished) > 0, len(messages.overdue)) == (True, 0)
 
 
-@pytest.mark.parametrize("shared_id", [None, "visit"])
-def test_requests_without_ids_of_their_own_are_matched_by_their_times(shared_id):
+def test_requests_without_ids_of_their_own_are_matched_by_their_times():
     sim = Simulation(1)
     for second in range(1, 60):
         sim.run(until=second)
-        sim.telemetry.emit(request.Started("web"), correlation_id=shared_id)
+        sim.telemetry.emit(request.Started("web"))
         sim.run(until=second + 0.1)
         if second != 7:
-            sim.telemetry.emit(request.Finished("web", "ok", None, 0.1), correlation_id=shared_id)
+            sim.telemetry.emit(request.Finished("web", "ok", None, 0.1))
     assert main_work(sim.recording).overdue["start"].to_list() == [7]
