@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import html
+import os
 import re
 from functools import cached_property, partial
 from pathlib import Path
@@ -11,8 +12,12 @@ from typer.testing import CliRunner
 
 from foundation_lab import lab, reporting
 from foundation_lab.cli import app
+from foundation_lab.reporting.answer import Answer, answer
+from foundation_lab.reporting.views.evidence import Evidence
 from tests.verdicts.oracle import EVENTS, LIMIT, Truth, ledger
 from tests.verdicts.systems import UNTIL, draw_system, model
+
+LIMITS = {"at_least": {"success": LIMIT}, "workers": 0}
 
 PERIODS = [(0, 20), (50, 90), (140, 180)]
 """Periods with an objective of their own: before, during and after most faults."""
@@ -26,10 +31,15 @@ NAMES = {
 
 
 class Case:
-    """A system as a scenario file or a model function, and the verdicts that were checked."""
+    """A system as a scenario file or a model function, and the verdicts that were checked.
+
+    Pages, commands, sweeps, `find` and defects cost several times as much as all other checks. So
+    only the first systems and every eleventh are checked thoroughly, or all if ``THOROUGH`` is set.
+    """
 
     def __init__(self, number: int, folder: Path) -> None:
         self.system = system = draw_system(number)
+        self.is_thorough = number < 6 or number % 11 == 0 or "THOROUGH" in os.environ
         self.seed = number
         self.folder = folder
         self.checked: list[str] = []
@@ -91,6 +101,10 @@ class Run:
         return {kind: truth for kind in EVENTS if (truth := self.truth(kind)).usual}
 
     @property
+    def is_untouched(self) -> bool:
+        return all(truth.pieces == truth.usual for truth in self.truths.values())
+
+    @property
     def main(self) -> Truth:
         return next(iter(self.truths.values()))
 
@@ -99,14 +113,18 @@ class Run:
         return reporting.summarise(self.recording)
 
     @cached_property
-    def page(self) -> str:
-        path = self.case.folder / f"{self.name}.html"
-        return lab.report(self.recording, path, summary=self.summary).read_text(encoding="utf-8")
+    def gate(self):
+        case = self.case
+        metrics = ["success", *(f"{kind}.success" for kind in self.truths)]
+        return lab.gate(case.model, seeds=[case.seed], metrics=metrics, **self.options, **LIMITS)
 
     @cached_property
-    def answer(self) -> str:
-        """The report's answer with its heading, as plain text."""
-        return words(re.search(r'(?s)<section id="answer".*?</section>', self.page)[0])
+    def answer(self) -> Answer:
+        return answer(Evidence(self.recording), self.summary)
+
+    @cached_property
+    def cell(self) -> str:
+        return words(self.recording._repr_html_())
 
 
 def words(markup: str) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from foundation_lab import analytics, lab
-from tests.verdicts.case import NAMES, Case, command, words
+from tests.verdicts.case import NAMES, Case, command
 from tests.verdicts.systems import CALM
 
 CLAIMS_RECOVERY = re.compile(r"\brecovered")
@@ -38,29 +38,31 @@ def _check_changes(case: Case) -> None:
     if any(truth.is_harmed for truth in faulty.truths.values()):
         expect("what_changed finds the harm", harm.regressions, faulty, harm)
         expect("what_changed states the cure", not DENIES_CHANGE.match(str(cure)), faulty, cure)
-    elif all(truth.pieces == truth.usual for truth in faulty.truths.values()):
+    elif faulty.is_untouched:
         expect("what_changed is quiet without harm", not harm.findings, faulty, harm)
-    done = command("compare", healthy.saved, faulty.saved)
-    agrees = done.exit_code == int(bool(harm.regressions))
-    expect("the exit code of compare agrees", agrees, done.output, harm)
+    if case.is_thorough:
+        done = command("compare", healthy.saved, faulty.saved)
+        code = 1 if harm.regressions else 2 if harm.undecided or not harm.measures else 0
+        expect("the exit code of compare agrees", done.exit_code == code, done.output, harm)
 
 
 def _check_harm(case: Case, impact) -> None:
     run, expect = case.faulty, case.expect
     for kind, truth in run.truths.items():
         if truth.is_harmed:
-            for teller, text in {"the answer": run.answer, "impact": str(impact)}.items():
+            for teller, text in {"the answer": run.answer.text, "impact": str(impact)}.items():
                 is_named = re.search(NAMES[kind], text)
                 expect(f"{teller} names the harmed work", is_named, kind, run, text)
-    if all(truth.pieces == truth.usual for truth in run.truths.values()):
+    if run.is_untouched:
         expect("impact is quiet without harm", not impact.frame["is_clear"].any(), impact)
 
 
 def _check_recovery(case: Case, impact) -> None:
     run, expect = case.faulty, case.expect
     has_recovered = impact.frame["recovered"].null_count() == 0
-    cell = words(run.recording._repr_html_())
-    texts = {"the answer": run.answer, "the cell": cell, "impact": str(impact)}
+    texts = {"the answer": run.answer.text, "impact": str(impact)}
+    if case.is_thorough:
+        texts["the cell"] = run.cell
     if any(truth.stays_broken for truth in run.truths.values()):
         expect("impact has no time of a false recovery", not has_recovered, run, impact)
         for teller, text in texts.items():

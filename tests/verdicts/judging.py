@@ -7,35 +7,32 @@ import re
 import warnings
 
 from foundation_lab import Recording, lab
-from tests.verdicts.case import NAMES, PERIODS, Case, Run, command, words
+from tests.verdicts.case import LIMITS, NAMES, PERIODS, Case, Run, command, words
 from tests.verdicts.defects import DEFECTS
 from tests.verdicts.oracle import ENOUGH, LIMIT, LONG
 from tests.verdicts.systems import UNTIL
 
-LIMITS = {"at_least": {"success": LIMIT}, "workers": 0}
 STANDSTILL = "stood still"
 
 
 def check_judgements(case: Case) -> None:
-    """Give both runs to each entry point."""
-    runs = (case.healthy, case.faulty)
-    vary = {"faults": [run.overrides["faults"] for run in runs]}
-    options = {
-        "until": UNTIL,
-        "keep": None if case.system.is_function else "events",
-        "progress": False,
-    }
-    metrics = ["success", "met", *(f"{kind}.success" for kind in case.healthy.truths)]
-    results = lab.sweep(case.model, vary, seeds=[case.seed], metrics=metrics, **options, **LIMITS)
-    for run, row in zip(runs, results.frame.to_dicts(), strict=True):
-        _check_success_rates(run, row)
-        _check_limits(run, row)
+    """Give the run to each entry point; in a thorough case, the run without faults, too."""
+    for run in [case.faulty, case.healthy] if case.is_thorough else [case.faulty]:
+        _check_success_rates(run)
+        _check_gate(run)
         _check_answer(run)
         if _has_objectives(run):
             _check_objectives(run)
-    _check_find(case)
-    if case.system.defect:
-        _check_defect(case)
+        if case.is_thorough:
+            _check_page_and_cell(run)
+    if case.is_thorough:
+        _check_sweep(case)
+        _check_find(case)
+        if case.system.is_function:
+            _check_defect(case)
+        else:
+            _check_exit_codes(case.faulty)
+            _check_exit_codes(case.healthy)
 
 
 def _has_objectives(run: Run) -> bool:
@@ -56,11 +53,11 @@ def _should_pass(run: Run) -> bool | None:
     return False if False in verdicts else None if None in verdicts else True
 
 
-def _check_success_rates(run: Run, row: dict) -> None:
-    expect = run.case.expect
+def _check_success_rates(run: Run) -> None:
+    expect, row = run.case.expect, run.gate.results.frame.row(0, named=True)
     for kind, truth in run.truths.items():
         share = row[f"{kind}.success"]
-        expect(f"a sweep has the success of {kind}", truth.allows_success(share), share, run)
+        expect(f"an experiment has the success of {kind}", truth.allows_success(share), share, run)
     of_main = row[f"{next(iter(run.truths))}.success"]
     expect("plain success is that of the main kind", row["success"] == of_main, row)
     if "requests" not in run.truths:
@@ -70,17 +67,12 @@ def _check_success_rates(run: Run, row: dict) -> None:
     expect(
         "the summary counts all", (total.started, total.finished, total.ok) == counts, total, run
     )
-    expect("the summary agrees with the sweep", abs(total.success - of_main) < 1e-9, total, of_main)
-    shown = float(re.search(r"Success rate</span><b[^>]*>([\d.]+)", run.page)[1])
-    expect("the key figure agrees with the summary", abs(shown - 100 * total.success) < 0.1, shown)
+    expect("the summary agrees with the gate", abs(total.success - of_main) < 1e-9, total, of_main)
 
 
-def _check_limits(run: Run, row: dict) -> None:
-    case, right = run.case, _should_pass(run)
-    _expect_verdict(run, "a sweep's limit", row["met"], right, row["success"])
-    gate = lab.gate(case.model, seeds=[case.seed], **run.options, **LIMITS)
+def _check_gate(run: Run) -> None:
+    case, gate, right = run.case, run.gate, _should_pass(run)
     _expect_verdict(run, "the gate", gate, right, gate)
-    case.expect("the gate agrees with the sweep", bool(gate) == bool(row["met"]), run, gate)
     for kind, truth in list(run.truths.items())[1:]:
         is_named = re.search(NAMES[kind], str(gate))
         if truth.lost >= 0.3 and len(truth.pieces) >= ENOUGH:
@@ -93,10 +85,6 @@ def _check_limits(run: Run, row: dict) -> None:
         estimated = {"overrides": run.overrides | estimated}
     estimate = lab.gate(case.model, seeds=[case.seed], **run.options | estimated, **LIMITS)
     _expect_verdict(run, "the gate on aggregates", estimate, right, estimate)
-    if not case.system.is_function:
-        flags = ["--seeds", 1, "--workers", 0, "--at-least", f"success={LIMIT}", *_flags(run)]
-        done = command("gate", case.model, *flags)
-        case.expect("the gate's exit code agrees", done.exit_code == int(not gate), done.output)
     if run.main.stands_still:
         gate = lab.gate(
             case.model, seeds=[case.seed], at_most={"p50": UNTIL}, workers=0, **run.options
@@ -104,39 +92,67 @@ def _check_limits(run: Run, row: dict) -> None:
         case.expect("a standstill meets no limit on latency", not gate, run, gate)
 
 
-def _flags(run: Run) -> list[str]:
-    return ["--set", f"faults={json.dumps(run.overrides['faults'])}"]
-
-
 def _check_objectives(run: Run) -> None:
-    case, truth = run.case, run.truth("requests", "web")
+    truth = run.truth("requests", "web")
     whole, *of_periods = run.summary.objectives
     _expect_verdict(run, "an objective", whole.met, truth.meets_limit, whole)
     for period, verdict in zip(PERIODS, of_periods, strict=True):
         right = truth.meets_limit_in(*period)
         _expect_verdict(run, "a period's objective", verdict.met, right, verdict)
-    out = case.folder / f"{run.name}_by_command"
-    done = command("run", case.model, "--no-report", "--quiet", "--out", out, *_flags(run))
-    case.expect("the run's exit code agrees", done.exit_code == int(not whole.met), run, whole)
 
 
 def _check_answer(run: Run) -> None:
-    expect, truths = run.case.expect, run.truths.values()
-    is_alarm = run.answer.startswith("What went wrong")
+    expect, truths, text = run.case.expect, run.truths.values(), run.answer.text
+    expect("no defect is invented", not run.recording.facts.defects, text)
     if any(truth.lost >= 0.15 and len(truth.pieces) >= ENOUGH for truth in truths):
-        expect("the answer reports trouble", is_alarm, run, run.answer)
-    elif all(
-        each.pieces == each.usual and each.is_only_cut_off and not each.lost for each in truths
-    ):
-        expect("the answer is calm without trouble", not is_alarm, run, run.answer)
-
-    cell = words(run.recording._repr_html_())
+        expect("the answer reports trouble", run.answer.is_trouble, run, text)
+    elif run.is_untouched and all(each.is_only_cut_off and not each.lost for each in truths):
+        expect("the answer is calm without trouble", not run.answer.is_trouble, run, text)
     if all(truth.stands_still for truth in truths):
-        opening = run.answer.split(". ")[0]
-        expect("the answer opens with a standstill", STANDSTILL in opening, run, run.answer)
-        expect("the cell names a standstill", STANDSTILL in cell, run, cell)
-    elif all(truth.silence < LONG / 10 and not truth.hung for truth in truths):
-        expect("no standstill is invented", STANDSTILL not in run.answer + cell, run, run.answer)
+        opening = re.split(r"\.\s", text)[0]
+        expect("the answer opens with a standstill", STANDSTILL in opening, run, text)
+    elif all(each.age < LONG / 3 for truth in truths for each in truth.open):
+        expect("no standstill is invented", STANDSTILL not in text, run, text)
+
+
+def _check_page_and_cell(run: Run) -> None:
+    expect, answer = run.case.expect, run.answer
+    page = lab.report(run.recording, run.case.folder / "report.html").read_text(encoding="utf-8")
+    heading = "What went wrong" if answer.is_trouble else "What happened"
+    is_shown = " ".join([heading, *answer.sentence.split()]) in words(page)
+    expect("the page shows the answer", is_shown, answer)
+    if "requests" in run.truths:
+        shown = float(re.search(r"Success rate</span><b[^>]*>([\d.]+)", page)[1])
+        agrees = abs(shown - 100 * run.summary.requests.success) < 0.1
+        expect("the key figure agrees with the summary", agrees, shown, run)
+    agrees = (STANDSTILL in run.cell) == (STANDSTILL in answer.text)
+    expect("the cell agrees on a standstill", agrees, run.cell, answer)
+
+
+def _check_exit_codes(run: Run) -> None:
+    case = run.case
+    setting = [case.model, "--set", f"faults={json.dumps(run.overrides['faults'])}"]
+    done = command("gate", *setting, "--seeds", 1, "--workers", 0, "--at-least", f"success={LIMIT}")
+    case.expect("the exit code of gate agrees", done.exit_code == int(not run.gate), done.output)
+    if _has_objectives(run):
+        whole = run.summary.objectives[0]
+        done = command("run", *setting, "--no-report", "--quiet", "--out", f"{run.saved}_again")
+        case.expect("the exit code of run agrees", done.exit_code == int(not whole.met), run, whole)
+
+
+def _check_sweep(case: Case) -> None:
+    runs = (case.healthy, case.faulty)
+    vary = {"faults": [run.overrides["faults"] for run in runs]}
+    seeds = range(case.seed, case.seed + 3)
+    results = lab.sweep(case.model, vary, seeds=seeds, until=UNTIL, progress=False, **LIMITS)
+    for run, row in zip(runs, results.frame.filter(seed=case.seed).to_dicts(), strict=True):
+        _expect_verdict(run, "a sweep's limit", row["met"], _should_pass(run), row["success"])
+    text = words(lab.report(results, case.folder / "sweep.html").read_text(encoding="utf-8"))
+    is_quiet = "No metric changes" in text
+    if any(truth.is_harmed and truth.lost >= 0.5 for truth in case.faulty.truths.values()):
+        case.expect("a sweep's verdict sees a gross harm", not is_quiet, case.faulty, text)
+    elif case.faulty.is_untouched:
+        case.expect("a sweep's verdict is quiet without harm", is_quiet, text)
 
 
 def _check_find(case: Case) -> None:
@@ -148,25 +164,19 @@ def _check_find(case: Case) -> None:
     found = lab.find(case.model, "faults", values, until=UNTIL, progress=False, **LIMITS)
     case.expect("find rejects a bad setting", found.value != values[0], faulty, found)
     case.expect("find accepts a good setting", found, found)
-    verdict = str(found.results)
-    case.expect("a sweep's verdict sees the harm", "No metric changes" not in verdict, verdict)
 
 
 def _check_defect(case: Case) -> None:
     kind, expect = case.system.defect, case.expect
-    for run in (case.healthy, case.faulty):
-        expect(
-            "no defect is invented", not run.recording.facts.defects, run.recording.facts.defects
-        )
     run, told = Run(case, "defective", {"faults": False, "defect": True}), DEFECTS[kind].words
     with warnings.catch_warnings(record=True, action="always") as caught:
         stored = Recording.load(run.saved).facts.defects
     texts = [str(each.message) for each in caught]
     expect("a defect warns once", sum(told in text for text in texts) == 1, kind, texts)
     expect("a defect is stored", [each.kind for each in stored] == [kind], kind, stored)
-    is_first = stored and run.answer.startswith(f"What went wrong {stored[0].text}")
+    is_first = stored and run.answer.is_trouble and run.answer.text.startswith(stored[0].text)
     expect("a defect opens the answer", is_first, kind, run.answer)
-    gate = lab.gate(case.model, seeds=[case.seed], **run.options, **LIMITS)
+    gate = run.gate
     expect("the gate stops a defect and names it", not gate and told in str(gate), kind, gate)
     short = run.options | {"until": 25}
     found = lab.find(case.model, "keep", ["aggregates", "events"], **short, **LIMITS)

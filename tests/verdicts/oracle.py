@@ -125,13 +125,13 @@ class Truth:
         """Whether all open work is as young as healthy work."""
         return all(each.age <= self.slowest_usual for each in self.open)
 
-    def allows_success(self, share: float | None, rounding: float = 1e-9) -> bool:
+    def allows_success(self, share: float | None) -> bool:
         """Return whether a success rate counts the hung work, but not what was merely cut off."""
         if share is None:
             return not self.ended
         most = len(self.ended if self.is_only_cut_off else self.pieces)
         fewest = len(self.ended) + len(self.hung)
-        return self.ok / max(most, 1) - rounding <= share <= self.ok / max(fewest, 1) + rounding
+        return self.ok / max(most, 1) - 1e-9 <= share <= self.ok / max(fewest, 1) + 1e-9
 
     @cached_property
     def lost(self) -> float:

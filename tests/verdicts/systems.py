@@ -112,7 +112,8 @@ def draw_system(number: int) -> System:
         else:
             fault = _crash(draw)
         possible.append(fault | {"services": victims})
-    if not has_team or draw.random() < 0.8:
+    # Without a workload, the one call of that defect would count as the system's requests.
+    if not has_team or draw.random() < 0.8 or system.defect == "unstarted":
         possible += _add_shop(system, draw, turn)
         if draw.random() < 0.4:
             possible += _add_jobs(system, draw)

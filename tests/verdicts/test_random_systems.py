@@ -62,7 +62,7 @@ def test_usual_systems_end_in_every_way_that_the_oracle_knows(tmp_path):
             "hangs in part": main.hung and not main.stands_still,
             "stays broken": main.stays_broken,
             "recovers": main.is_harmed and main.ends_well and faults_have_ended(case),
-            "is untouched": all(truth.pieces == truth.usual for truth in truths.values()),
+            "is untouched": case.faulty.is_untouched,
         } | {f"harms {kind}": kind in truths and truths[kind].is_harmed for kind in EVENTS}
         seen |= {name for name, applies in endings.items() if applies}
     assert seen == set(endings)
