@@ -933,6 +933,8 @@ class VirtualLoop(_Loop):
         except BaseException as error:  # noqa: BLE001  (passed to the exception handler)
             self._callback_failed(handle, error)
         sim._active_proc = None
+        if clock.threads.unwatched:
+            clock.threads.watch_if_needed()
         if disturber is not None:
             disturber.after_callback(self, handle)
             if self.program is not None:

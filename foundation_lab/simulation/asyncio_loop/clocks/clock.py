@@ -304,6 +304,7 @@ class Clock(Lateness):
         if not length:
             CLOCKS["sleep"](0)
         elif can_block_the_loop(sim):
+            self.threads.watch_if_needed()
             block_the_loop(sim, sim.timeout(length))
         else:
             self._warn_once(

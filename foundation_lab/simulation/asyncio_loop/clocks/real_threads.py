@@ -88,6 +88,7 @@ class RealThreads(Hold):
     Attributes:
         is_running: Whether the simulation is being run.
         last_seen: The real time at which it last attended to its threads.
+        unwatched: Threads of earlier runs, which must leave no trace until they get work.
     """
 
     def __init__(self, sim: Simulation, clock: Clock) -> None:
@@ -96,10 +97,11 @@ class RealThreads(Hold):
         self.clock = clock
         self.is_running = False
         self.last_seen = 0.0
+        self.unwatched: list[_Thread] = []
         self._watch = Watch(self._check, hold=lambda: self if self._is_unsettled() else None)
         self._timer: Timer | None = None
         self._patches = ExitStack()
-        self._is_watching = False
+        self._has_patched_waits = False
         self._blocked_for = 0.0
         self._has_warned = False
 
@@ -116,7 +118,8 @@ class RealThreads(Hold):
         home, outer = running_thread(), PARTICIPANTS.get(running_thread())
 
         def leave() -> None:
-            self.is_running = self._is_watching = False
+            self.is_running = self._has_patched_waits = False
+            self.unwatched.clear()
             PARTICIPANTS.pop(home, None)
             if outer is not None:
                 PARTICIPANTS[home] = outer
@@ -128,9 +131,17 @@ class RealThreads(Hold):
                 is_free = thread.is_idle and thread.home == home and not thread.owner.is_running
                 if is_free or thread.owner is self:
                     thread.follow(self)
-                    self._begin_to_watch()
+                    self._patch_waits()
+                    self.unwatched.append(thread)
+            self.watch_if_needed()
             yield
             self._give_turns()  # the last callbacks may have told threads to end
+
+    def watch_if_needed(self) -> None:
+        """Begin to give turns if one of the `unwatched` threads has work; call it before a wait."""
+        self.last_seen = _real_now()
+        if any(thread.is_unsettled or thread.deadline < inf for thread in self.unwatched):
+            self._begin_to_watch()
 
     def release(self) -> None:
         """Return the threads to real time, because the event loop is closed."""
@@ -166,6 +177,7 @@ class RealThreads(Hold):
 
     def wait(self, is_ready: Callable[[], bool], timeout: float | None) -> bool:
         """Block the event loop, while the threads continue and the clock follows their sleeps."""
+        self.watch_if_needed()
         sim = self.sim
         left = inf if timeout is None else timeout
         while True:
@@ -196,10 +208,14 @@ class RealThreads(Hold):
     def _members(self) -> list[_Thread]:
         return [each for each in tuple(_THREADS) if each.owner is self and each.is_on_the_clock]
 
-    def _begin_to_watch(self) -> None:
-        if not self._is_watching:
-            self._is_watching = True
+    def _patch_waits(self) -> None:
+        if not self._has_patched_waits:
+            self._has_patched_waits = True
             self._patches.enter_context(watched_waits())
+
+    def _begin_to_watch(self) -> None:
+        self._patch_waits()
+        self.unwatched.clear()
         self.last_seen = _real_now()
         if not poller_of(self.sim).is_polling:
             poller_of(self.sim).add(self._watch)

@@ -96,6 +96,13 @@ def test_idle_worker_follows_each_simulation_and_is_real_afterwards():
         assert pool.submit(time.time).result() <= time.time()
 
 
+def test_idle_worker_leaves_no_trace_in_a_simulation_that_does_not_use_it():
+    with ThreadPoolExecutor(1) as pool:
+        run(lambda: pool.submit(int).result())
+        sim = Simulation()
+        assert run(sim.peek, sim) == float("inf")
+
+
 def test_older_thread_keeps_real_time():
     async def lead():
         await asyncio.sleep(HOUR)
