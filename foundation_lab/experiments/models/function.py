@@ -154,15 +154,21 @@ class FunctionSource:
         """Return what has changed in the model since its run; see `Repeatable`."""
         return () if self.definition is None else self.definition.edits()
 
-    def repeat(self, prepare: Callable[[Any], object] | None = None) -> Recording:
-        """Make the run of a recording again; see `Repeatable`."""
+    def repeat(
+        self, prepare: Callable[[Any], object] | None = None, *, is_muted: bool = False
+    ) -> Recording:
+        """Make the run of a recording again; see `Repeatable`.
+
+        Notifiers may act on the model, so an unchanged repeat calls them unless it `is_muted`.
+        """
+        purpose: Purpose = "repeat" if is_muted or prepare is not None else "reproduction"
         if prepare is not None and self.obstacle is not None:
             raise ValueError(f"the run cannot be changed, because {self.obstacle}")
         # The events at the last instant belong to a run that was cut short.
         end = None if self.cut_short_at is None else after(self.cut_short_at)
         source = self._as_defined_now()
         try:
-            result, obstacle = source._result("repeat", prepare, end)
+            result, obstacle = source._result(purpose, prepare, end)
         except SimulationFailed as error:
             if end is None or error.recording is None:
                 raise
@@ -235,7 +241,7 @@ class FunctionSource:
         finally:
             if self.definition is not None:
                 self.definition.settle()
-        is_unchanged = purpose == "run" or (purpose == "repeat" and prepare is None)
+        is_unchanged = purpose == "run" or (purpose != "experiment" and prepare is None)
         is_complete = isinstance(result, Recording) and result.facts.status == "complete"
         if is_unchanged and is_complete and end is None and dates.date_readings() > date_readings:
             dates.compare_with_earlier_run(self, result.digest)
@@ -379,7 +385,7 @@ class FunctionModel:
         source = replace(self.source, seed=seed)
         if events or has_recordings(source.function):  # they need to know what this run changes
             source = source._as_defined_now()
-        result, obstacle = source._result("repeat" if events else "experiment")
+        result, obstacle = source._result("reproduction" if events else "experiment")
         if not isinstance(result, Recording):
             return result
         # A function that only runs a scenario gives a recording that stands for that scenario.

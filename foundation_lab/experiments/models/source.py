@@ -123,7 +123,7 @@ def repeatable(recording: Recording) -> Repeatable:
     model = _recorded_model(recording)
     if isinstance(model, FunctionSource) and may_depend_on_the_date(model):
         with suppress(SimulationFailed):  # the caller's own repeat reports that
-            model.repeat()
+            model.repeat(is_muted=True)
     return model
 
 

@@ -14,11 +14,12 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.ending.call_watch import CallWatch
     from foundation_lab.simulation.engine import Simulation
 
-Purpose = Literal["run", "experiment", "repeat"]
+Purpose = Literal["run", "experiment", "reproduction", "repeat"]
 """Why a model runs, which decides what becomes of its alerts.
 
-A ``run`` sends them. In an ``experiment``, notifiers receive them, as the model may count them,
-but the ending sends nothing to servers. In a ``repeat``, no notifier receives anything.
+A ``run`` sends them. In an ``experiment`` or a ``reproduction``, notifiers receive them, as the
+model may count them, but the ending sends nothing to servers. In a ``repeat``, which the user did
+not ask for, no notifier receives anything.
 """
 
 

@@ -22,7 +22,7 @@ from foundation_lab import (
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.alerting import AlertRule, InMemoryNotifier, watch
 from foundation_lab.errors import ModelDefect, SimulationFailed
-from foundation_lab.experiments.models.source import source_of
+from foundation_lab.experiments.models.source import repeatable, source_of
 from foundation_lab.experiments.outcome import run_once
 from foundation_lab.testing import VacuousWait, always, eventually, leads_to, monitor, never
 from tests.testing.inner import run_pytest
@@ -454,10 +454,12 @@ def test_run_sends_its_alerts_and_a_repeat_does_not() -> None:
     pager = Pager()
     run = lab.run(paged(pager), until=60)
     assert (len(pager.notifications), pager.flushes) == (1, 1)
-    assert lab.reproduce(run).identical
+    repeatable(run).repeat(lambda sim: None)
     assert (len(pager.notifications), pager.flushes) == (1, 1)
     lab.run(run)
     assert (len(pager.notifications), pager.flushes) == (2, 2)
+    assert lab.reproduce(run).identical
+    assert (len(pager.notifications), pager.flushes) == (3, 2)
 
 
 def test_finished_watch_is_not_flushed_again() -> None:
@@ -470,7 +472,7 @@ def test_experiment_notifies_but_does_not_flush() -> None:
     model = source_of(paged(pager := Pager()), until=60).model({})
     model.run(1)
     model.run(1, events=True)
-    assert (len(pager.notifications), pager.flushes) == (1, 0)
+    assert (len(pager.notifications), pager.flushes) == (2, 0)
 
 
 def test_alert_that_is_due_at_the_end_changes_no_digest() -> None:
