@@ -94,7 +94,7 @@ def compare(
 
     With two files of telemetry or two recordings, say for which routes and attributes latency,
     errors or traffic changed; --set then says how to read the files, as it does for import. The
-    exit code is 1 if requests became slower or fail more often, and 2 if that is undecided.
+    exit code is 1 if work became slower, fails more often or hangs, and 2 if that is undecided.
     """
     from foundation_lab import lab
     from foundation_lab.errors import UnknownName

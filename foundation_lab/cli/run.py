@@ -114,9 +114,9 @@ def run(
 ) -> None:
     """Run a scenario or a SimPy script, save its recording and report, and say what happened.
 
-    The summary ends with what each fault did, and when the system recovered. To measure this, a
-    short run is repeated without each fault. For a long run, the periods before, during and after
-    the fault are compared. The exit code is 1 if an objective of the scenario is not met.
+    The summary ends with what the faults did, and whether the work recovered. To measure this, a
+    short run is repeated once without any fault. A long run gives only the figures during its
+    faults. The exit code is 1 if an objective of the scenario is not met.
 
     A file that ends in .py runs as it does with python, and its SimPy model is recorded: with
     `foundation-lab run clinic.py -- --nurses 3`, the script gets the arguments after the `--`. The

@@ -135,7 +135,7 @@ def _of_runs(
     """Compare all work of two runs; the search adds slices and the tail of the main kind."""
     runs = TwoRuns(before, after, confidence)
     found = list(runs.findings(measures, by_group=by is None))
-    if runs.pairs and found and not all(map(runs.has_ended_main_work, (BEFORE, AFTER))):
+    if found and runs.has_total_loss:
         main = runs.pairs[0]
         searched = Changes(
             (), (), (), (len(main.before), len(main.after)), (), (), (), main.kind.noun

@@ -41,10 +41,10 @@ _FEW_FAILURES: Final = 0.01
 _MANY_FAILURES: Final = 0.05
 """A larger move counts whatever its ratio, as one of the share of traffic does."""
 
-_SPELL: Final = 4
-"""Unless the faults differ, the mean wait and a few failures must change this many times as
-clearly. One slow spell moves them far, and the calmer run may have had none: without this factor, a
-quarter of the busy queues differed from themselves with another seed."""
+_FOR_SLOW_SPELLS: Final[dict[Measure, float]] = {"latency": 1.5, "wait": 4, "errors": 4}
+"""Unless the faults differ, a change must be this many times as clear. One slow spell moves these
+measures far, and the calmer run may have had none. Without the factors, a quarter of the busy
+queues differed from themselves with another seed."""
 
 _SILENCE: Final = 5
 """Work has stopped if none begins for this many times the longest pause of the other run."""
@@ -60,8 +60,9 @@ class TwoRuns:
     def __init__(self, before: Recording, after: Recording, confidence: float) -> None:
         from scipy import special  # noqa: PLC0415  (heavy)
 
-        self.pairs = compare(ledger_of(before), ledger_of(after))
-        self._deviations = -special.stdtrit(BATCHES - 1, (1 - confidence) / _SHARES_OF_ERROR / 2)
+        self._ledgers = ledger_of(before), ledger_of(after)
+        self.pairs = compare(*self._ledgers)
+        self._deviations = -float(special.stdtrit(BATCHES - 1, (1 - confidence) / _SHARES_OF_ERROR / 2))
         self._in_model_time = is_simpy_model(before.counts)
         self._time_under_faults = _time_under_faults(before), _time_under_faults(after)
 
@@ -81,31 +82,33 @@ class TwoRuns:
                 elif by_group:
                     yield from (self._change(each, measure) for each in changed)
 
-    def has_ended_main_work(self, side: int) -> bool:
-        """Return whether a side has any work that the search for slices could read."""
-        main = self.pairs[0]
-        pieces = (main.before, main.after)[side]
-        is_other_model = not any(
-            len(each.before) and len(each.after) for each in self.pairs
-        ) and not self._is_missing(main)
-        return is_other_model or not pieces.is_open.all()
+    @property
+    def has_total_loss(self) -> bool:
+        """Whether trouble left one run without any ended work of the main kind to search in."""
+        mains = [next(iter(each.pieces.values()), None) for each in self._ledgers]
+        if any(each is not None and each.is_open.all() for each in mains):
+            return True
+        first, second = (list(each.kinds)[:1] for each in self._ledgers)
+        return first != second and any(self._time_under_faults)
 
     def note_on_other_work(self, noun: str) -> list[str]:
         """Return a note that names the kinds of work beside the main one, which has this noun."""
         others = dict.fromkeys(each.kind.plural for each in self.pairs if each.kind.noun != noun)
-        return [f"The {' and '.join(others)} were compared, too."] if others else []
+        return [f"Other work was compared, too: {', '.join(others)}."] if others else []
 
     def _has_changed(self, pair: Pair, measure: Measure) -> bool:
         """Return whether a measure changed by more than noise, and by enough to be reported."""
         found = pair.overall(measure)
         low, high = sorted([found.before.item(), found.after.item()])
         sides = pair.before, pair.after
-        is_bursty = measure == "wait" or (measure == "errors" and high - low < _MANY_FAILURES)
-        may_be_spell = is_bursty and len(set(self._time_under_faults)) == 1
-        is_clear = found.is_clear(self._deviations * (_SPELL if may_be_spell else 1)).item()
+        has_other_faults = len(set(self._time_under_faults)) > 1
+        are_many = measure == "errors" and high - low > _MANY_FAILURES
+        margin = 1 if has_other_faults or are_many else _FOR_SLOW_SPELLS.get(measure, 1)
+        is_clear = found.is_clear(margin * self._deviations).item()
         match measure:
             case "rate" if self._is_missing(pair):
-                return (is_clear or _falls_silent(pair)) and high > LEAST_RATIO["latency"] * low
+                is_clear = is_clear or _falls_silent(pair)
+                is_large = high > LEAST_RATIO["latency"] * low
             case "rate":
                 is_large = high > LEAST_RATIO["traffic"] * low
             case "errors" | "unfinished":  # by odds, since 95 % are far more than 70 %

@@ -82,13 +82,15 @@ def recovery_of(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> Reco
     time = _end_of_harm(pair, period, has_waited="wait" in harmed)
     if "unfinished" in harmed or _leaves_backlog(pair, time):
         return Recovery(None, is_lasting=True)
-    usual, later = (each[each.start >= time] for each in (pair.before, pair.after))
-    if pair.group is not None and not len(usual) and not pair.after.is_open.any():
-        return Recovery(time)  # this client has finished, so the others are the evidence
+    if pair.group is not None and _has_finished(pair, period.until):
+        # This client cannot show a recovery, so the others are the evidence.
+        return Recovery(min(time, pair.after.end.max(initial=period.last_change)))
 
+    later = pair.after[pair.after.start >= time]
     rest = np.array([time]), np.array([period.until])
     looks_worse = any(_is_worse(pair, each, *rest, deviations=0).item() for each in harmed)
-    needed = time - period.last_change
+    last_work = max(each.start.max(initial=0) for each in (pair.before, pair.after))
+    needed = min(time, last_work) - period.last_change
     if not period.is_open:
         needed = min(needed, _LEAST_CALM * (time - period.last_start))
     can_succeed = pair.whole.before.is_ok.any()  # nobody may read a queue even without faults
@@ -97,8 +99,16 @@ def recovery_of(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> Reco
     # A fault that is still on gets no benefit of the doubt.
     if has_evidence and has_held and not (period.is_open and looks_worse):
         return Recovery(time)
-    is_doubtful = has_held or (has_evidence and not looks_worse and not period.is_open)
-    return Recovery(None, is_lasting=not is_doubtful)
+    ends_calmly = len(later) >= _FEW and not (looks_worse or period.is_open)
+    return Recovery(None, is_lasting=not (has_held or ends_calmly))
+
+
+def _has_finished(pair: Pair, until: float) -> bool:
+    """Return whether all of some work is done in both runs, and no more is to be expected."""
+    starts = pair.whole.before.start
+    longest_pause = np.diff(starts).max(initial=0)
+    is_done = len(pair.after) >= len(pair.before) and not pair.after.is_open.any()
+    return is_done and bool(until - starts.max(initial=0) > _LEAST_EVIDENCE * longest_pause)
 
 
 def _leaves_overdue_work(pair: Pair) -> bool:

@@ -38,7 +38,7 @@ def result(*findings, **fields):
             change("traffic", slice="team = A", conditions={"team": "A"}, noun="vote"),
             "Votes with team = A became a larger share of the traffic: 20 % instead of 10 %.",
         ),
-        (change("rate", 1234, 5), "Requests arrived less often: 5 per second instead of 1,230."),
+        (change("rate", 1234, 5), "Requests arrived less often: 5 per second instead of 1,234."),
     ],
 )
 def test_verdict_on_each_measure(finding, sentence):

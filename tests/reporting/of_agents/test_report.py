@@ -34,7 +34,7 @@ def outage():
 def test_the_report_opens_with_the_failed_votes_their_period_and_their_cause(outage):
     page = render(outage)
     text = words(page)
-    assert "from 299 s to 399 s, 20 of 20 votes failed" in text
+    assert "from 299 s to 399 s, 20 votes failed" in text
     assert (
         "20 of 120 sessions of agents failed in the whole run (20 votes found no majority)" in text
     )
@@ -58,7 +58,7 @@ def test_votes_that_take_steadily_longer_are_named():
     Coordinator(sim, registry).repeat(teams.NAMES, vote, interval=5, timeout=2)
     sim.run(until=599)
     found = answer(Evidence(sim.recording), summarise(sim.recording))
-    assert "; the duration of votes rose steadily from about 43" in found.sentence
+    assert ". The duration of votes rose steadily from about 43" in found.sentence
 
 
 def test_the_answer_has_every_fault_of_the_voters():
@@ -71,9 +71,9 @@ def test_the_answer_has_every_fault_of_the_voters():
     page = render(sim.recording)
     text = words(page)
     assert (
-        "During the crash of chen, dora and emil from 99 s to 174 s, 15 of 15 votes failed" in text
+        "During the crash of chen, dora and emil from 99 s to 174 s, 15 votes failed" in text
     )
-    assert "During the added latency of chen, dora and emil from 399 s to 474 s, none of 15" in text
+    assert "The added latency of chen, dora and emil from 399 s to 474 s Votes took" in text
     assert "Trend Apart from the faults, the duration of votes has no clear trend" in text
     tips = re.findall(r'title="(crash of [^"]*)"', page)
     assert tips
@@ -93,7 +93,7 @@ def test_without_sessions_the_answer_names_lost_messages_crashes_and_failed_mode
     network.mailbox("ada", main=ask)
     sim.run(until=60)
     assert answer(Evidence(sim.recording), summarise(sim.recording)).sentence == (
-        "Agents lost 1 of 1 message; 1 agent crashed and stayed down; "
+        "Agents lost 1 of 1 message, 1 agent crashed and stayed down; "
         "1 of 2 calls to language models failed. No fault was injected."
     )
 
