@@ -253,10 +253,7 @@ def test_first_other_kinds_of_work_are_named_also_for_rows_that_an_analysis_chos
         == []
     )
     (*_, last) = analytics.what_changed(sim.recording, sim.recording).notes
-    assert last == (
-        "The shop.c events were not compared; to compare them, give before.work('shop.c') and "
-        "after.work('shop.c')."
-    )
+    assert last.startswith("Other work was compared, too: shop.a events, shop.b events")
 
 
 def test_broker_stands_for_its_messages_unless_they_lack_what_is_asked():

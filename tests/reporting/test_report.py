@@ -412,8 +412,8 @@ def test_key_figures_say_why_they_have_no_latency_and_count_what_has_not_ended()
     failed = (1.0, e.request.Finished("web", "error", None, 0.1))
     cards, _, _ = parts_of(play([*[(0.0, e.request.Started("web"))] * 3, failed], until=2.0))
     assert [each[2] for each in cards] == [
-        "0.5 per second; 2 more had not ended",
-        "1 failed",
+        "0.5 per second",
+        "1 failed, 2 never ended",
         *["no request succeeded"] * 2,
     ]
     untimed = formats.read_calls(pl.DataFrame({"time": [1.0, 2.0], "status": 200}), duration="none")

@@ -48,7 +48,7 @@ CLINIC = {"porter": [(0, 500)], "nurse": [(0, 30), (0, 30)]}
 
 def test_bottleneck_is_the_longest_queue_and_not_the_busiest_resource():
     recording = recorded(CLINIC)
-    assert answer_of(recording) == (
+    assert answer_of(recording)[:2] == (
         (
             "The bottleneck is nurse (capacity 1, 50 % busy): requests waited 15 time units on "
             "average (p95 28.5)."

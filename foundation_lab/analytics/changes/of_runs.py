@@ -62,7 +62,9 @@ class TwoRuns:
 
         self._ledgers = ledger_of(before), ledger_of(after)
         self.pairs = compare(*self._ledgers)
-        self._deviations = -float(special.stdtrit(BATCHES - 1, (1 - confidence) / _SHARES_OF_ERROR / 2))
+        self._deviations = -float(
+            special.stdtrit(BATCHES - 1, (1 - confidence) / _SHARES_OF_ERROR / 2)
+        )
         self._in_model_time = is_simpy_model(before.counts)
         self._time_under_faults = _time_under_faults(before), _time_under_faults(after)
 

@@ -6,6 +6,7 @@ so it is described, and not called trouble.
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.replays.periods import overlaps_any
@@ -33,6 +34,12 @@ from foundation_lab.reporting.of_agents.idle_agents import silence
 from foundation_lab.summary import bottleneck
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    import numpy as np
+
+    from foundation_lab.analytics.replays.episodes import Effect
+    from foundation_lab.analytics.replays.ledger import Pieces
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.summary import Summary
 
@@ -105,10 +112,8 @@ def _sentence(clauses: list[str]) -> list[str]:
 def _unexplained_trouble(evidence: Evidence, summary: Summary) -> list[str]:
     """Return clauses on the trouble that the sentences on the faults and on the twin leave out."""
     faults = evidence.faults
-    failing, hanging = (
-        {each.pair.kind.name for each in faults.harms if measure in each.harmed}
-        for measure in ("errors", "unfinished")
-    )
+    failing = _fully_stated(faults.harms, "errors", lambda each: each.is_failed)
+    hanging = _fully_stated(faults.harms, "unfinished", lambda each: each.is_overdue)
     twin = {} if faults.twin is None else faults.twin.ledger.pieces
     failing_anyway = {name for name, each in twin.items() if has_failures(each.ended_rows())}
     hanging |= {name for name, each in twin.items() if each.is_overdue.any()}
@@ -118,6 +123,21 @@ def _unexplained_trouble(evidence: Evidence, summary: Summary) -> list[str]:
         *overdue_work(evidence, hanging),
         *other_trouble(evidence, summary, failing | failing_anyway | hanging),
     ]
+
+
+def _fully_stated(
+    harms: list[Effect], measure: str, is_lost: Callable[[Pieces], np.ndarray]
+) -> set[str]:
+    """Return the kinds of work whose losses the episodes account for, but for a usual few."""
+    stated = Counter[str]()
+    for effect in (each for each in harms if measure in each.harmed):
+        stated[effect.pair.kind.name] += int(is_lost(effect.affected).sum())
+    whole = {each.pair.kind.name: each.of_kind.after for each in harms}
+    return {
+        name
+        for name, count in stated.items()
+        if is_lost(whole[name]).sum() - count <= USUAL_FAILURES * len(whole[name])
+    }
 
 
 def _failures_beside_faults(evidence: Evidence, summary: Summary) -> list[str]:

@@ -35,11 +35,11 @@ def test_requests_of_a_recording_without_calls_are_its_sessions(lossy):
     assert analytics.requests(recording).equals(recording.sessions)
 
 
-def test_what_changed_compares_sessions_and_says_when_it_left_them_out():
+def test_what_changed_compares_sessions_also_beside_requests():
     near, far = (teams.votes(latency=each, with_requests=True)[0].recording for each in (0.02, 0.1))
     (finding,) = analytics.what_changed(near.sessions, far.sessions).findings
     assert (finding.slice, finding.ratio) == ("all votes", pytest.approx(5))
-    assert "before.sessions" in repr(analytics.what_changed(near, far))
+    assert "Votes became slower" in repr(analytics.what_changed(near, far))
     assert "recording.sessions" in about_of(analytics.percentiles(near, by="service")).caption
     with pytest.raises(ValueError, match="two of a kind"):
         analytics.what_changed(near, far.sessions)

@@ -146,10 +146,10 @@ def test_incident_does_not_hide_failed_votes_or_an_open_breaker():
     Coordinator(sim, agents).repeat(team, MajorityVote("buy?", ["yes"]), interval=5, timeout=2)
     sim.run(until=60)
     page = BeautifulSoup(render(sim.recording), "html.parser")
-    first, also = page.select_one("#answer p").text.split("\nAlso: ")
+    first, also = page.select_one("#answer p").text.split("\n", 1)
     assert first.startswith("During the errors of db from 40")
     assert "of agents failed" in also
-    assert "open at the end: guard" in also
+    assert "an open breaker (guard)" in also
     assert "fewer than two services" in page.text
 
 

@@ -35,9 +35,7 @@ def test_the_report_opens_with_the_failed_votes_their_period_and_their_cause(out
     page = render(outage)
     text = words(page)
     assert "from 299 s to 399 s, 20 votes failed" in text
-    assert (
-        "20 of 120 sessions of agents failed in the whole run (20 votes found no majority)" in text
-    )
+    assert "sessions of agents failed" not in text
     assert "20 found no majority. An agent was down in 20 of the 20 that failed, and in 0" in text
     assert "Down: chen (crashed at 299 s), dora" in text
     assert "Votes completed 100 of 120" in text
@@ -70,9 +68,7 @@ def test_the_answer_has_every_fault_of_the_voters():
     sim.run(until=599)
     page = render(sim.recording)
     text = words(page)
-    assert (
-        "During the crash of chen, dora and emil from 99 s to 174 s, 15 votes failed" in text
-    )
+    assert "During the crash of chen, dora and emil from 99 s to 174 s, 15 votes failed" in text
     assert "The added latency of chen, dora and emil from 399 s to 474 s Votes took" in text
     assert "Trend Apart from the faults, the duration of votes has no clear trend" in text
     tips = re.findall(r'title="(crash of [^"]*)"', page)
@@ -93,7 +89,7 @@ def test_without_sessions_the_answer_names_lost_messages_crashes_and_failed_mode
     network.mailbox("ada", main=ask)
     sim.run(until=60)
     assert answer(Evidence(sim.recording), summarise(sim.recording)).sentence == (
-        "Agents lost 1 of 1 message, 1 agent crashed and stayed down; "
+        "Agents lost 1 of 1 message, 1 agent crashed and stayed down, and "
         "1 of 2 calls to language models failed. No fault was injected."
     )
 
