@@ -152,9 +152,7 @@ def _of_runs(
         if findings and not {"latency", "errors"} & {*searched.measures}
         else searched.measures,
         notes=(*searched.notes, *runs.note_on_other_work(searched.noun)),
-        replay=replay_of(
-            before.facts, after.facts, differs=any(each.differs for each in runs.pairs)
-        ),
+        replay=replay_of(before, after, differs=any(each.differs for each in runs.pairs)),
     )
 
 

@@ -13,6 +13,7 @@ import polars as pl
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST
 from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.analytics.changes.search import LEAST_MOVE, LEAST_RATIO
+from foundation_lab.analytics.changes.settings import is_same_model
 from foundation_lab.analytics.changes.sides import NAMES
 from foundation_lab.analytics.replays.comparison import Measure, Pair, compare
 from foundation_lab.analytics.replays.ledger import Pieces, ledger_of
@@ -65,6 +66,7 @@ class TwoRuns:
         self._deviations = -float(
             special.stdtrit(BATCHES - 1, (1 - confidence) / _SHARES_OF_ERROR / 2)
         )
+        self._is_same_model = is_same_model(before.facts, after.facts)
         self._in_model_time = is_simpy_model(before.counts)
         self._time_under_faults = _time_under_faults(before), _time_under_faults(after)
 
@@ -91,7 +93,7 @@ class TwoRuns:
         if any(each is not None and each.is_open.all() for each in mains):
             return True
         first, second = (list(each.kinds)[:1] for each in self._ledgers)
-        return first != second and any(self._time_under_faults)
+        return first != second and self._is_same_model
 
     def note_on_other_work(self, noun: str) -> list[str]:
         """Return a note that names the kinds of work beside the main one, which has this noun."""

@@ -81,8 +81,9 @@ class Change:
         """The change without its slice."""
         values = f"{self._text(self.after)} instead of {self._text(self.before)}"
         count = f"{self.requests:,} {self.noun}s"
+        of_mean = " in the geometric mean" * self._hides_in_median
         return {
-            "latency": f"latency {self._factor()}, median {values} in {count}",
+            "latency": f"latency {self._factor()}{of_mean}, median {values} in {count}",
             "tail": f"slow outliers {self._factor()}, {values} of {count}",
             "errors": f"failures {self._factor()}, {values} of {count}",
             "traffic": f"share of traffic {self._factor()}, {values}, {count}",

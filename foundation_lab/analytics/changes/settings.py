@@ -1,10 +1,12 @@
-"""What was changed for a replay, as the facts of two runs tell it."""
+"""What was changed for a replay: its overrides, and edits of its model."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
+from foundation_lab.recording.origin import model_of
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.texts.secrets import without_secrets
 
@@ -26,12 +28,21 @@ class Replay(NamedTuple):
     differs: bool
 
 
-def replay_of(before: Facts, after: Facts, *, differs: bool) -> Replay | None:
+def is_same_model(before: Facts, after: Facts) -> bool:
+    """Return whether two runs come from a function or a scenario of the same name."""
+    if before.function and after.function:
+        return before.function.name == after.function.name
+    return bool(before.scenario and after.scenario) and before.name == after.name
+
+
+def replay_of(run: Recording, replay: Recording, *, differs: bool) -> Replay | None:
     """Return how one run replays another; ``None`` if their seeds differ."""
+    before, after = run.facts, replay.facts
     if before.seed != after.seed:
         return None
     changes: list[str] = []
-    if before.function and after.function and before.function.name == after.function.name:
+    if before.function and after.function and is_same_model(before, after):
+        changes += [f"an edited {name}" for name in _edits_between(run, replay)]
         changes += _differences(before.function.arguments, after.function.arguments)
     elif before.scenario and after.scenario:
         old, new = (
@@ -41,6 +52,12 @@ def replay_of(before: Facts, after: Facts, *, differs: bool) -> Replay | None:
         changes += _differences(old, new)
     more = f" and {len(changes) - _NAMED:,} more" if changes[_NAMED:] else ""
     return Replay(after.seed, without_secrets(", ".join(changes[:_NAMED]) + more), differs)
+
+
+def _edits_between(run: Recording, replay: Recording) -> list[str]:
+    """Return the parts of a model that are now as they were in only one of its two runs."""
+    first, second = model_of(run), model_of(replay)
+    return sorted({*first.edits()} ^ {*second.edits()}) if first and second else []
 
 
 def _differences(old: Any, new: Any, path: tuple[str, ...] = ()) -> Iterator[str]:
@@ -54,7 +71,7 @@ def _differences(old: Any, new: Any, path: tuple[str, ...] = ()) -> Iterator[str
         for key in {**new, **old}:
             yield from _differences(old.get(key), new.get(key), (*path, str(key)))
     elif new is None:
-        yield f"{name} left out"
+        yield f"the default of {name}"
     elif isinstance(new, Mapping | list | tuple) or len(str(new)) > _LONGEST_VALUE:
         yield f"{name} {'added' if old is None else 'changed'}"
     else:

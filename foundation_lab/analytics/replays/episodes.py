@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Sequence
-from itertools import groupby
+from itertools import groupby, pairwise
+from statistics import median
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -27,6 +28,9 @@ from foundation_lab.analytics.replays.recovery import (
 _SLOWER: Final = 1.5
 """Work that only became slower is in trouble if its mean wait grew by this factor. The value is a
 convention: any added load lengthens a queue a little, and that is not something going wrong."""
+
+_MOST_HARMLESS: Final = 3
+"""More harmless episodes, such as those of a rolling restart, are not worth a statement each."""
 
 _WEIGHT_OF_DELAY: Final = 0.5
 """In a ranking, work that was only slow counts as this much of a failure."""
@@ -124,7 +128,7 @@ class Episode(NamedTuple):
 def episodes_of(pairs: Sequence[Pair], faults: Iterable[Occurrence]) -> list[Episode]:
     """Return the episodes in order of time, given the comparison with a run without any fault.
 
-    Successive episodes of the same recurring faults count as one, and so do harmless ones.
+    Successive episodes of the same recurring faults count as one, and so do many harmless ones.
     """
     groups = overlapping(faults)
     found: list[Episode] = []
@@ -137,6 +141,8 @@ def episodes_of(pairs: Sequence[Pair], faults: Iterable[Occurrence]) -> list[Epi
             found.append(episode)
             pending = []
     found = _joined(pairs, found, [{fault.plan for fault in each.faults} for each in found])
+    if sum(not each.harms for each in found) <= _MOST_HARMLESS:
+        return found
     return _joined(pairs, found, [each.period if each.harms else None for each in found])
 
 
@@ -145,6 +151,7 @@ def episode_of(
 ) -> Episode:
     """Return what some faults did, up to the start of the next episode."""
     period = period_of(faults, min(next_start, pairs[0].horizons[1][1]))
+    period = period._replace(is_recurring=math.isinf(next_start) and _recur(faults, period.until))
     effects = [_effect(each.between(period.start, next_start), period) for each in pairs]
     of_kinds = [_of_kind(*own) for _, own in groupby(effects, lambda each: each.pair.kind)]
     of_kinds.sort(
@@ -182,6 +189,14 @@ def is_much_slower(pieces: Pieces, usual: Pieces) -> bool:
     return bool(len(waits) and len(others) and waits.mean() > _SLOWER * others.mean())
 
 
+def _recur(faults: Sequence[Occurrence], until: float) -> bool:
+    """Return whether the calm at the end is no longer than the pauses of a recurring fault."""
+    last = max(faults, key=lambda each: each.start)
+    own = [each for each in faults if each.plan == last.plan]
+    pauses = [later.start - earlier.end for earlier, later in pairwise(own)]
+    return len(pauses) > 1 and until - last.end <= median(pauses)
+
+
 def _effect(pair: Pair, period: Period) -> Effect:
     if harmed := harmed_measures(pair, period):
         recovery = recovery_of(pair, period, harmed)
@@ -201,7 +216,9 @@ def _of_kind(whole: Effect, *groups: Effect) -> Effect:
         (each.recovery for each in harms),
         key=lambda each: (each.is_lasting, math.inf if each.time is None else each.time),
     )
-    shown = max(harms, key=lambda each: (each.is_trouble, each is whole, each.severity))
+    victims = [each for each in groups if each.harmed]
+    preferred = victims[0] if len(victims) == 1 else whole
+    shown = max(harms, key=lambda each: (each.is_trouble, each is preferred, each.severity))
     return shown._replace(recovery=last, of_kind=whole.of_kind)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from itertools import groupby
 
@@ -33,11 +32,9 @@ def episodes_within(ledger: Ledger, faults: Sequence[Occurrence]) -> list[Episod
     episodes, first = [], min(each.start for each in faults)
     for _, groups in groupby(overlapping(faults), lambda group: {each.plan for each in group}):
         own = tuple(fault for group in groups for fault in group)
-        period = period_of(own, ledger.horizon[1])
-        spans = [(each.start, each.end) for each in own]
-        if all(start == end for start, end in spans):  # a flush, for example, acts afterwards
-            later = [each.start for each in faults if each.start > period.last_start]
-            spans = [(period.start, min(later, default=math.inf))]
+        later = [each.start for each in faults if each.start > own[-1].start]
+        period = period_of(own, min(later, default=ledger.horizon[1]))
+        spans = observed_spans(own, period.until)
         effects = [
             _effect(ledger.kinds[name], pieces, spans, first, ledger.horizon)
             for name, pieces in ledger.pieces.items()
@@ -45,6 +42,13 @@ def episodes_within(ledger: Ledger, faults: Sequence[Occurrence]) -> list[Episod
         effects.sort(key=lambda each: -each.severity)
         episodes.append(Episode(own, period, tuple(effects)))
     return episodes
+
+
+def observed_spans(faults: Sequence[Occurrence], until: float) -> list[tuple[float, float]]:
+    """Return when some faults were on; those without a length, such as a flush, act afterwards."""
+    if all(each.start == each.end for each in faults):
+        return [(faults[0].start, until)]
+    return [(each.start, each.end) for each in faults]
 
 
 def overlaps_any(

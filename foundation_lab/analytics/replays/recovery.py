@@ -29,6 +29,10 @@ _LEAST_EVIDENCE: Final = 3
 _FEW: Final = 16
 """The mean wait of fewer pieces says little: even without a queue, it varies by a quarter."""
 
+_NO_BAD_LUCK: Final = 0.05
+"""If work never fails without faults, a larger share of failures counts however few they are.
+Sparse work would otherwise never have enough of them. The value is a convention."""
+
 _LEAST_CALM: Final = 1 / 3
 """A slow recovery must hold for this share of the trouble's length; less may be a lull."""
 
@@ -45,6 +49,7 @@ class Period(NamedTuple):
         last_change: When a fault last began or ended. No recovery is earlier.
         until: The start of the next episode, or the end of the run.
         is_open: Whether a fault was still on then.
+        is_recurring: Whether the faults kept coming back until the run ended.
     """
 
     start: float
@@ -52,6 +57,7 @@ class Period(NamedTuple):
     last_change: float
     until: float
     is_open: bool
+    is_recurring: bool = False
 
 
 class Recovery(NamedTuple):
@@ -82,8 +88,11 @@ def recovery_of(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> Reco
     time = _end_of_harm(pair, period, has_waited="wait" in harmed)
     if "unfinished" in harmed or _leaves_backlog(pair, time):
         return Recovery(None, is_lasting=True)
-    if pair.group is not None and _has_finished(pair, period.until):
-        # This client cannot show a recovery, so the others are the evidence.
+    if period.is_recurring and time < period.until:
+        return Recovery(None)
+    # Finished work cannot show a recovery. Other clients can, and a mere delay is over anyway.
+    needs_no_evidence = not period.is_open and (pair.group is not None or harmed == ("wait",))
+    if needs_no_evidence and _has_finished(pair, period.until):
         return Recovery(min(time, pair.after.end.max(initial=period.last_change)))
 
     later = pair.after[pair.after.start >= time]
@@ -99,7 +108,8 @@ def recovery_of(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> Reco
     # A fault that is still on gets no benefit of the doubt.
     if has_evidence and has_held and not (period.is_open and looks_worse):
         return Recovery(time)
-    ends_calmly = len(later) >= _FEW and not (looks_worse or period.is_open)
+    enough = _FEW if "wait" in harmed else _LEAST_EVIDENCE
+    ends_calmly = len(later) >= enough and not (looks_worse or period.is_open)
     return Recovery(None, is_lasting=not (has_held or ends_calmly))
 
 
@@ -161,13 +171,14 @@ def _is_worse(
 ) -> np.ndarray:
     """Return for each period whether a measure is worse, beyond both noise and tolerance."""
     found = pair.within(measure, starts, ends)
-    # Where the run without faults happens to have no work, its usual value stands in.
-    usual = (
-        0.0
-        if measure == "errors" and not len(pair.whole.before)
-        else pair.whole.overall(measure).before
-    )
-    found = found._replace(before=np.where(np.isnan(found.before), usual, found.before))
+    reference = pair.whole.before
+    if measure == "errors" and not reference.is_failed.any():
+        is_clear = found._replace(before=np.zeros(1)).is_clear(deviations)
+        fails: np.ndarray = is_clear | (found.after > _NO_BAD_LUCK)
+        return fails
+    if len(reference) >= _FEW:  # its usual value stands in where it happens to have no work
+        usual = pair.whole.overall(measure).before
+        found = found._replace(before=np.where(np.isnan(found.before), usual, found.before))
     harm = found.before - found.after if measure == "rate" else found.after - found.before
     scale = np.minimum(found.before, 1 - found.before) if measure == "errors" else found.before
     is_worse: np.ndarray = found.is_clear(deviations) & (harm > _TOLERANCE * scale)

@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 
 from foundation_lab import _repeats
 from foundation_lab.analytics.replays.episodes import Effect, Episode, period_of
+from foundation_lab.analytics.replays.periods import observed_spans
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.faults import FaultEffects, Finding, Twin
 from foundation_lab.telemetry.events import fault
@@ -45,7 +46,9 @@ class Faults(NamedTuple):
         """The periods in which a harmful fault was on, or is known to have had an effect."""
         harmful = [each.episode for each in self.findings if each.episode.harms]
         if self.twin is None:
-            return [(fault.start, fault.end) for each in harmful for fault in each.faults]
+            return [
+                span for each in harmful for span in observed_spans(each.faults, each.period.until)
+            ]
         return [(each.period.start, each.end) for each in harmful]
 
 

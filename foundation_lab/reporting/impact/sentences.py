@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
+from foundation_lab.analytics.replays.episodes import is_much_slower
 from foundation_lab.analytics.replays.reactions import FALLBACKS, OPENINGS, is_clearly_more
 from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS
@@ -88,8 +89,10 @@ def ending(episode: Episode, clock: Clock) -> str:
         return f"{_kinds(harms)} {verb} {clock.text(recovered)}{despite}"
     if lasting := [each for each in harms if each.recovery.is_lasting]:
         return f"{_kinds(lasting)} did not recover"
+    if episode.period.is_recurring:
+        return "this kept recurring until the run ended"
     doubtful = [each for each in harms if each.recovery.time is None]
-    return f"the rest of the run is too short to show whether {_kinds(doubtful)} recover"
+    return f"too little work follows to show whether {_kinds(doubtful)} recover"
 
 
 def reactions(finding: Finding) -> str:
@@ -131,10 +134,11 @@ def _struck_nothing(finding: Finding) -> bool:
 
 def _small_change(effect: Effect) -> str:
     """Return the end of a sentence, with a figure that differs by too little to count as harm."""
+    figure = _waits(effect, effect.pair.kind.plural)
     if effect.affected.is_failed.sum() > effect.usual.is_failed.sum():
-        return f": {_failures(effect, _words(effect))}"
-    waits = _waits(effect, effect.pair.kind.plural)
-    return f": {waits}" if waits else ""
+        figure = _failures(effect, _words(effect))
+    is_within_noise = not effect.is_clear or is_much_slower(effect.affected, effect.usual)
+    return f": {figure}{', which may be chance' * is_within_noise}" if figure else ""
 
 
 def _facts(effect: Effect) -> list[str]:
@@ -209,4 +213,4 @@ def _words(effect: Effect) -> str:
 
 
 def _kinds(effects: Sequence[Effect], last: str = " and ") -> str:
-    return joined([each.pair.kind.plural for each in effects], last)
+    return joined([_words(each) for each in effects], last)

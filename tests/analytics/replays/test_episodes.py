@@ -51,13 +51,26 @@ def test_a_fault_before_the_recovery_belongs_to_the_episode():
     assert [(len(each.faults), each.recovered) for each in found] == [(2, 55.25), (1, 210)]
 
 
-def test_recurring_faults_are_one_episode_and_so_are_harmless_ones():
+def test_recurring_faults_are_one_episode_and_so_are_many_harmless_ones():
     recurring = fault(20, 30, "a"), fault(60, 70, "a")
-    found = episodes(*recurring, fault(150, 160), fault(200, 210), failed=[(20, 30), (60, 70)])
-    assert [(len(each.faults), bool(each.harms)) for each in found] == [(2, True), (2, False)]
+    found = episodes(
+        *recurring, *(fault(at, at + 5) for at in range(150, 230, 20)), failed=[(20, 30), (60, 70)]
+    )
+    assert [(len(each.faults), bool(each.harms)) for each in found] == [(2, True), (4, False)]
 
 
 @pytest.mark.parametrize(("factor", "expected"), [(1.1, []), (1.35, [False]), (2, [True])])
 def test_a_slight_delay_is_no_trouble(factor, expected):
     (found,) = episodes(fault(50, 200), slow=[(50, 200)], factor=factor)
     assert [each.is_trouble for each in found.harms] == expected
+
+
+def test_a_fault_that_recurs_until_the_end_has_no_recovery():
+    spans = [(start, start + 10) for start in range(30, 300, 50)]
+    (found,) = episodes(*(fault(*each, "a") for each in spans), failed=spans)
+    assert found.recovered is None
+
+
+def test_two_failures_of_a_sparse_client_are_lasting_harm_to_that_client():
+    ((harm,),) = (each.harms for each in episodes(fault(288), failed=[(288, 300)], client="small"))
+    assert (harm.pair.group, harm.recovery) == ("small", (None, True))

@@ -73,6 +73,9 @@ def test_an_edited_model_is_not_repeated_for_a_report_and_impact_warns(monkeypat
         assert answer_on(run).sentence.endswith("RATE changed after the run.")
         with pytest.warns(UserWarning, match="RATE changed"):
             assert "RATE changed" in str(lab.impact(run))
+        with pytest.warns(UserWarning, match="RATE"):
+            replay = lab.run(run)
+        assert re.match(r"With an edited \S*RATE, ", str(fl.analytics.what_changed(run, replay)))
     assert answer_on(run).sentence.startswith("Because of")
 
 
@@ -111,3 +114,9 @@ def test_defects_and_a_standstill_open_the_answer_and_overdue_work_is_no_success
 def test_a_cell_gives_no_good_news_on_a_fault_that_it_has_not_measured():
     assert GREEN not in run_of(fl.Latency(delay=0.001, **WINDOW))._repr_html_()
     assert GREEN in run_of()._repr_html_()
+
+
+def test_a_cell_counts_the_failures_after_a_crash_once():
+    cell = run_of(fl.Crash(start=20))._repr_html_()
+    assert "After the crash of db at 20 s, 80 requests failed." in cell
+    assert "At other times" not in cell
