@@ -21,7 +21,7 @@ import polars as pl
 from foundation_lab._guesses import explains_options
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.experiments.cautions import cautions_of
-from foundation_lab.experiments.cautions.broken import bad_news, on_other_kinds
+from foundation_lab.experiments.cautions.broken import bad_news, on_unjudged_work
 from foundation_lab.experiments.comparison import tables
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.failures import shortfall
@@ -137,7 +137,7 @@ class Found:
             runs = self._judged.finished
             setting = {f"{self.name}={as_text(self._judged.setting[self.name])}": runs}
             cautions = cautions_of(setting) if trust is None else bad_news(setting)
-            cautions += on_other_kinds(runs, [limit.metric for limit in self.results.limits])
+            cautions += on_unjudged_work(runs, [limit.metric for limit in self.results.limits])
             remarks += map(printable, cautions)
         if trust is None:
             return remarks

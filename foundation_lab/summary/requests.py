@@ -94,7 +94,8 @@ class Account:
     """The figures of one kind of work, in a whole run or in a period.
 
     A period has the work that ended in it, and the work that began in it and never ended. It
-    reaches from `start` to before `end`, but includes the end of the recording.
+    reaches from `start` to before `end`, but includes the end of the recording. A warm-up leaves
+    out only work that ended in it.
 
     Attributes:
         ended: The `Work.timings` of the period.
@@ -153,7 +154,9 @@ class Account:
         return rows[first:last]
 
     def _counted(self, unfinished: pl.DataFrame) -> Counter[str]:
-        return Counter(self.work.groups_of(self._within(unfinished, "start")))
+        is_after_warm_up = self._end is None and self._start == self.work.recording.facts.warm_up
+        rows = unfinished if is_after_warm_up else self._within(unfinished, "start")
+        return Counter(self.work.groups_of(rows))
 
     def _started(self, finished: dict[str, int]) -> Counter[str]:
         recording, is_whole = self.work.recording, self._start is None and self._end is None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator
 from typing import Final
 
@@ -9,6 +10,7 @@ from foundation_lab.experiments.cautions.listing import Settings, by_work, in_ru
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.formatting import share_text
 from foundation_lab.summary.judge import NOTABLE_SHARE, is_more_than, stood_still
+from foundation_lab.summary.requests import Client
 from foundation_lab.telemetry.events.coordination import PeerEndedAgain
 
 _MANY_FAILURES: Final = 0.05
@@ -38,25 +40,37 @@ def on_open_work(settings: Settings) -> Iterator[str]:
                 still_open = sum(run.in_flight for run in runs)
                 started = still_open + sum(run.finished for run in runs)
                 shares[label] = share_text(still_open / max(started, 1))
-        if shares:
+        has_overdue = any(run.overdue for runs in by_setting.values() for run in runs)
+        if shares and not has_overdue:
+            yield (
+                f"Of the {subject}, {listed(shares, settings)} were cut off by the end of the run. "
+                "The success rate and the latencies leave them out."
+            )
+        elif shares:
             yield (
                 f"Of the {subject}, {listed(shares, settings)} never ended. The latencies leave "
                 "them out, and those long overdue count as failures."
             )
 
 
-def on_other_kinds(runs: Collection[Outcome], limited: Collection[str]) -> Iterator[str]:
-    """Yield a sentence on each further kind of work that failed badly, and has no limit."""
-    others = [(kind, work) for run in runs for kind, work in run.other_kinds]
-    for name, kind in {kind.name: kind for kind, _ in others}.items():
-        judged = [work for each, work in others if each.name == name and work.success is not None]
-        due = sum(work.finished + work.overdue for work in judged)
-        failed = due - sum(work.ok for work in judged)
-        metric = f"{judged[0].name}.success" if judged else ""
-        if failed > _MANY_FAILURES * due and metric not in limited:
+def on_unjudged_work(runs: Collection[Outcome], limited: Collection[str]) -> Iterator[str]:
+    """Yield a sentence on each further kind of work or client that failed badly without a limit."""
+    by_subject: dict[str, list[Client]] = defaultdict(list)
+    for run in runs:
+        judged = {*limited, *(f"{each.client}.{each.metric}" for each in run.verdicts)}
+        parts = [(kind.plural, work) for kind, work in run.other_kinds]
+        parts += [(f"requests of {each.name}", each) for each in run.clients if run.clients[1:]]
+        for subject, work in parts:
+            if work.success is not None and f"{work.name}.success" not in judged:
+                by_subject[subject].append(work)
+    for subject, own in by_subject.items():
+        failed = 1 - sum(work.ok for work in own) / sum(
+            work.finished + work.overdue for work in own
+        )
+        if failed > _MANY_FAILURES:
             yield (
-                f"Of the {kind.plural}, {share_text(failed / due)} failed or were overdue. To "
-                f"judge them, too, set a limit on {metric}."
+                f"Of the {subject}, {share_text(failed)} failed or were overdue. To judge them by "
+                f"themselves, set a limit on {own[0].name}.success."
             )
 
 

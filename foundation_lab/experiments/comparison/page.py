@@ -10,6 +10,7 @@ import numpy as np
 
 from foundation_lab.clock import Clock
 from foundation_lab.errors import UnknownName
+from foundation_lab.experiments.cautions.broken import bad_news
 from foundation_lab.experiments.comparison.conclusion import conclusion
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
@@ -102,7 +103,8 @@ def comparison(
     charts = _Charts(results, client)
     headings = [_heading(column, client, charts.horizons, results.consumers) for column in columns]
 
-    parts = [f"<p>{safe(each, _LONGEST_CAUTION)}</p>" for each in results.cautions]
+    cautions = results.cautions[len(bad_news(results._by_label)) :]  # the others open the page
+    parts = [f"<p>{safe(each, _LONGEST_CAUTION)}</p>" for each in cautions]
     height = _OTHER_HEIGHT + _SENTENCE_HEIGHT * len(results.cautions)
     data, scripts = {}, []
     if plot is not None and (has_rows or is_report):

@@ -230,6 +230,8 @@ def _allowing_for_failures(
     for verdict, runs in zip(verdicts, results.runs, strict=True):
         faster = baseline if verdict == "worse" else runs
         lowest_success = min(success.values(faster.finished), default=0)
-        is_telling = lowest_success >= MOST_SUCCEED
+        totals = (each.total for each in faster.finished if each.total is not None)
+        stood_still = any(each.standstill is not None for each in totals)
+        is_telling = lowest_success >= MOST_SUCCEED and not stood_still
         allowed.append(verdict if is_telling else _NEUTRAL.get(verdict, verdict))
     return allowed

@@ -10,7 +10,7 @@ from functools import cached_property
 from typing import Any, Final, Literal, NamedTuple
 
 from foundation_lab._guesses import explains_options
-from foundation_lab.experiments.cautions.broken import on_other_kinds
+from foundation_lab.experiments.cautions.broken import on_unjudged_work
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.intervals import wilson
@@ -224,7 +224,7 @@ class Verdicts:
     def notes(self) -> list[str]:
         """The cautions, and what the result rests on."""
         limited = [limit.metric for limit in self.results.limits]
-        notes = [*self.results.cautions, *on_other_kinds(self._complete.values(), limited)]
+        notes = [*self.results.cautions, *on_unjudged_work(self._complete.values(), limited)]
         notes += [self._reach()] if self else []
         if any(each.clients for each in self._complete.values()):
             notes.append(ONLY_SUCCESSFUL)

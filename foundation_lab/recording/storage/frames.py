@@ -135,7 +135,7 @@ class Rows:
         has_other[self._origin[self._tables[other].places]] = True
         places = self._tables[name].places
         lone = places[~has_other[self._origin[places]]]
-        return self.spine(["time", "service", "correlation_id"], rows=lone)
+        return self.spine(["time", "service", "correlation_id"], lone)
 
     def tally(self) -> list[tuple[str, str, int]]:
         """Return service, event name and number of rows, in order of the first such row."""

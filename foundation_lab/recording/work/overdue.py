@@ -8,6 +8,7 @@ requests of one client, and against the work of its group that ended:
 3. Older work is overdue, unless the tail of the durations is heavy enough to explain it. It is
    then *doubtful*: only a longer run could tell.
 
+Work is also judged by the time since later work overtook it, which no earlier outage can excuse.
 A group *stood still* if its next end is overdue, by the same rule, among the gaps between its
 earlier ends. All its open work is then overdue.
 
@@ -49,16 +50,20 @@ _BEYOND_ANY_TAIL: Final = 10
 """A tail that is fitted to a few dozen durations would explain almost any age. So with at least
 this many of them, no tail explains this multiple of the longest."""
 
+_FEWEST_FOR_OVERTAKING: Final = 100
+"""Fewer ended pieces do not show how far work usually falls behind. With 15, the test of that
+tripled the false alarms."""
+
 _SHARE_OF_RUN: Final = 0.1
 """Without durations to compare with, a wait for this share of the run is too long; a convention."""
 
 _SILENT_INTERVALS: Final = 20
-"""In aggregates, a standstill lasts this many mean intervals between starts. Among a million
-exponential intervals, the longest is about 14 times the mean."""
+"""A silence of this many mean intervals between pieces is no lull. Among a million exponential
+intervals, the longest is about 14 times the mean."""
 
 _SILENT_DURATIONS: Final = 100
-"""Without overdue work, it also lasts this many median durations, as one in a thousand lognormal
-durations does with a sigma of 1.5."""
+"""A silence of this many median durations is no slow piece. Only one in a thousand lognormal
+durations with a sigma of 1.5 is longer."""
 
 _MOST_ESTIMATED: Final = 1000
 """The open pieces that an estimate looks at; more would not make it surer."""
@@ -142,13 +147,18 @@ def judge(
     ages, chance = now - open_starts, _CHANCE / groups
     measure = ended if ended.durations.any() or of_kind is None else of_kind
     late = _late_among(ages, measure, now, chance) if measure.durations.any() else OpenWork()
-    if not (ended.durations.any() or late.overdue):
-        late = OpenWork(int((ages > _SHARE_OF_RUN * (now - begin)).sum()))
+    long_wait = _SHARE_OF_RUN * (now - begin)
+    if ended.durations.any():
+        left_behind = _left_behind(open_starts, ended, now, chance)
+        late = OpenWork(left_behind) if left_behind > late.overdue else late
+    elif not late.overdue:
+        late = OpenWork(int((ages > long_wait).sum()))
 
     if len(ended.times):
-        standstill = _standstill(open_starts, ended, now, chance, has_overdue=late.overdue > 0)
-    else:
-        standstill = float(open_starts[0]) if late.overdue else None
+        standstill = _standstill(open_starts, ended, horizon, chance, has_overdue=late.overdue > 0)
+    else:  # beside other work that goes on, one piece may be a long job
+        is_one_job = len(ages) == 1 and len(measure.times) > 0
+        standstill = float(open_starts[0]) if late.overdue and not is_one_job else None
     verdict = late if standstill is None else OpenWork(len(ages), standstill)
     return verdict._replace(total_age=float(ages.sum()))
 
@@ -178,8 +188,7 @@ def estimate(work: Counted, horizon: tuple[float, float], groups: int = 1) -> Op
 
     silence = now - work.last_end
     is_silent = work.last_start >= work.last_end and silence > _SILENT_INTERVALS * work.interval
-    # Aggregates cannot tell that an earlier episode is over, so a long silence must suffice.
-    is_long = min(silence, 2 * mean_age) > max(long_wait, _SILENT_DURATIONS * usual)
+    is_long = _is_beyond_excuse(min(silence, 2 * mean_age), usual, horizon)
     if is_silent and (is_overdue or is_long):
         return OpenWork(work.open, work.last_end, total_age)
     if is_overdue:
@@ -245,6 +254,20 @@ def _late_among(ages: Floats, ended: Ended, now: float, chance: float) -> OpenWo
     return OpenWork(count) if is_overdue else OpenWork(doubtful=count)
 
 
+def _left_behind(open_starts: Floats, ended: Ended, now: float, chance: float) -> int:
+    """Return how many open pieces are overdue by the time since later work overtook them."""
+    starts = ended.times - ended.durations
+    if len(starts) < _FEWEST_FOR_OVERTAKING or not (open_starts < starts.max()).any():
+        return 0
+    order = np.argsort(starts, kind="stable")
+    starts, ends, durations = starts[order], ended.times[order], ended.durations[order]
+    first_later_end = np.minimum.accumulate(ends[::-1])[::-1]
+    overtaken_at = first_later_end[np.searchsorted(starts, open_starts[open_starts < starts[-1]])]
+    # Work that kept its turn still took the usual time, which open work is allowed, too.
+    lags = np.minimum(ends - first_later_end + np.median(durations[durations > 0]), durations)
+    return _late_among(now - overtaken_at, Ended(ends, lags), now, chance).overdue
+
+
 def _tail_of(durations: Floats) -> _Tail:
     """Return the tail of durations, which are given in the order of their starts."""
     milder = _with_milder_worst_episode(durations[durations > 0])
@@ -288,9 +311,15 @@ def _with_milder_worst_episode(durations: Floats) -> Floats:
 
 
 def _standstill(
-    open_starts: Floats, ended: Ended, now: float, chance: float, *, has_overdue: bool
+    open_starts: Floats,
+    ended: Ended,
+    horizon: tuple[float, float],
+    chance: float,
+    *,
+    has_overdue: bool,
 ) -> float | None:
     """Return the time from which nothing ended any more, if that is too long ago."""
+    _, now = horizon
     starts, ends = ended.times - ended.durations, np.sort(ended.times)
     # If later work overtook all open work, that work was lost, and the system ran out of other.
     latest = float(starts.max())
@@ -302,6 +331,9 @@ def _standstill(
     if not gaps.any():
         return since if has_overdue else None
     silence = np.array([now - since])
+    is_silent = silence[0] > _SILENT_INTERVALS * gaps.mean()
+    if is_silent and _is_beyond_excuse(silence[0], float(np.median(ended.durations)), horizon):
+        return since
     if has_overdue:
         return since if len(_unexcused(silence, _tail_of(gaps))) else None
     # Slow work excuses great ages, so a silence is evidence by itself. It must be far longer than
@@ -310,6 +342,12 @@ def _standstill(
     return (
         since if is_long and _late_among(silence, Ended(ends, gaps), now, chance).overdue else None
     )
+
+
+def _is_beyond_excuse(silence: float, usual: float, horizon: tuple[float, float]) -> bool:
+    """Return whether a silence is a standstill even if the run had longer outages before."""
+    begin, now = horizon
+    return silence > max(_SHARE_OF_RUN * (now - begin), _SILENT_DURATIONS * usual)
 
 
 def _counted_tail(work: Counted) -> _Tail | None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab import Backend, Consumer, Queue, Simulation, Workload, lab, poisson
+from foundation_lab import Backend, ClosedLoop, Consumer, Queue, Simulation, Workload, lab, poisson
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network, PeerSession
 from tests.experiments.messaging import messages
 
@@ -193,3 +193,29 @@ def test_client_with_the_name_of_a_kind_keeps_its_metrics():
 def test_caution_lists_the_first_settings():
     results = sweep(requests, "aggregates", {"hang": [1, 2, 3, 4, 5, 6]})
     assert "(hang=5), ... never ended" in results.cautions[-1]
+
+
+def users(seed, hang_from=FOREVER, *, has_others=False):
+    sim = Simulation(seed=seed)
+
+    def call():
+        yield FOREVER if sim.now > hang_from else 0.01 * (sim.now + sim.stream("luck").random())
+
+    ClosedLoop(sim, "web", users=2, call=call, think_time=0.1)
+    if has_others:
+        Workload(sim, "app", poisson(rate=10), lambda: sim.sleep(0.01))
+    return sim
+
+
+def test_warm_up_hides_no_work_that_hangs_and_the_gate_names_its_client():
+    options = {"overrides": {"hang_from": 5, "has_others": True}, "seeds": 1, "workers": 0}
+    verdicts = lab.gate(users, until=40, warm_up=20, at_least={"app.success": 1}, **options)
+    assert verdicts.results.frame["web.success"].item() == 0
+    assert "set a limit on web.success" in str(verdicts)
+
+
+def test_low_latency_before_a_standstill_is_not_better():
+    results = lab.sweep(users, {"hang_from": [FOREVER, 10]}, until=40, seeds=3, workers=0)
+    view = results.view()
+    assert view.opening.sentence.startswith("The requests of web stood still from 10")
+    assert "better" not in view.opening.sentence

@@ -129,6 +129,19 @@ def test_few_uneven_durations_do_not_explain_a_long_standstill(verdict):
     assert verdict(durations).overdue == len(STARTS) - 20
 
 
+def test_two_earlier_pauses_excuse_neither_lost_work_nor_a_standstill():
+    paused = USUAL + np.where((STARTS % 100 >= 60) & (STARTS < 200), 100 - STARTS % 100, 0)
+    assert round(judged(hanging_from(260, paused)).standstill) == 260
+    paused[-160:-40:4] = NEVER
+    assert judged(paused)[:2] == (30, None)
+
+
+def test_one_long_job_beside_other_work_is_no_standstill():
+    others, nothing = Ended(STARTS + USUAL, USUAL), Ended(np.empty(0), np.empty(0))
+    assert judge(np.array([280.0]), nothing, (0, END), of_kind=others)[:2] == (1, None)
+    assert judge(np.array([280.0, 285]), nothing, (0, END), of_kind=others)[:2] == (2, 280)
+
+
 def two_clients(seed=1, hanging=("web",)):
     sim = Simulation(seed)
     for name, seconds in {"web": 0.01, "reports": 30}.items():
