@@ -112,9 +112,11 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
         rows, statuses, table, found, dialect=dialect, options=options, contents=contents
     )
     contents.count(table.path, "calls without a duration", rows["start"].null_count())
-    nested = "id" in found and "parent" in found
+    # JSON has no column of parents if every span is a root; links may still name these spans.
+    are_spans = "parent" in found or "links" in rows or "events" in dialect.roles()
+    nested = "id" in found and are_spans
     names = {"id": "span", "parent": "parent_span"}
-    rows = rows.rename(names) if nested else rows.drop(names, strict=False)
+    rows = rows.rename(names, strict=False) if nested else rows.drop(names, strict=False)
     timing = Timing(table.path, found.get("start"), found.get("time"), found.get("duration"), unit)
     contents.add(rows.with_columns(event=pl.lit(CALL)), dated=dated, nested=nested, timing=timing)
     contents.note(table.path, *table.notes, *filter(None, [dialect.remark]))

@@ -17,6 +17,7 @@ from foundation_lab.analytics.investigation.result import (
     further_clues,
     meaning_of_gap,
 )
+from foundation_lab.analytics.investigation.sources.freezes import STOOD_STILL
 from foundation_lab.analytics.investigation.timeline import describe_cause
 from foundation_lab.formatting import count_text, share_text
 from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, Kind
@@ -64,6 +65,11 @@ def reasons(evidence: Evidence) -> list[Line]:
     lines = [*_causes(evidence), *clues(evidence.found)]
     if evidence.examples:
         lines += _errors_and_recovery(evidence)
+    # A request that a freeze held up seems to have spent the time in whichever call was open.
+    if (
+        evidence.examples
+        and not evidence.found.services["reason"].str.starts_with(STOOD_STILL).any()
+    ):
         lines += described(evidence.examples[0], "Slowest request", evidence.found.clock)
         lines += _slow_in_period(evidence)
     share = f"one request in {evidence.weight:,}"

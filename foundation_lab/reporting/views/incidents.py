@@ -54,7 +54,7 @@ def timeline(evidence: Evidence, clock: Clock, *, has_strip: bool = False) -> Vi
     parts = [_draw_strip([*serious, *harmless], windows)] if has_strip else []
     if serious:
         rows = [_row(each, windows, _describe_incident(each)) for each in serious]
-        parts.append("<p><b>Incidents</b>, the most harmful first</p>")
+        parts.append("<p><b>Incidents</b>, the main one first</p>")
         parts.append(_list(_HEADINGS, rows, len(incidents)))
     if harmless:
         rows = [_row(each, windows, [safe(each["text"])]) for each in harmless]

@@ -10,6 +10,8 @@ import sys
 import pytest
 
 from foundation_lab import analytics
+from foundation_lab.reporting.answer.of_imports import reasons
+from foundation_lab.reporting.views.evidence import Evidence
 from tests.analytics.investigation import stoppable_server
 from tests.formats.span_writers import Spans
 from tests.systems import needs
@@ -66,6 +68,23 @@ def test_spans_of_a_single_worker_cannot_tell(frozen, tmp_path):
     found = analytics.investigate(traced(frozen, 1).read(tmp_path))
     assert found.evidence == "weak"
     assert "unless postgresql held all its workers" in str(found)
+
+
+def test_freeze_with_all_workers_in_a_query_is_no_strong_evidence(tmp_path):
+    found = analytics.investigate(traced("shop", 3, opened=3).read(tmp_path))
+    assert found.evidence == "weak"
+    assert "unless shop itself stood still" in str(found)
+
+
+def test_database_that_takes_the_workers_one_by_one_is_the_only_finding(tmp_path):
+    found = analytics.investigate(
+        traced("postgresql", 2, opened=1, has_gateway=True).read(tmp_path)
+    )
+    assert found.periods["service", "evidence"].rows() == [("postgresql", "strong")]
+
+
+def test_report_does_not_put_a_freeze_down_to_an_open_query(tmp_path):
+    assert "postgresql" not in str(reasons(Evidence(traced("shop", 99).read(tmp_path))))
 
 
 async def load_with_a_stop(server, port):

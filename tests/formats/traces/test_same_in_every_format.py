@@ -75,3 +75,9 @@ def test_attribute_is_dropped_by_its_key_or_its_heading(writer, name, tmp_path):
 def test_damaged_cell_is_named(tmp_path):
     with pytest.warns(UserWarning, match="line 2: the span lacks attributes"):
         one_span(a="b").read(tmp_path, lambda s: write.clickhouse_csv(s).replace("'b'}", "'b"))
+
+
+def test_links_count_even_if_no_span_has_a_parent(tmp_path):
+    spans = one_span()
+    spans.add("mailer", "mail", "consumer", (1, 1.35), links=spans)
+    assert spans.read(tmp_path, write.console).work("messages")["duration"].to_list() == [1]

@@ -269,7 +269,11 @@ class Detector:
             return False
         # Without this, two more periods were announced for the same incidents.
         begins_with_it = abs(episode.start - change.start) <= shorter + self._step
-        return begins_with_it or (self._is_noticed(episode) and longer < LASTING)
+        # The requests that a freeze held up end together, and the services see only those ends.
+        ends_with_it = (
+            change.lead.signal is signals.LATENCY and abs(episode.end - change.end) <= shorter / 2
+        )
+        return begins_with_it or ends_with_it or (self._is_noticed(episode) and longer < LASTING)
 
     def _extend(self, change: Change, episode: Episode) -> Change:
         """Return a change with a further episode, which may show an earlier start or later end."""

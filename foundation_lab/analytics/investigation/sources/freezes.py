@@ -6,6 +6,7 @@ resumes. But a callee can stop a service only by holding all of its workers.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
@@ -14,23 +15,29 @@ import polars as pl
 
 from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.investigation.period import Period
-from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.traces import IS_ENTRY
 from foundation_lab.analytics.series.gaps import Gap, burst_after, find_gaps, waits_through
 from foundation_lab.formatting import duration_text
+
+STOOD_STILL: Final = "it stood still"
+"""How the reason against a frozen service begins."""
 
 _LEAST_SHARE: Final = 0.1
 """The share of a period that a gap must fill to explain it. At a load of 90 %, the queue needs nine
 times the length of a freeze to drain."""
 
+_LONGER: Final = 3
+"""By which factor a gap must exceed those around it. The search demands more, but here the period
+is already known; with its factor, one of 60 generated freezes was blamed on the database."""
+
 _COINCIDENCE: Final = 0.05
-"""A freeze is ruled out if it would find as many calls open with less than this probability."""
+"""The callee is the first candidate if a freeze would so rarely find as many calls of it open."""
 
 _START, _END = pl.col("start"), pl.col("time")
 
 
 class Freeze(NamedTuple):
-    """A service that stood still, how in words, and whether its callees are cleared."""
+    """A service that stood still, how in words, and whether the spans rule out the other one."""
 
     service: str
     reason: str
@@ -48,7 +55,7 @@ def find_freeze(calls: pl.DataFrame, period: Period, clients: set[str]) -> Freez
 
 
 def _gaps_within(period: Period, starts: Numbers) -> Iterator[Gap]:
-    for gap in find_gaps(starts, starts, np.ones(len(starts)), signals.SILENCE.factor):
+    for gap in find_gaps(starts, starts, np.ones(len(starts)), _LONGER):
         # A period of slow requests may begin only when the first of them ends.
         is_near = period.overlaps(Period(gap.start, gap.end + gap.length / 2))
         if is_near and gap.length >= _LEAST_SHARE * period.length:
@@ -66,7 +73,7 @@ def _had_work(calls: pl.DataFrame, visits: pl.DataFrame, gap: Gap) -> bool:
 
 
 def _judge_gap(calls: pl.DataFrame, visits: pl.DataFrame, gap: Gap) -> Freeze | None:
-    """Return the freeze of a service, unless a callee explains the gap in its `visits`."""
+    """Return who caused a gap in a service's `visits`; ``None`` if a callee's spans show it."""
     service, length = visits["service"][0], duration_text(gap.length)
     is_open = waits_through(gap.start, gap.end, _START, _END)
     made = calls.filter(pl.col("kind") != "consumer", IS_ENTRY, caller=service)
@@ -78,12 +85,17 @@ def _judge_gap(calls: pl.DataFrame, visits: pl.DataFrame, gap: Gap) -> Freeze | 
 
     has_spare_workers = _share_of_time(visits, least_open=len(waiting) + 1) > 0
     if held.is_empty() or has_spare_workers:
-        return Freeze(service, f"it stood still for {length}")
+        return Freeze(service, f"{STOOD_STILL} for {length}")
     callee = held["service"].mode().sort()[0]
     before = made.filter(gap.start > _END, service=callee)
-    if _share_of_time(before, least_open=len(held.filter(service=callee))) < _COINCIDENCE:
-        return None
-    reason = f"it stood still for {length}, unless {callee} held all its workers"
+    held, of_callee = held.filter(service=callee), f"it held all workers of {service} for {length}"
+    # A service that still began a request when a call was long overdue had not frozen.
+    longest_usual = before["duration"].quantile(0.99) or math.inf
+    if (gap.start - held["start"] > longest_usual).any():
+        return Freeze(callee, of_callee)
+    if _share_of_time(before, least_open=len(held)) < _COINCIDENCE:
+        return Freeze(callee, f"{of_callee}, unless {service} itself stood still", is_clear=False)
+    reason = f"{STOOD_STILL} for {length}, unless {callee} held all its workers"
     return Freeze(service, reason, is_clear=False)
 
 
