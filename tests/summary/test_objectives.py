@@ -191,3 +191,23 @@ def test_aggregates_of_format_1_have_a_latency_only_without_failures(
     file.write_text(json.dumps(content | {"format_version": 1}))
     summary = summarise_aggregates(Aggregates.load(Aggregates.load(file).save(file, force=True)))
     assert summary.requests.latency.p50 == summary.objectives[0].observed == p50
+
+
+def test_a_standstill_spoils_the_periods_from_its_start_on(tmp_path):
+    periods = [{"until": 20}, {"from": 10, "until": 40}, {"from": 40, "until": 50}, {"from": 10}]
+    goal = {"client": "web", "metric": "success", "at_least": 0.1}
+    scenario = {
+        "name": "hang",
+        "description": "The database hangs from 30 s on.",
+        "seed": 1,
+        "horizon": 60,
+        "services": {"db": {"kind": "backend", "service_time": 0.02}},
+        "workloads": {"web": {"arrivals": {"kind": "poisson", "rate": 5}, "call": ["db"]}},
+        "faults": [{"kind": "hang", "service": "db", "start": 30}],
+        "objectives": [goal | period for period in periods],
+    }
+    path = tmp_path / "hang.yaml"
+    path.write_text(json.dumps(scenario), encoding="utf-8")
+    verdicts = summarise(lab.run(path)).objectives
+    assert [each.verdict for each in verdicts] == ["met", "no verdict", "missed", "no verdict"]
+    assert "stood still from 30" in verdicts[1].undecided

@@ -83,6 +83,11 @@ def test_figures_leave_out_the_warm_up(model, values, kind, prefix):
     assert sum(outcome.samples[f"{prefix}latency"].counts) == len(durations)
 
 
+def test_utilisation_leaves_out_the_warm_up():
+    results = lab.sweep(queue, seeds=1, until=100, warm_up=50, workers=0)
+    assert results.runs[0].finished[0].load.utilisation["db"] == pytest.approx(0.5, abs=0.1)
+
+
 def test_objectives_and_stored_runs_respect_the_warm_up(tmp_path):
     changes = {
         "faults": [{"kind": "outage", "service": "db", "start": 0, "duration": 0.01}],

@@ -142,6 +142,26 @@ def test_one_long_job_beside_other_work_is_no_standstill():
     assert judge(np.array([280.0, 285]), nothing, (0, END), of_kind=others)[:2] == (2, 280)
 
 
+def test_a_queue_behind_one_slow_piece_is_only_one_piece_of_evidence():
+    heavy = 0.08 / np.random.default_rng(1).permutation(np.linspace(0.02, 1, 200))
+    ends = np.cumsum(heavy)
+    waiting = ends[-1] + np.arange(100) / 10
+    found = judge(waiting, Ended(ends, heavy), (0, ends[-1] + 10))
+    assert found.overdue == 0
+    assert found.doubtful > 40
+
+
+def test_slow_work_that_arrives_after_a_lull_is_no_standstill():
+    starts = STARTS[(STARTS < 180) | (STARTS > 240)]
+    assert judged(np.full(len(starts), 70.0), starts)[:2] == (0, None)
+
+
+@BOTH
+@pytest.mark.parametrize(("age", "overdue"), [(0.25, 0), (0.5, 1)])
+def test_work_may_take_twice_as_long_as_any_before_it(verdict, age, overdue):
+    assert verdict(np.where(END - age == STARTS, NEVER, 0.13)).overdue == overdue
+
+
 def two_clients(seed=1, hanging=("web",)):
     sim = Simulation(seed)
     for name, seconds in {"web": 0.01, "reports": 30}.items():
