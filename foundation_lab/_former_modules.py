@@ -12,6 +12,8 @@ from typing import Final
 _PACKAGE: Final = "foundation_lab."
 
 MOVED: Final = {
+    "formats.traces.sampling": "formats.sampling",
+    "formats.traces.spans": "formats.spans",
     "alerting.series_rules": "alerting.on_series.rules",
     "experiments.fingerprint": "experiments.reuse.fingerprint",
     "experiments.own_code": "_own_code",

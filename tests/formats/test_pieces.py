@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from foundation_lab import formats
-from foundation_lab.formats import pieces, recognition
+from foundation_lab.formats import pieces, recognition, spans
 from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.documents import streamed_documents
-from foundation_lab.formats.traces import spans, zipkin
+from foundation_lab.formats.traces import zipkin
 from foundation_lab.tables import files
 from tests.formats import random_traces
 from tests.formats.samples import of_service, span, write_lines

@@ -18,9 +18,9 @@ from foundation_lab.formats.assembly.description import totals
 from foundation_lab.formats.assembly.linking import linked
 from foundation_lab.formats.assembly.named_events import table_of_event
 from foundation_lab.formats.contents import Contents, name_of
+from foundation_lab.formats.sampling import sample_rate, stated_rates
 from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE, iso
 from foundation_lab.formats.selection import TimesAreDates
-from foundation_lab.formats.traces.sampling import sample_rate, stated_rates
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import DOES_NOT_FIT, SPINE, Facts, TableFacts
 from foundation_lab.recording.storage.parts import FramePart, Part

@@ -20,9 +20,9 @@ from foundation_lab.formats.assembly.recordings import completed, imported_part
 from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.large import staging
 from foundation_lab.formats.large.staging import Staged
+from foundation_lab.formats.sampling import stated_rates
 from foundation_lab.formats.selection import Selection
 from foundation_lab.formats.traces.ids import with_equal_ids
-from foundation_lab.formats.traces.sampling import stated_rates
 from foundation_lab.output.scratch import disk_named
 from foundation_lab.recording.storage.parts import FolderPart, scan, write_rows
 

@@ -13,8 +13,8 @@ import polars as pl
 
 from foundation_lab.formats.attributes import json_texts
 from foundation_lab.formats.outcomes import OF_SPANS, add_exception
+from foundation_lab.formats.spans import AT_ONCE, Process, Span, details_of
 from foundation_lab.formats.tabular.columns import find
-from foundation_lab.formats.traces.spans import AT_ONCE, Process, Span, details_of
 from foundation_lab.tables.objects import read_mapping, read_object
 
 if TYPE_CHECKING:

@@ -17,9 +17,9 @@ from foundation_lab.formats.documents import documents
 from foundation_lab.formats.metrics.prometheus_names import metric_name
 from foundation_lab.formats.otlp_values import SPAN_KINDS, identifier
 from foundation_lab.formats.samples.parts import Source, pairs_of
+from foundation_lab.formats.sampling import as_rate
 from foundation_lab.formats.schema import LATEST, LOG, ROWS, nanoseconds
-from foundation_lab.formats.traces.sampling import as_rate
-from foundation_lab.formats.traces.spans import Process, Span, Spans
+from foundation_lab.formats.spans import Process, Span, Spans
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence

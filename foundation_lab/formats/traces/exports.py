@@ -13,10 +13,10 @@ import polars as pl
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.clock import latest
 from foundation_lab.formats.otlp_values import SPAN_KINDS
+from foundation_lab.formats.sampling import trace_state_of
 from foundation_lab.formats.schema import LATEST, nanoseconds
+from foundation_lab.formats.spans import ORIGIN, OWN
 from foundation_lab.formats.traces.chrome import chrome_lines
-from foundation_lab.formats.traces.sampling import trace_state_of
-from foundation_lab.formats.traces.spans import ORIGIN, OWN
 from foundation_lab.output.ownership import Kind
 from foundation_lab.output.reservation import reserved
 from foundation_lab.recording.traces.attributes import attribute_texts

@@ -11,7 +11,7 @@ from msgspec.structs import astuple
 from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.otlp_values import identifier
 from foundation_lab.formats.schema import nanoseconds
-from foundation_lab.formats.traces.spans import (
+from foundation_lab.formats.spans import (
     PROCESSES,
     UNREADABLE,
     BlockDecoder,

@@ -23,9 +23,8 @@ from foundation_lab.formats.otlp_values import (
     value_of,
 )
 from foundation_lab.formats.outcomes import add_exception
-from foundation_lab.formats.traces.otlp_logs import LogRecord, LogRecords
-from foundation_lab.formats.traces.sampling import rate_of_span
-from foundation_lab.formats.traces.spans import (
+from foundation_lab.formats.sampling import rate_of_span
+from foundation_lab.formats.spans import (
     ORIGIN,
     PROCESSES,
     UNREADABLE,
@@ -34,6 +33,7 @@ from foundation_lab.formats.traces.spans import (
     Span,
     Spans,
 )
+from foundation_lab.formats.traces.otlp_logs import LogRecord, LogRecords
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator

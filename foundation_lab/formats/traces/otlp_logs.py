@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.traces.spans import Process
+    from foundation_lab.formats.spans import Process
 
 _COLUMNS: Final = (
     "event", "end", "service", "correlation_id", "logger", "level", "message", "error",

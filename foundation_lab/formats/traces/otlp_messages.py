@@ -21,6 +21,8 @@ from opentelemetry.proto.trace.v1.trace_pb2 import ResourceSpans, Status, Traces
 from foundation_lab.formats.documents import DAMAGED_TEXTS
 from foundation_lab.formats.metrics.otlp_metrics import read_metric
 from foundation_lab.formats.outcomes import add_exception
+from foundation_lab.formats.sampling import rate_of_span
+from foundation_lab.formats.spans import UNREADABLE, Process, Span, Spans
 from foundation_lab.formats.traces.otlp import KINDS, emitter_of
 from foundation_lab.formats.traces.otlp_logs import LogRecord, LogRecords
 from foundation_lab.formats.traces.protobuf_wire import (
@@ -29,8 +31,6 @@ from foundation_lab.formats.traces.protobuf_wire import (
     fields_of,
     with_valid_texts,
 )
-from foundation_lab.formats.traces.sampling import rate_of_span
-from foundation_lab.formats.traces.spans import UNREADABLE, Process, Span, Spans
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

@@ -22,7 +22,7 @@ import msgspec
 
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.schema import nanoseconds
-from foundation_lab.formats.traces.spans import Process, Span, Spans
+from foundation_lab.formats.spans import Process, Span, Spans
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

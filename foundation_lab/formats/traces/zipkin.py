@@ -21,7 +21,7 @@ from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.otlp_values import identifier, identifiers
 from foundation_lab.formats.selection import Selection
-from foundation_lab.formats.traces.spans import (
+from foundation_lab.formats.spans import (
     AT_ONCE,
     PROCESSES,
     Process,

@@ -15,7 +15,8 @@ async def main():
         start = time.time()
         async with connections:
             asked = time.time()
-            await asyncio.sleep(float(sys.argv[1]) * dice.uniform(0.5, 1.5))
+            query = float(sys.argv[1]) * dice.uniform(0.5, 1.5)
+            await asyncio.sleep(query)  # lab: allow-sleep it stands for the database
         print(start, asked, time.time(), flush=True)
         writer.write(b"HTTP/1.0 204 No Content\r\n\r\n")
         writer.close()

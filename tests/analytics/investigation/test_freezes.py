@@ -91,7 +91,7 @@ async def load_with_a_stop(server, port):
     """Send 20 requests a second for 24 s, and stop the server from 12 s to 16 s."""
 
     async def request(at):
-        await asyncio.sleep(at)
+        await asyncio.sleep(at)  # lab: allow-sleep a real server gets real arrivals
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET / HTTP/1.0\r\n\r\n")
         await reader.read()

@@ -24,8 +24,8 @@ from foundation_lab.formats.attributes import (
 )
 from foundation_lab.formats.otlp_values import identifier, identifiers
 from foundation_lab.formats.outcomes import STATUS_CODES, of_span
+from foundation_lab.formats.sampling import OF_SAMPLERS, rate_of_span
 from foundation_lab.formats.schema import CALL, LATEST, ROWS
-from foundation_lab.formats.traces.sampling import OF_SAMPLERS, rate_of_span
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
