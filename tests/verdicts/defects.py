@@ -20,12 +20,12 @@ def _task(sim, *, is_broken):
     tasks = []  # asyncio itself reports only a task that nobody keeps
 
     async def count(stock):
-        await asyncio.sleep(20)
+        await asyncio.sleep(20)  # lab: allow-sleep it is on the virtual clock
         stock["apples"] += 1
 
     async def main(box):
         tasks.append(asyncio.create_task(count({} if is_broken else {"apples": 0})))
-        await asyncio.sleep(3600)
+        await asyncio.sleep(3600)  # lab: allow-sleep it is on the virtual clock
 
     Network(sim, name="office").mailbox("clerk", main=main)
 

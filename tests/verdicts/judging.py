@@ -148,7 +148,7 @@ def _check_sweep(case: Case) -> None:
     for run, row in zip(runs, results.frame.filter(seed=case.seed).to_dicts(), strict=True):
         _expect_verdict(run, "a sweep's limit", row["met"], _should_pass(run), row["success"])
     text = words(lab.report(results, case.folder / "sweep.html").read_text(encoding="utf-8"))
-    is_quiet = "No metric changes" in text
+    is_quiet = re.search("No metric changes|does not differ clearly", text)
     if any(truth.is_harmed and truth.lost >= 0.5 for truth in case.faulty.truths.values()):
         case.expect("a sweep's verdict sees a gross harm", not is_quiet, case.faulty, text)
     elif case.faulty.is_untouched:
