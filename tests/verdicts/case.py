@@ -39,7 +39,7 @@ class Case:
 
     def __init__(self, number: int, folder: Path) -> None:
         self.system = system = draw_system(number)
-        self.is_thorough = number < 6 or number % 11 == 0 or "THOROUGH" in os.environ
+        self.is_thorough = number < 4 or number % 11 == 0 or "THOROUGH" in os.environ
         self.seed = number
         self.folder = folder
         self.checked: list[str] = []

@@ -185,4 +185,6 @@ class Truth:
     @cached_property
     def ends_well(self) -> bool:
         end = (CALM + LONG, UNTIL - 5)
+        if self.silence > LONG and not (self.ended and self.ended[-1].ok):
+            return False  # nothing follows the last failure that could show a recovery
         return self.is_only_cut_off and self.spoilt(*end) <= 0 and self.served(*end) >= 0.9

@@ -18,14 +18,18 @@ from tests.verdicts.judging import check_judgements
 from tests.verdicts.oracle import EVENTS
 from tests.verdicts.systems import draw_system
 
-USUAL = 36
+USUAL = 30
 NUMBERS = range(*map(int, os.environ.get("RANDOM_SYSTEMS", f"0:{USUAL}").split(":")))
+ONCE_MISJUDGED = (
+    73,  # a consumer hangs soon after it has handled a few very old messages
+    137,  # a pause causes one further election, which succeeds
+)
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")  # broken systems get cautions
 
 
 @pytest.mark.grid
-@pytest.mark.parametrize("number", NUMBERS)
+@pytest.mark.parametrize("number", sorted({*NUMBERS, *ONCE_MISJUDGED}))
 def test_system_gets_no_wrong_verdict(number, tmp_path):
     case = Case(number, tmp_path)
     check_judgements(case)

@@ -224,7 +224,7 @@ def test_forgotten_await_is_a_defect_and_python_still_names_its_line() -> None:
 
 def dead_task(sim, db, error=None):
     async def listen():
-        await asyncio.sleep(1)
+        await asyncio.sleep(1)  # lab: allow-sleep it is on the virtual clock
         raise error or KeyError("no row in postgres://shop:hunter2@db/shop")
 
     sim.kept = [sim.task(listen()) for _ in range(3)]
