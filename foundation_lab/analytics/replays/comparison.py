@@ -34,7 +34,7 @@ _MOST_GROUPS: Final = 20
 """More clients, queues or protocols are compared only together, since each may differ by chance."""
 
 _IN_STEP: Final = 5
-"""So many last pieces, or failures, do not agree to the nanosecond by chance."""
+"""So many different durations, or failures, do not agree to the nanosecond by chance."""
 
 _SHORTEST: Final = 0.01
 """Durations count as at least this share of the mean, because 0 has no logarithm."""
@@ -154,11 +154,12 @@ class Pair:
         return self._dispersions[measure]
 
     def _is_in_step(self, measure: Measure) -> bool:
-        common = self.before.common_ending(self.after)
+        common = self.after[len(self.after) - self.before.common_ending(self.after) :]
         both_fail = self.whole.before.is_failed.any() and self.whole.after.is_failed.any()
         if measure == "errors" and both_fail:  # equal successes say nothing of these draws
-            common = int(self.after.is_failed[len(self.after) - common :].sum())
-        return common >= _IN_STEP
+            return bool(common.is_failed.sum() >= _IN_STEP)
+        # Open work, timeouts and fixed durations agree whatever is drawn.
+        return len(np.unique(common.wait[common.is_ok])) >= _IN_STEP
 
     def _dispersion_of_calmer_run(self, measure: Measure) -> float:
         sides = self.before, self.after

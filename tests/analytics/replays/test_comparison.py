@@ -44,3 +44,8 @@ def test_only_runs_that_end_alike_have_no_noise():
     slightly = {"slow": [(60, 70)], "factor": 1.01}
     assert overall(ledger(1), ledger(1, **slightly), "wait").is_clear(5)
     assert not overall(ledger(1), ledger(2, **slightly), "wait").is_clear(5)
+
+
+def test_work_that_is_open_in_both_runs_does_not_show_that_they_are_in_step():
+    first, second = (ledger(seed, hung=[(298, 300)]) for seed in (1, 2))
+    assert not overall(first, second, "latency").is_clear(3)
