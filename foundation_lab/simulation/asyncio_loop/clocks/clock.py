@@ -18,7 +18,13 @@ from foundation_lab.simulation.asyncio_loop.blocking import block_the_loop, can_
 from foundation_lab.simulation.asyncio_loop.clocks.real_threads import RealThreads
 from foundation_lab.simulation.asyncio_loop.clocks.start_times import HISTORY, UPTIME, rounded_up
 from foundation_lab.simulation.asyncio_loop.clocks.time_windows import caller_computes_a_window
-from foundation_lab.simulation.asyncio_loop.readings import SECOND, Lateness, Reading, Uptime
+from foundation_lab.simulation.asyncio_loop.readings import (
+    COARSE,
+    SECOND,
+    Lateness,
+    Reading,
+    Uptime,
+)
 from foundation_lab.simulation.asyncio_loop.tasks import calling_line
 from foundation_lab.simulation.patching import dispatch
 from foundation_lab.simulation.patching.originals import CLOCKS
@@ -173,6 +179,8 @@ class Clock(Lateness):
         if not self._has_started or start != self._start or isinstance(self.uptime, Uptime):
             now, self.late = self._sim.now, 0.0
             self._begin(start, Reading.since(float(start or 0), now), Reading.since(UPTIME, now))
+            if start is not None:
+                self.uptime.on_reading = _note_unless_coarse
         if start is None:
             first = HISTORY.next_start(of_a_block=True)
             self.wall.advance_to(first.wall)
@@ -180,6 +188,8 @@ class Clock(Lateness):
 
     def end_block(self) -> None:
         """Let the next simulation continue from the end of a block, even if nothing read it."""
+        if self._sim.now // COARSE:  # a sleep that stands for "forever" would make it less exact
+            return
         for reading in (self.wall, self.uptime):
             reading.nanoseconds(self._sim.now + self.late)
 
@@ -320,6 +330,12 @@ class Clock(Lateness):
         if problem not in self._warned:
             self._warned.add(problem)
             warn(f"{calling_line()}{where} {problem}", RuntimeWarning)
+
+
+def _note_unless_coarse(uptime: int) -> None:
+    """Note an uptime that has gone back to `UPTIME`, unless it makes later clocks less exact."""
+    if uptime < COARSE * SECOND:
+        HISTORY.note_uptime(uptime)
 
 
 @cache

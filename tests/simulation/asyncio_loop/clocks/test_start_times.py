@@ -33,6 +33,18 @@ def first_readings(sleep=0, sim=None, **options):
     return shown
 
 
+def read_after(sleep, **options):
+    with virtual_time(Simulation(), **options):
+        time.sleep(sleep)
+        time.monotonic()
+
+
+def test_years_move_no_later_start_if_nothing_read_them_or_the_start_was_given():
+    first_readings(sleep=10**9)
+    read_after(10**9, start=0)
+    assert first_readings() == (5001, 1000)
+
+
 def test_first_simulation_starts_at_the_next_whole_second_with_an_uptime_of_1000():
     assert first_readings() == (5001, 1000)
 
@@ -87,7 +99,7 @@ def test_uptime_continues_after_years_and_timeouts_stay_exact():
         async with asyncio.timeout_at(deadline):
             await asyncio.sleep(1)
 
-    first_readings(sleep=10**8)
+    read_after(10**8)
     assert first_readings()[1] == 10**8 + 1000
     with virtual_time(Simulation()) as sim, pytest.raises(TimeoutError):
         asyncio.run(time_out())
@@ -95,7 +107,7 @@ def test_uptime_continues_after_years_and_timeouts_stay_exact():
 
 
 def test_clocks_go_back_with_a_warning_after_centuries():
-    first_readings(sleep=10**10)
+    read_after(10**10)
     with pytest.warns(RuntimeWarning, match="go back to the present"):
         assert first_readings() == (5001, 1000)
 
