@@ -63,7 +63,7 @@ def _check_recovery(case: Case, impact) -> None:
     texts = {"the answer": run.answer.text, "impact": str(impact)}
     if case.is_thorough:
         texts["the cell"] = run.cell
-    if any(truth.stays_broken for truth in run.truths.values()):
+    if any(truth.stays_broken or truth.hung for truth in run.truths.values()):
         expect("impact has no time of a false recovery", not has_recovered, run, impact)
         for teller, text in texts.items():
             # An earlier episode, or another kind of work, may have ended well.

@@ -86,9 +86,9 @@ def _check_gate(run: Run) -> None:
     estimate = lab.gate(case.model, seeds=[case.seed], **run.options | estimated, **LIMITS)
     _expect_verdict(run, "the gate on aggregates", estimate, right, estimate)
     if run.main.stands_still:
-        gate = lab.gate(
-            case.model, seeds=[case.seed], at_most={"p50": UNTIL}, workers=0, **run.options
-        )
+        only_the_limit = {} if case.system.is_function else {"objectives": []}
+        options = run.options | {"overrides": run.overrides | only_the_limit}
+        gate = lab.gate(case.model, seeds=[case.seed], at_most={"p50": UNTIL}, workers=0, **options)
         case.expect("a standstill meets no limit on latency", not gate, run, gate)
 
 

@@ -18,7 +18,7 @@ from tests.verdicts.judging import check_judgements
 from tests.verdicts.oracle import EVENTS
 from tests.verdicts.systems import draw_system
 
-USUAL = 30
+USUAL = 34
 NUMBERS = range(*map(int, os.environ.get("RANDOM_SYSTEMS", f"0:{USUAL}").split(":")))
 ONCE_MISJUDGED = (
     73,  # a consumer hangs soon after it has handled a few very old messages
