@@ -25,6 +25,7 @@ from foundation_lab import (
 )
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.errors import InvalidRecording
+from foundation_lab.faults import LostResponse
 from foundation_lab.reporting.of_recordings.impact_chart import impact_chart
 
 WINDOW = Window(start=20, duration=10)
@@ -200,6 +201,11 @@ def test_a_slightly_different_latency_is_not_stated_beside_failures(seed):
     model = shop(errors, arrivals=poisson(30), service_time=exponential(0.002))
     (sentence,) = lab.impact(lab.run(model, seed=seed, until=35)).sentences
     assert "requests failed. " in sentence
+
+
+def test_requests_that_hang_for_ever_are_no_recovery():
+    (sentence,) = impact_of(shop(("db", LostResponse(probability=1), WINDOW))).sentences
+    assert "20 of 119 requests never ended. Requests did not recover." in sentence
 
 
 def test_frame_and_page_have_each_fault():
