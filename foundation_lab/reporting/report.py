@@ -36,6 +36,7 @@ from foundation_lab.recording.work.kinds import (
     work_named,
 )
 from foundation_lab.reporting.answer import answer, reasons
+from foundation_lab.reporting.answer.trouble import timed_work
 from foundation_lab.reporting.answer.work import USUAL_FAILURES
 from foundation_lab.reporting.imported_tables import for_imports
 from foundation_lab.reporting.of_agents.findings import key_figures
@@ -46,7 +47,7 @@ from foundation_lab.summary.judge import LEAST_SUCCESS
 from foundation_lab.summary.summary import service_kinds, summarise
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
     from pathlib import Path
 
     import polars as pl
@@ -570,10 +571,23 @@ def _embedded(summary: Summary) -> str:
 
 
 def _cards(evidence: Evidence, summary: Summary) -> list[Card]:
-    of_agents = [Card(*each) for each in key_figures(evidence.recording, summary)]
+    others = [Card(*each) for each in key_figures(evidence.recording, summary)]
+    others += _cards_of_overdue_work(evidence)
     if evidence.work is None or evidence.work[0].name == SESSIONS.name:
-        return of_agents
-    return [*_cards_of_work(evidence, summary, *evidence.work), *of_agents]
+        return others
+    return [*_cards_of_work(evidence, summary, *evidence.work), *others]
+
+
+def _cards_of_overdue_work(evidence: Evidence) -> Iterator[Card]:
+    """Yield the success of each kind of work that hangs in a simulation, and has no other card."""
+    shown = {SESSIONS.name, evidence.work and evidence.work[0].name}
+    for work in () if evidence.is_searched else timed_work(evidence):
+        if work.kind.name not in shown and (overdue := len(work.overdue)):
+            ended = work.timings
+            success = share_text(len(ended.filter(outcome="ok")) / (len(ended) + overdue))
+            yield Card(
+                f"Successful {work.kind.plural}", success, f"{overdue:,} never ended", is_bad=True
+            )
 
 
 def _cards_of_work(

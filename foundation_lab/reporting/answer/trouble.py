@@ -22,7 +22,7 @@ def grave_trouble(evidence: Evidence, summary: Summary) -> list[str]:
     run = evidence.recording
     found = ["the run ended with an error"] if summary.run.error is not None else []
     found += of_agents.ended_twice(run)
-    for work in _timed_work(evidence):
+    for work in timed_work(evidence):
         plural = work.kind.plural
         stopped = {
             name: each.standstill
@@ -40,7 +40,7 @@ def grave_trouble(evidence: Evidence, summary: Summary) -> list[str]:
 def overdue_work(evidence: Evidence, stated: Collection[str] = ()) -> list[str]:
     """Return a clause on each kind of work that should long have ended, unless it is `stated`."""
     clauses, (_, until) = [], evidence.recording.horizon
-    for work in _timed_work(evidence):
+    for work in timed_work(evidence):
         # `other_trouble` describes open sessions, with their progress.
         if work.kind.name not in {*stated, SESSIONS.name} and len(overdue := work.overdue):
             total = work.kind.counted(len(overdue) + len(work.timings))
@@ -81,7 +81,7 @@ def other_trouble(evidence: Evidence, summary: Summary, stated: Collection[str] 
     return found
 
 
-def _timed_work(evidence: Evidence) -> list[Work]:
+def timed_work(evidence: Evidence) -> list[Work]:
     """Return the work in seconds; `of_agents` describes the messages that agents left unread."""
     every = work_of(evidence.recording)
     return [each for each in every if each.in_seconds and each.kind != AGENT_MESSAGES]

@@ -279,6 +279,7 @@ def test_messages_that_nobody_takes_are_trouble():
     found = answer_on(sim.recording)
     assert found.is_trouble
     assert re.match(r"(2\d) of \1 messages never ended", found.lines[1])
+    assert 'Successful messages</span><b class="missed">0 %<' in render(sim.recording)
 
 
 def test_own_spans_that_never_end_are_trouble():
