@@ -49,3 +49,8 @@ def test_only_runs_that_end_alike_have_no_noise():
 def test_work_that_is_open_in_both_runs_does_not_show_that_they_are_in_step():
     first, second = (ledger(seed, hung=[(298, 300)]) for seed in (1, 2))
     assert not overall(first, second, "latency").is_clear(3)
+
+
+def test_the_noise_is_that_of_the_calmer_run():
+    flapping = ledger(2, failed=[(start, start + 20) for start in range(0, 300, 40)])
+    assert overall(ledger(1), flapping, "errors").is_clear(10)
