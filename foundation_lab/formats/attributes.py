@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import accumulate
 from typing import Any, Final
 
 import msgspec
@@ -25,6 +26,7 @@ from foundation_lab.recording.texts.secrets import (
     without_secrets,
 )
 from foundation_lab.recording.texts.shown import is_named
+from foundation_lab.recording.traces.headings import key_in
 from foundation_lab.tables.agreement import agreed
 
 MAX_FIELDS: Final = 40
@@ -101,10 +103,16 @@ class AttributeFilter:
             self._verdicts[key] = self._verdict(key)
         return self._verdicts[key] == "kept"
 
-    def names(self, key: str) -> bool:
-        """Return whether the user keeps or drops a field by this name."""
-        patterns = self.keep + self._drop
-        return bool(patterns) and is_named(key, patterns)
+    def allows(self, key: str) -> bool:
+        """Return `wants` without listing the field in the `notes`."""
+        return self._verdict(key) == "kept"
+
+    def drops(self, heading: str) -> bool:
+        """Return whether the user drops a field, or an object in which it lies."""
+        if not self._drop or is_named(heading, self.keep):
+            return False
+        paths = accumulate(heading.split("."), "{}.{}".format)
+        return any(is_named(path, self._drop) and not self.wants(path) for path in paths)
 
     def of_mapping(self, attributes: Mapping[str, Any]) -> dict[str, Any]:
         """Return the attributes that are kept; pass their JSON to `json_without_secrets`."""
@@ -184,7 +192,11 @@ class AttributeFilter:
         }
         notes = []
         for verdict, heading in headings.items():
-            named = (key for key, own in self._verdicts.items() if own == verdict)
+            named = (
+                key
+                for key, own in self._verdicts.items()
+                if own == verdict and self._verdicts.get(key_in(key) or "") not in {own, "kept"}
+            )
             # Tracers write a list as numbered keys, such as llm.input_messages.0.message.role.
             if keys := list(dict.fromkeys(re.sub(r"\.\d+\..*", ".*", key) for key in named)):
                 more = f" and {len(keys) - _LISTED:,} more" if len(keys) > _LISTED else ""

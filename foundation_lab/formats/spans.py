@@ -28,7 +28,7 @@ from foundation_lab.formats.sampling import OF_SAMPLERS, rate_of_span
 from foundation_lab.formats.schema import CALL, LATEST, ROWS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Callable, Container, Iterable, Mapping
 
     from foundation_lab.formats.attributes import AttributeFilter
     from foundation_lab.formats.contents import Contents
@@ -264,10 +264,10 @@ class Spans:
         self._frames.append(pl.DataFrame([*typed, *self._attributes.of(spans, keys)]))
 
 
-def details_of(spans: list[Span], choice: AttributeFilter) -> pl.DataFrame:
+def details_of(spans: list[Span], choice: AttributeFilter, dropped: Container[str]) -> pl.DataFrame:
     """Return `attributes`, `node`, `links` and `sample_rate`; a table has the other columns."""
     keys: set[str] = set().union(*[span.attributes for span in spans])
-    columns, attributes = _context(spans, keys, has_raw_ids=False), _Attributes(choice)
+    columns, attributes = _context(spans, keys, has_raw_ids=False), _Attributes(choice, dropped)
     rows = pl.DataFrame(columns, {name: ROWS[name] for name in columns})
     return rows.with_columns(attributes=attributes.joined(*attributes.of(spans, keys)))
 
@@ -404,8 +404,8 @@ def _exported(
 class _Attributes:
     """Encodes the attributes that an import keeps; those of a process once for all its spans."""
 
-    def __init__(self, choice: AttributeFilter) -> None:
-        self._choice = choice
+    def __init__(self, choice: AttributeFilter, dropped: Container[str] = ()) -> None:
+        self._choice, self._dropped = choice, dropped
         self._inherited: list[Mapping[str, Any]] = []
 
     def of(self, spans: list[Span], keys: set[str]) -> list[pl.Series]:
@@ -418,7 +418,7 @@ class _Attributes:
         unwanted = {
             key
             for key in sorted(keys | inherited_keys)
-            if key.startswith(OWN) or not self._choice.wants(key)
+            if key.startswith(OWN) or key in self._dropped or not self._choice.wants(key)
         }
         if (keys & inherited_keys) - unwanted:  # a span's own value takes precedence
             own = [{**outer, **inner} for outer, inner in zip(inherited, own, strict=True)]

@@ -92,8 +92,8 @@ class Defect(msgspec.Struct, frozen=True):
     text: str
 
 
-NO_STATUSES: Final = "no column with statuses, so all calls are ok (set outcome if there is one)"
-"""The end of the note on a file that does not say which calls failed. Stored recordings have it."""
+NO_STATUSES: Final = "no column with statuses"
+"""Words of the note on a file that does not say which calls failed; stored recordings have them."""
 
 DOES_NOT_FIT: Final = "does not fit:"
 """The beginning of the notes that are `Facts.doubts`."""
@@ -164,7 +164,7 @@ class Facts(msgspec.Struct, frozen=True):
     @property
     def unknown_outcomes(self) -> tuple[str, ...]:
         """The `notes` on imported files that do not say which calls failed."""
-        return tuple(note for note in self.notes if note.endswith(NO_STATUSES))
+        return tuple(note for note in self.notes if NO_STATUSES in note)
 
     @property
     def events_revision(self) -> int:

@@ -25,6 +25,7 @@ from foundation_lab.formatting import (
 )
 from foundation_lab.recording import overview
 from foundation_lab.reporting.answer import Answer, answer
+from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
 from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.palette import GREEN, GREY, RED
 from foundation_lab.reporting.tables import Table, tables
@@ -161,8 +162,10 @@ def alerts_cell(history: AlertHistory) -> str:
 
 def summary_cell(summary: Summary) -> str:
     """Return the figures of a summary as HTML, and its tables folded."""
-    folded = [_folded(_safe(table.title), _table(table, None)) for table in tables(summary)]
-    parts = [_paragraph(f"Summary of {summary.run.name}"), _figures(summary.requests), *folded]
+    shown = with_known_outcomes(tables(summary), summary)
+    folded = [_folded(_safe(table.title), _table(table, None)) for table in shown]
+    figures = _figures(summary.requests, has_outcomes=has_outcomes(summary))
+    parts = [_paragraph(f"Summary of {summary.run.name}"), figures, *folded]
     return f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
 
 
@@ -182,6 +185,7 @@ def _headline(recording: Recording) -> str:
 
 def _findings(recording: Recording) -> list[str]:
     """Return the answer, the figures and the main tables, as far as they are quick to compute."""
+    are_known = not recording.facts.unknown_outcomes
     if len(recording) > (MOST_CHANGES if is_simpy_model(recording.counts) else MOST_EVENTS):
         is_quick = recording.counts.get("foundation.request.finished", 0) <= MOST_REQUESTS
         call = "lab.investigate(recording)" if recording.facts.files else "lab.report(run, path)"
@@ -189,15 +193,21 @@ def _findings(recording: Recording) -> list[str]:
         defects = [
             _answer(Answer(each.text, is_trouble=True), RED) for each in recording.facts.defects
         ]
-        return [*defects, _figures(total(recording)) if is_quick else "", _note(hint)]
+        return [
+            *defects,
+            _figures(total(recording), has_outcomes=are_known) if is_quick else "",
+            _note(hint),
+        ]
     summary = summarise(recording)
     # To show a result must not run the user's code, which may have side effects.
     evidence = Evidence(recording, may_call_function=False)
     found = answer(evidence, summary)
     # Without a repeat, a fault that seems harmless may have done harm that only the report sees.
-    colour = RED if found.is_trouble else GREY if evidence.faults.obstacle else GREEN
+    colour = (
+        RED if found.is_trouble else GREY if evidence.faults.obstacle or not are_known else GREEN
+    )
     figures = [
-        _figures(summary.requests),
+        _figures(summary.requests, has_outcomes=are_known),
         _figures_of_agents(recording, summary),
         *_main_tables(summary),
     ]
@@ -220,18 +230,18 @@ def _answer(found: Answer, colour: str) -> str:
     return text + _grid([Column(each, "text") for each in headings], rows, set(), longest=None)
 
 
-def _figures(requests: Client) -> str:
+def _figures(requests: Client, *, has_outcomes: bool) -> str:
     if not (judged := requests.finished + requests.overdue):
         return ""
     figures = {
         "requests": number_text(judged),
-        "succeeded": share_text(requests.success),
+        "succeeded": share_text(requests.success) if has_outcomes else "unknown",
         "per second": number_text(requests.throughput),
     }
     if requests.latency.p50 is not None:
         figures["p50"] = duration_text(requests.latency.p50)
         figures["p99"] = duration_text(requests.latency.p99)
-    return _tiles(figures) + (_note(ONLY_SUCCESSFUL) if "p50" in figures else "")
+    return _tiles(figures) + (_note(ONLY_SUCCESSFUL) if has_outcomes and "p50" in figures else "")
 
 
 def _figures_of_agents(recording: Recording, summary: Summary) -> str:
@@ -252,7 +262,7 @@ def _main_tables(summary: Summary) -> list[str]:
     """Return the objectives, and the routes and the clients if there are several."""
     return [
         _table(table, _MAIN_COLUMNS[table.name])
-        for table in tables(summary)
+        for table in with_known_outcomes(tables(summary), summary)
         if table.name in _MAIN_COLUMNS and (len(table.rows) > 1 or table.name == "objectives")
     ]
 

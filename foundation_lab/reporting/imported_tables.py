@@ -23,6 +23,7 @@ _REQUEST: Final = "foundation.request.finished"
 _WORDS: Final = {_REQUEST: "requests", "call.finished": "calls in requests"}
 
 _OF_OUTCOMES: Final = {"ok", "success", "error rate"}
+_OF_FAILURES: Final = {"error", "errors", "failed", "timeout", "rejected", "cancelled"}
 """The columns that count a call with an unknown outcome as a success."""
 
 IMPORTED_EVENTS: Final = frozenset({*_WORDS, SAMPLE})
@@ -42,13 +43,25 @@ def for_imports(tables: Iterable[Table], summary: Summary) -> list[Table]:
             shown.append(durations._replace(note="Failed calls count, too."))
         else:
             shown.append(_in_words(table, summary) if table.name == "errors" else table)
-    if any(note.endswith(NO_STATUSES) for note in summary.imported):
-        return [_without_outcomes(table) for table in shown]
-    return shown
+    return with_known_outcomes(shown, summary)
+
+
+def has_outcomes(summary: Summary) -> bool:
+    """Return whether all files say which calls failed."""
+    return not any(NO_STATUSES in note for note in summary.imported)
+
+
+def with_known_outcomes(tables: Iterable[Table], summary: Summary) -> list[Table]:
+    """Return tables without the columns on success, if some outcomes are unknown."""
+    return list(tables if has_outcomes(summary) else map(_without_outcomes, tables))
 
 
 def _without_outcomes(table: Table) -> Table:
-    kept = [column.name not in _OF_OUTCOMES for column in table.columns]
+    kept = [
+        name not in _OF_OUTCOMES
+        and (name not in _OF_FAILURES or any(row[at] for row in table.rows))
+        for at, (name, _) in enumerate(table.columns)
+    ]
     rows = tuple(tuple(compress(row, kept)) for row in table.rows)
     return table._replace(columns=tuple(compress(table.columns, kept)), rows=rows)
 

@@ -6,6 +6,8 @@ any kind of colour vision. Charts never rely on colour alone.
 
 from __future__ import annotations
 
+from foundation_lab.recording.schema import Facts
+
 BLACK = "#1f2933"
 GREY = "#8a8f98"
 GREEN = "#009e73"
@@ -69,3 +71,10 @@ def translucent(colour: str, opacity: float) -> str:
     """
     red, green, blue = bytes.fromhex(colour.removeprefix("#"))
     return f"rgba({red},{green},{blue},{opacity:g})"
+
+
+def outcome_style(outcome: str, facts: Facts) -> tuple[str, str]:
+    """Return the name and the colour of an outcome; without statuses, ``ok`` only means ended."""
+    if outcome == "ok" and facts.unknown_outcomes:
+        return "ended", BLUE
+    return outcome, OUTCOME_COLOURS[outcome]

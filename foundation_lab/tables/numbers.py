@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "DAY", "HOUR", "MINUTE", "decimal_places", "divided", "extremes", "in_unit", "named_unit",
-    "read_counts", "read_numbers", "text_as_numbers", "unit_in",
+    "read_counts", "read_numbers", "read_optional", "text_as_numbers", "unit_in",
 ]  # fmt: skip
 
 
@@ -67,6 +67,25 @@ def read_counts(table: Table, column: pl.Series) -> pl.Series:
                 options = msgspec.structs.replace(table.parse_options, decimal=decimal)
                 table = replace(table, parse_options=options)
     return read_numbers(table, column).round().cast(pl.Int64, strict=False)
+
+
+def read_optional(table: Table, column: pl.Series, *, are_counts: bool) -> pl.Series:
+    """Return numbers that a row can do without; an unreadable one is null, and gets a note."""
+    read = read_counts if are_counts else read_numbers
+    text = bare(column.cast(pl.String, strict=False))
+    plain = text.cast(pl.Float64, strict=False)
+    known = (plain.is_finite() | fits(text, "point") | fits(text, "comma")).fill_null(value=False)
+    try:
+        values = read(table.where(known), column.filter(known))
+        numbers = values.clear(len(column)).scatter(known.arg_true(), values)
+    except InvalidFile:  # the decimal mark is unclear, so only numbers as in JSON are read
+        numbers = plain
+    if len(unread := (numbers.is_null() & text.str.contains(r"\d")).arg_true()):
+        table.note(
+            f"values in {column.name!r} that are not clearly numbers were left out: "
+            f"{len(unread):,}, the first in {table.line(unread[0])}"
+        )
+    return numbers.alias(column.name)
 
 
 def divided(numbers: pl.Series, by: float) -> pl.Series:

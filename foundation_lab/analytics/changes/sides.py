@@ -33,6 +33,7 @@ from foundation_lab.recording.texts.field_names import is_private
 from foundation_lab.recording.texts.shown import is_shown
 from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attributes import with_attribute_columns
+from foundation_lab.recording.traces.headings import copies_in
 from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
 from foundation_lab.recording.work.rows import TIME_UNIT
 
@@ -138,7 +139,10 @@ def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
     has_outcomes = all("outcome" in each and each["outcome"].count() for each in (first, second))
     failed = (rows["outcome"] != "ok").fill_null(value=False).to_numpy() if has_outcomes else None
     duration = rows["duration"].fill_null(np.nan).to_numpy()
-    names = _usual_labels(rows) if by is None else group_columns(rows, by)
+    if by is None:
+        names = _usual_labels(rows.drop(_second_names(first, second)))
+    else:
+        names = group_columns(rows, by)
     strata: list[str] = [name for name in ("service", "route") if name in rows.columns]
     strata += ["protocol"] * are_sessions(rows)
     times = None
@@ -254,6 +258,15 @@ def _is_renamed(column: pl.Series, side: np.ndarray) -> bool:
     earlier = int(np.searchsorted(side, AFTER))
     is_known = column[earlier:].is_in(column[:earlier].unique().implode(), nulls_equal=True)
     return bool(is_known.sum() < len(is_known) / 2)
+
+
+def _second_names(first: pl.DataFrame, second: pl.DataFrame) -> set[str]:
+    """Return one name of each attribute that has two; a heading stays if both sides have it."""
+    with_role = {*_OF_CALLS, *routes.ATTRIBUTES, *routes.OPERATIONS, "service", "route", "node"}
+    return {
+        key if heading in first and heading in second and key not in with_role else heading
+        for heading, key in (copies_in(first) | copies_in(second)).items()
+    }
 
 
 def _usual_labels(rows: pl.DataFrame) -> list[str]:

@@ -201,10 +201,11 @@ def _describe_unhandled(
     """Return the backlog of a consumer's overdue messages, and say whether it still worked."""
     if overdue.is_empty():
         return None
-    names, consumer = overdue["subscription"].unique().sort(), service
+    names, consumer, which = overdue["subscription"].unique().sort(), service, ""
     if len(names) < handled["subscription"].n_unique() and not names.has_nulls():
         handled = handled.filter(pl.col("subscription").is_in(names.implode()))
         consumer = f"{service} ({'; '.join(names)})"
+        which = " of this subscription" if len(names) == 1 else " of these subscriptions"
     period = Period(overdue["start"][0], recording.horizon[1])
     symptom = (
         f"{MESSAGES.counted(len(overdue))} for {consumer} {'were' if len(overdue) > 1 else 'was'} "
@@ -218,7 +219,9 @@ def _describe_unhandled(
         reason = "it skipped these messages, or their spans are not in the files"
     elif period.end - last_end > period.length / 2:
         when = recording.clock.text(last_end)
-        reason = f"it handled no message after {when}, or its later spans are not in the files"
+        reason = (
+            f"it handled no message{which} after {when}, or its later spans are not in the files"
+        )
     return Backlog(period, service, len(overdue), symptom, reason, len(overdue) >= _FEWEST)
 
 

@@ -181,6 +181,8 @@ def investigate(
     if strays:
         left_out = f"{strays.text(recording)}; only that time was searched."
         found = replace(found, scope=f"{left_out} {found.scope or ''}".rstrip())
+    if found.status == "unchanged" and _has_overdue_work(usual, asked):
+        found = replace(found, status="changed")
     return replace(
         found,
         other_work=_on_other_work(recording),
@@ -190,6 +192,12 @@ def investigate(
 
 
 # -- private ---------------------------------------------------------------------------------------
+
+
+def _has_overdue_work(recording: Recording, asked: Period | None) -> bool:
+    """Return whether overdue work began before the end of the period that was asked about."""
+    end = recording.horizon[1] if asked is None else asked.end
+    return any((work.overdue["start"] <= end).any() for work in work_of(recording))
 
 
 def _on_overdue_work(recording: Recording) -> str | None:

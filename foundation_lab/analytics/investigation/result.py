@@ -163,8 +163,8 @@ class Investigation(Redirecting):
         other_work: If the recording's main work is not its requests, says how to examine that work.
         backlog: If the period is one in which a consumer fell behind, says what happened to its
             messages. In such a row of `incidents`, `requests` and `harm` count messages.
-        overdue: If work should have ended long before the recording did, says how much. The
-            `status` concerns only the work that ended.
+        overdue: If work should have ended long before the recording did, says how much. Such
+            work makes the `status` ``changed``, even if there is no incident and so no `start`.
         has_outcomes: Whether the recording says which calls failed.
     """
 

@@ -16,6 +16,7 @@ from foundation_lab.formatting import (
     number_text,
     share_text,
 )
+from foundation_lab.reporting.imported_tables import has_outcomes
 from foundation_lab.reporting.tables import cell_text, descriptions, tables as summary_tables
 from foundation_lab.summary.description import times
 from foundation_lab.summary.incidents import fault_plans
@@ -109,6 +110,11 @@ def _of_model(summary: Summary) -> Iterator[Table]:
 
 
 def _requests(summary: Summary | AggregateSummary) -> Table:
+    if isinstance(summary, Summary) and not has_outcomes(summary):
+        table = plain_table("Requests", ("client",), ("requests", "success"))
+        for client in _clients(summary):
+            table.add_row(Text(client.name), f"{client.finished:,}", "unknown")
+        return table
     outcomes = ["ok", "error", "timeout", "rejected"]
     if summary.requests.cancelled:  # they are rare, and the table must fit into 80 columns
         outcomes.append("cancelled")
@@ -149,7 +155,7 @@ def _routes(summary: Summary) -> Table:
         table.add_row(
             *map(Text, (each.service, each.route)),
             f"{each.requests:,}",
-            f"{each.failed:,}",
+            f"{each.failed:,}" if each.failed or has_outcomes(summary) else "unknown",
             *map(duration_text, (each.latency.p50, each.latency.p95, each.latency.p99)),
             share_text(each.time_share),
         )
@@ -166,7 +172,7 @@ def _periods(summary: Summary) -> Table:
             *map(Text, (each.client, each.name)),
             _moment(summary, each.start),
             f"{each.finished:,}",
-            share_text(each.success),
+            share_text(each.success) if has_outcomes(summary) else "unknown",
             *map(duration_text, (each.latency.p50, each.latency.p99)),
         )
     return table

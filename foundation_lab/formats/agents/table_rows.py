@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.formats.schema import iso
+from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.schema import iso, nanoseconds
 from foundation_lab.formats.tabular.call_tables import has_number, instants_of, texts_of
 from foundation_lab.formats.tabular.columns import letters
-from foundation_lab.tables.numbers import read_counts, read_numbers
+from foundation_lab.tables.numbers import read_optional
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -28,7 +30,7 @@ def rows_of(table: Table, contents: Contents) -> Iterator[tuple[str, dict[str, A
     """Yield the position of each row, and its values by the `letters` of their headings.
 
     Raises:
-        InvalidFile: A date or a number cannot be read, or is ambiguous.
+        InvalidFile: Dates in a local format cannot be read, or are ambiguous.
     """
     columns = {letters(each): _column(table, each) for each in table.headings if letters(each)}
     contents.note(table.path, *table.notes)
@@ -43,10 +45,29 @@ def _column(table: Table, heading: str) -> pl.Series:
     known = has_number(column)
     if not known.any():
         return column.clear(len(column))
-    present = table.where(known)
-    if _TIME.fullmatch(name):
-        values = pl.Series(map(iso, instants_of(present, heading, "time")[0]))
-    else:
-        read = read_counts if _COUNT.fullmatch(name) else read_numbers
-        values = read(present, column.filter(known))
-    return values.clear(len(column)).scatter(known.arg_true(), values)
+    if not _TIME.fullmatch(name):
+        return read_optional(table, column, are_counts=bool(_COUNT.fullmatch(name)))
+    try:
+        return _dates(table, heading, known)
+    except InvalidFile:
+        are_iso = pl.Series(map(_is_iso, column))
+        if column.dtype == pl.String and not are_iso.any():
+            raise
+    with suppress(InvalidFile):
+        if are_iso.any():
+            return _dates(table, heading, are_iso).fill_null(column.cast(pl.String))
+    return column  # the reader of each row skips and reports what it cannot read
+
+
+def _dates(table: Table, heading: str, rows: pl.Series) -> pl.Series:
+    """Return the times of the marked rows in ISO 8601, and null for the others."""
+    dates = pl.Series(map(iso, instants_of(table.where(rows), heading, "time")[0]))
+    return dates.clear(len(rows)).scatter(rows.arg_true(), dates)
+
+
+def _is_iso(value: object) -> bool:
+    try:
+        nanoseconds(str(value))
+    except ValueError:
+        return False
+    return True

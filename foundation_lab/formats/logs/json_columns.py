@@ -147,8 +147,6 @@ class JsonColumns:
             return Seen(is_skipped=True)
         if self._has_spans and name in {*_OF_SPANS, "resource"}:
             return Seen(is_further=True)
-        if self._has_spans and letters(above) in _OF_SPANS:
-            return Seen(is_skipped=name not in self._prefixes)
         is_further = name not in self._wanted and self._attributes.wants_field(above + key)
         self._further += is_further
         if is_further and self._further > _MOST_FURTHER:

@@ -26,7 +26,7 @@ from foundation_lab.formats.tabular.row_outcomes import (
     completions,
     outcomes_of,
 )
-from foundation_lab.formats.tabular.span_tables import OBJECTS, read_details
+from foundation_lab.formats.tabular.span_tables import OBJECTS, other_columns, read_details
 from foundation_lab.recording.schema import NO_STATUSES
 from foundation_lab.tables.agreement import agreed, in_most_rows
 from foundation_lab.tables.headings import named_unit
@@ -138,8 +138,6 @@ def texts_of(table: Table, heading: str, role: str) -> pl.Series:
     column = column.cast(pl.String)
     if not (stripped := column.str.strip_chars()).equals(column):  # a copy takes memory
         column = stripped
-    if role in _IDS and column.str.starts_with("0x").any():  # as OpenTelemetry's console has them
-        column = column.str.replace(r"^0x((?:[[:xdigit:]]{16})+)$", "${1}")
     empty = (column == "") | (column == "-")
     return column.set(empty, None) if empty.any() else column
 
@@ -546,7 +544,8 @@ def _with_attributes(
         single = pl.DataFrame()  # its attributes keep their headings
     details = read_details(table, found, single, contents) if "id" in found else None
     if details is not None:
-        rows, further = rows.hstack(details.columns), further.drop(details.headings, strict=False)
+        rows = rows.hstack(details.columns)
+        further = other_columns(further, details, contents.attributes)
         texts |= details.of_outcomes.to_dict()
     if (labels := contents.attributes.of_columns(further)) is not None:
         every = labels if details is None else merged_objects(labels, rows["attributes"])
@@ -587,7 +586,7 @@ def _with_outcomes(
         rows = rows.with_columns(outcome=pl.lit("ok"))
     has_statuses = found.keys() & {"outcome", "success", "error", "failure", "termination", "ok"}
     if not has_statuses and agreed("only ok", (rows["outcome"] == "ok").all(), all):
-        table.note(NO_STATUSES)
+        table.note(f"{NO_STATUSES}, so failures are unknown (set outcome if there is one)")
     unknown = rows["outcome"].is_null()
     are_all_unknown = agreed("only unknown statuses", unknown.all(), all)
     if not unknown.any():

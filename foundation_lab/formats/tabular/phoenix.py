@@ -6,7 +6,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.tables.numbers import read_counts
+from foundation_lab.tables.numbers import read_optional
 from foundation_lab.tables.objects import read_mapping
 from foundation_lab.tables.table import Table
 
@@ -48,11 +48,7 @@ def _as_exported(heading: str) -> str:
 
 
 def _counts(table: Table, column: pl.Series) -> pl.Series:
-    if column.dtype != pl.String:
-        return column
-    known = column.str.contains(r"^\s*\d").fill_null(value=False)
-    counts = read_counts(table.where(known), column.filter(known))
-    return counts.clear(len(column)).scatter(known.arg_true(), counts).alias(column.name)
+    return read_optional(table, column, are_counts=True) if column.dtype == pl.String else column
 
 
 def _nodes(metadata: pl.Series) -> list[pl.Series]:

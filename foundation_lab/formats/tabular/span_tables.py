@@ -15,6 +15,8 @@ from foundation_lab.formats.attributes import json_texts
 from foundation_lab.formats.outcomes import OF_SPANS, add_exception
 from foundation_lab.formats.spans import AT_ONCE, Process, Span, details_of
 from foundation_lab.formats.tabular.columns import find
+from foundation_lab.recording.texts.shown import is_named
+from foundation_lab.recording.traces.headings import key_in
 from foundation_lab.tables.objects import read_mapping, read_object
 
 if TYPE_CHECKING:
@@ -42,7 +44,7 @@ class Details(NamedTuple):
     Attributes:
         columns: See `details_of`.
         of_outcomes: The `attributes` that decide an outcome, as JSON, and the `status_message`.
-        headings: The columns from which all this was read.
+        headings: The columns whose cells hold whole objects.
     """
 
     columns: pl.DataFrame
@@ -64,11 +66,16 @@ def read_details(
     named = {part: found.get(part) or find(table.headings, each) for part, each in OBJECTS.items()}
     cells = {part: table.column(heading, part) for part, heading in named.items() if heading}
     cells = {part: each for part, each in cells.items() if part in found or _holds_objects(each)}
-    single = {each.name: each for each in further if _SINGLE_KEY.fullmatch(each.name)}
+    in_cells = tuple(f"{each.name}." for each in cells.values())
+    single = {
+        each.name: each
+        for each in further
+        if _SINGLE_KEY.fullmatch(each.name) and not each.name.startswith(in_cells)
+    }
     if not (cells or single):
         return None
     reader = _Reader({part: each.name for part, each in cells.items()}, contents.attributes)
-    headings = [*reader.headings.values(), *single]
+    headings = list(reader.headings.values())
     if "status_message" in found:
         cells["message"] = table.column(found["status_message"], "status_message").cast(pl.String)
 
@@ -76,10 +83,23 @@ def read_details(
     for block in pl.DataFrame(cells | single).iter_slices(AT_ONCE):
         spans = [reader.read(row) for row in block.iter_rows(named=True)]
         of_outcomes.append(_of_outcomes(spans))  # before unwanted attributes are removed
-        columns.append(details_of(spans, contents.attributes))
+        columns.append(details_of(spans, contents.attributes, reader.dropped))
     problem = "the span lacks attributes, links or events, because their cell is damaged"
     contents.skip_rows(table, pl.Series(reader.are_damaged), lambda _: problem)
     return Details(pl.concat(columns, how="diagonal"), pl.concat(of_outcomes), headings)
+
+
+def other_columns(further: pl.DataFrame, details: Details, choice: AttributeFilter) -> pl.DataFrame:
+    """Return the further columns without whole objects and without unwanted attributes."""
+
+    def is_wanted(heading: str) -> bool:
+        if is_named(heading, choice.keep):
+            return True
+        if key := key_in(heading):
+            return not choice.drops(heading) and choice.allows(key)
+        return heading not in details.headings
+
+    return pl.DataFrame([each for each in further if is_wanted(each.name)])
 
 
 class _Reader:
@@ -88,6 +108,7 @@ class _Reader:
     def __init__(self, headings: dict[str, str], choice: AttributeFilter) -> None:
         self.headings, self._choice = headings, choice
         self.are_damaged: list[bool] = []
+        self.dropped: set[str] = set()
         self._processes: dict[str, Process] = {}
 
     def read(self, row: dict[str, Any]) -> Span:
@@ -98,7 +119,8 @@ class _Reader:
         attributes, resource = (self._mapping(objects, part) for part in ("attributes", "resource"))
         for heading, value in row.items():
             if value not in (None, "") and (key := _SINGLE_KEY.fullmatch(heading)):
-                (resource if key[1] else attributes)[self._name(heading, key[2])] = _plain(value)
+                (resource if key[1] else attributes)[key[2]] = _plain(value)
+                self._notice(heading, key[2])
         message = (row.get("message") or "").strip()
         for event in _items(objects.get("events")):
             message = add_exception(attributes, message, _fields_of(event))
@@ -111,12 +133,15 @@ class _Reader:
         return span
 
     def _mapping(self, objects: dict[str, Any], part: str) -> dict[str, Any]:
-        values = read_mapping(objects.get(part)).items()
-        return {self._name(f"{self.headings[part]}.{key}", key): each for key, each in values}
+        values = read_mapping(objects.get(part))
+        for key in values:
+            self._notice(f"{self.headings[part]}.{key}", key)
+        return values
 
-    def _name(self, heading: str, key: str) -> str:
-        """Return the key of an attribute, unless the user keeps or drops it by its heading."""
-        return heading if self._choice.names(heading) and not self._choice.names(key) else key
+    def _notice(self, heading: str, key: str) -> None:
+        """Leave out an attribute if the user drops it by its heading."""
+        if self._choice.drops(heading) and not is_named(key, self._choice.keep):
+            self.dropped.add(key)
 
 
 def _holds_objects(column: pl.Series) -> bool:
@@ -148,7 +173,7 @@ def _linked_id(link: object) -> str:
         fields = read_mapping(link.get("context") or link)
         is_parent = fields.get("refType") == "CHILD_OF"
         link = "" if is_parent else fields.get(find(list(fields), ["span_id"]) or "", "")
-    return link.hex() if isinstance(link, bytes) else re.sub(r"^0x(?=.{16}$)", "", str(link))
+    return link.hex() if isinstance(link, bytes) else str(link)
 
 
 def _of_outcomes(spans: list[Span]) -> pl.DataFrame:

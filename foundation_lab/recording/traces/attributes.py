@@ -12,6 +12,7 @@ import polars as pl
 from foundation_lab.recording.calls import IMPORTED, SCHEMA, requests_of, work_on_messages
 from foundation_lab.recording.texts.shown import each_shown, shown_errors, shown_operation
 from foundation_lab.recording.traces import routes
+from foundation_lab.recording.traces.headings import key_in
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -161,7 +162,8 @@ def columns_of(texts: pl.Series) -> pl.DataFrame:
             if value is not None:
                 counts[key] += 1
                 types[key].add(type(value))
-    keys = [key for key, _ in counts.most_common(MAX_COLUMNS)]
+    copies = sum(key_in(key) in counts for key in counts)
+    keys = [key for key, _ in counts.most_common(MAX_COLUMNS + copies)]
     if not keys:
         return pl.DataFrame()
     columns = _decoded(distinct, keys).get_columns()
@@ -188,7 +190,8 @@ def _with_columns(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     )
     taken = {*SCHEMA, "route", "node"}
     names = {key: f"attributes.{key}" for key in attributes.columns if key in taken}
-    return rows.with_columns(attributes.rename(names).get_columns())
+    copied = [key for key, heading in names.items() if heading in attributes]
+    return rows.with_columns(attributes.drop(copied).rename(names, strict=False).get_columns())
 
 
 def _operations(calls: pl.DataFrame) -> pl.Series:

@@ -67,6 +67,8 @@ def investigation(found: Investigation) -> Chart:
     if found.start is not None and not is_in_traces and found.clues["source"].ne("traces").any():
         return _of_clues(found)
     headings = ["failed requests (%)", "duration of successful requests"]
+    if not found.has_outcomes:
+        headings = ["known failures (%); statuses are missing", "duration of requests"]
     if found.start is not None:
         headings.append("own time per request and own errors")
     moments = dates(requests["time"], found.clock)

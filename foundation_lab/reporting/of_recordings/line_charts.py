@@ -13,6 +13,7 @@ from foundation_lab.analytics.frames import require_recording
 from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import duration_text, unit_of
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import Facts
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import Bars, Dash, Line, Marker, Steps
@@ -23,9 +24,9 @@ from foundation_lab.reporting.palette import (
     BLACK,
     BLUE,
     ORANGE,
-    OUTCOME_COLOURS,
     PERCENTILE_COLOURS,
     SERIES_COLOURS,
+    outcome_style,
 )
 from foundation_lab.summary.requests import OUTCOMES
 from foundation_lab.summary.spans import (
@@ -122,7 +123,7 @@ def throughput(
     timeline = Timeline(recording, wall_clock=wall_clock)
     width = timeline.window(width)
     canvas = Canvas(title, timeline, Axis("requests per second", from_zero=True))
-    for bars in outcome_bars(finished, timeline, width):
+    for bars in outcome_bars(finished, recording.facts, timeline, width):
         canvas.add(bars)
     canvas.notes.append(f"by outcome, in windows of {duration_text(width)}")
     return canvas.finish(has_joint_tooltip=True)
@@ -229,7 +230,7 @@ def percentile_lines(
 
 
 def outcome_bars(
-    ended: pl.DataFrame, timeline: Timeline, width: float, panel: int = 0
+    ended: pl.DataFrame, facts: Facts, timeline: Timeline, width: float, panel: int = 0
 ) -> Iterator[Bars]:
     """Yield the rows per second of each outcome that occurs; an unknown one counts as an error."""
     is_known = pl.col("outcome").is_in(OUTCOMES)
@@ -239,11 +240,12 @@ def outcome_bars(
     for outcome in OUTCOMES:
         if len(own := rows.filter(outcome=outcome)):
             windows = windows_of(own, timeline, width)
+            name, colour = outcome_style(outcome, facts)
             yield Bars(
-                outcome,
+                name,
                 timeline.at(windows["middle"]),
                 windows["rate"].to_numpy(),
-                OUTCOME_COLOURS[outcome],
+                colour,
                 width=timeline.length(windows["end"] - windows["start"]),
                 unit="per second",
                 panel=panel,

@@ -37,7 +37,7 @@ def overview(recording: Recording, kind: Kind, ended: pl.DataFrame) -> Chart:
     canvas = Canvas(title, timeline, Axis(from_zero=True), headings=headings)
     for line in lines:
         canvas.add(line)
-    for bars in outcome_bars(rows, timeline, width, panel=len(headings) - 1):
+    for bars in outcome_bars(rows, recording.facts, timeline, width, panel=len(headings) - 1):
         canvas.add(bars)
     canvas.notes.append(f"in windows of {duration_text(width)}")
     return canvas.finish(has_joint_tooltip=True)

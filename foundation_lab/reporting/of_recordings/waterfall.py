@@ -12,13 +12,14 @@ import polars as pl
 from foundation_lab.analytics.calls.call_trees import by_parent, follow_request, request_calls
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.formatting import Unit, duration_text, moment_text, unit_of
+from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.traces.attributes import shown_calls
 from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import Bars
 from foundation_lab.reporting.drawing.texts import call_name
-from foundation_lab.reporting.palette import OUTCOME_COLOURS
+from foundation_lab.reporting.palette import OUTCOME_COLOURS, outcome_style
 from foundation_lab.reporting.views.examples import Example, in_tree_order
 from foundation_lab.reporting.views.waterfalls import by_importance
 
@@ -75,7 +76,7 @@ def waterfall(recording: Calls, correlation_id: str | None = None) -> Chart:
     for outcome in OUTCOME_COLOURS:
         for spans, width in ((shown, _CALL_WIDTH), (steps, _PATH_WIDTH)):
             if own := [span for span in spans if span["outcome"] == outcome]:
-                canvas.add(_bars(own, place, begin, unit, width))
+                canvas.add(_bars(own, place, begin, unit, width, facts=recording.facts))
     clock = recording.clock
     moment = f"{clock.text(begin)} {clock.zone}".rstrip() if clock.start else moment_text(begin)
     canvas.notes += [f"began at {moment}", "thick: what the request waited for"]
@@ -90,15 +91,21 @@ def _panel_height(rows: int) -> int:
 
 
 def _bars(
-    spans: list[dict[str, Any]], rows: dict[int, int], begin: float, unit: Unit, width: float
+    spans: list[dict[str, Any]],
+    rows: dict[int, int],
+    begin: float,
+    unit: Unit,
+    width: float,
+    *,
+    facts: Facts,
 ) -> Bars:
     """Return calls or steps of one outcome as bars; `rows` has the row of each call."""
-    outcome = spans[0]["outcome"]
+    name, colour = outcome_style(spans[0]["outcome"], facts)
     return Bars(
-        outcome,
+        name,
         [rows[span["sequence"]] for span in spans],
         [span["duration"] / unit.seconds for span in spans],
-        OUTCOME_COLOURS[outcome],
+        colour,
         is_horizontal=True,
         starts=[(span["start"] - begin) / unit.seconds for span in spans],
         width=width,

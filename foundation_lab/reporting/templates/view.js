@@ -215,7 +215,7 @@
       const sum = (values) => values.slice(first, end).reduce((a, b) => a + b).toLocaleString("en");
       const mayLackSlowest = filter !== everything && end - first < count;
       const remark = !shown ? "; no example here" : mayLackSlowest ? "; the examples may lack the slowest" : "";
-      view.querySelector(".count").textContent = `of ${sum(filter.total)}, of which ${sum(filter.failed)} failed${remark}`;
+      view.querySelector(".count").textContent = `of ${sum(filter.total)}, of which ${sum(filter.failed)} ${data.failures ?? "failed"}${remark}`;
       const period = `rows['time'].is_between(${edges[first]}, ${edges[end]}${end < count ? ", 'left'" : ""})`;
       const conditions = [filter.condition, end - first < count && period, failedOnly.checked && "rows['outcome'] != 'ok'"];
       const used = conditions.filter(Boolean).join(", ");

@@ -62,6 +62,7 @@ class Example(NamedTuple):
     calls: list[Row]
     path: list[Row]
     causes: list[Row]
+    has_outcome: bool = True
 
     @property
     def spent(self) -> str:

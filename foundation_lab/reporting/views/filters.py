@@ -14,6 +14,7 @@ import polars as pl
 from foundation_lab.recording.calls import SCHEMA, requests_of
 from foundation_lab.recording.texts.shown import is_shown
 from foundation_lab.recording.traces.attributes import attribute_texts, with_routes
+from foundation_lab.recording.traces.headings import without_copies
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -87,7 +88,7 @@ def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
     is_small = len(requests) <= _MOST_FOR_ALL_KINDS
     # Most simulations have no attributes, and need no pass over all their events.
     if is_small and (recording.facts.files or len(attribute_texts(recording))):
-        rows = recording.with_attributes(requests)
+        rows = without_copies(recording.with_attributes(requests), recording.facts)
     else:
         routes = with_routes(recording).select("sequence", "route")
         rows = requests.join(routes, on="sequence", how="left", maintain_order="left")

@@ -183,6 +183,11 @@ def explore_of(
         "filters": _of_filters(filters, counts, requests, listed),
     }
 
+    failures = "failed"
+    if recording.facts.unknown_outcomes:
+        failures = "are known to have failed"
+        data["failures"] = failures
+        listed = [each._replace(has_outcome=False) for each in listed]
     rows = listing(listed, windows, room - output_bytes(figure, data))
     sample = sample_text(recording.facts)
     longest_time = len(windows.text(windows.edges[-1]))
@@ -190,7 +195,7 @@ def explore_of(
     body = (
         f"{figure}"
         f'<p><b>{heading}</b> <span class="count" aria-live="polite">'
-        f"of {len(requests):,}, of which {failed.sum():,} failed</span></p>"
+        f"of {len(requests):,}, of which {failed.sum():,} {failures}</span></p>"
         f'<div class="requests" style="--time:{longest_time + 2}ch">'
         '<div class="heading"><span>ended</span><span>took</span><span>outcome</span>'
         f"<span>where the time went</span></div>{rows.html}</div>"

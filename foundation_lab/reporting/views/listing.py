@@ -110,6 +110,8 @@ def _summary(example: Example, windows: Windows) -> str:
     ended = windows.text(request["time"])
     took = duration_text(request["duration"])
     outcome = safe(request["error"] or request["outcome"], _LONGEST_ERROR)
+    if outcome == "ok" and not example.has_outcome:
+        outcome = "ended"
     places = safe(example.spent, _LONGEST_PLACES)
     return (
         f"<summary><span>{ended}</span><b>{took}</b>"

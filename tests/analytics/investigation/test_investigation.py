@@ -168,14 +168,17 @@ def test_red_metrics_do_not_count_the_waits_for_a_pool_as_its_calls():
     assert red_metrics(waits)["count"].sum() == len(waits) > 0
 
 
-@pytest.mark.parametrize("until", [30, 100])
-def test_run_with_overdue_work_says_so_first(until):
+@pytest.mark.parametrize(("until", "status"), [(30, "too few"), (100, "changed")])
+def test_run_with_overdue_work_says_so_first(until, status):
     sim = Simulation(seed=1)
 
     def request():
         yield sim.timeout(0.1 if sim.now < until / 2 else 1e6)
 
     Workload(sim, "users", poisson(10), request)
-    found = investigate(lab.run(sim, until=until))
+    run = lab.run(sim, until=until)
+    found = investigate(run)
     assert found.sentences[0].startswith("Work is overdue: ")
+    assert found.status == status
+    assert investigate(run, start=until / 8, end=until / 3).status != "changed"
     assert "did not change" not in str(found)

@@ -57,6 +57,29 @@ def test_saved_table_keeps_nodes_models_and_tokens(tracer, tokens, heading, opti
     assert calls.rows() == [("small", 12_988, 7)]
 
 
+@pytest.mark.parametrize("tracer", [langsmith, langfuse])
+@pytest.mark.parametrize("row", [0, 2])
+@pytest.mark.parametrize("date", ["2026-13-45 00:00:00", "day 2", "7"])
+def test_row_with_a_malformed_date_is_skipped_and_reported(tracer, row, date, tmp_path):
+    frame = pd.DataFrame(tracer(1) | TIMES).astype({"start_time": str})
+    frame.loc[row, "start_time"] = date
+    frame.to_csv(tmp_path / "runs.csv")
+    with pytest.warns(UserWarning, match=f"line {row + 2}"):
+        recording = formats.read(tmp_path / "runs.csv", time_zone="Europe/Berlin")
+    assert len(recording.calls) == 2
+    assert "T11:00" in recording.facts.start
+
+
+@pytest.mark.parametrize("tracer", [langsmith, langfuse, phoenix])
+@pytest.mark.parametrize("count", ["12x", "1.2.3"])
+def test_malformed_count_is_left_out_and_reported(tracer, count, tmp_path):
+    pd.DataFrame(tracer([None, count, "12,988"]) | TIMES).to_csv(tmp_path / "runs.csv")
+    recording = formats.read(tmp_path / "runs.csv")
+    assert len(recording.calls) == 3
+    assert recording.frame("model.call")["prompt_tokens"].to_list() == [12_988]
+    assert "were left out: 1, the first in line 3" in str(recording)
+
+
 def test_repeated_column_must_have_equal_values(tmp_path):
     pd.DataFrame(langsmith(1) | TIMES).rename_axis("id").to_csv(tmp_path / "runs.csv")
     with pytest.raises(InvalidFile, match="both called 'id'"):

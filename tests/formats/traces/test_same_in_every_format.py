@@ -6,6 +6,8 @@ import pytest
 from polars.testing import assert_frame_equal
 
 from foundation_lab import analytics
+from foundation_lab.recording.traces.headings import key_in
+from foundation_lab.reporting.views.filters import filters_of
 from tests.formats import span_writers as write
 
 WRITERS = (
@@ -13,6 +15,7 @@ WRITERS = (
     write.clickhouse_csv, write.clickhouse_parquet, write.grafana, write.jaeger, write.zipkin,
     write.elastic, write.xray,
 )  # fmt: skip
+CONSOLES = (write.console, write.indented_console, write.flattened_console)
 
 
 def shop(*, has_links):
@@ -50,6 +53,10 @@ def test_format_gives_the_calls_and_the_answer_of_otlp(as_otlp, writer, tmp_path
         each.with_attributes(each.calls).drop(*own, "resource.schema_url", strict=False)
         for each in (recording, expected)
     )
+    got = got.select(name for name in got.columns if not key_in(name))
+    if writer in CONSOLES:
+        assert got["correlation_id"].str.starts_with("0x").all()
+        got = got.with_columns(got["correlation_id"].str.strip_prefix("0x"))
     assert_frame_equal(got, wanted, check_column_order=False, check_dtypes=False)
     assert "postgresql" in answer
     assert "messages for mailer were late" in answer
@@ -70,6 +77,51 @@ def test_attribute_is_dropped_by_its_key_or_its_heading(writer, name, tmp_path):
         "attributes"
     ]
     assert [word in text for word in ("acme", "hunter2", "gold")] == [False, False, True]
+
+
+def test_attributes_are_dropped_by_the_name_of_their_object(tmp_path):
+    recording = one_span(tenant="acme").read(tmp_path, write.console, drop_fields="attributes")
+    assert "acme" not in recording.with_attributes().row(0)
+
+
+HEADINGS = [
+    (write.console, "attributes"),
+    (write.flattened_console, "attributes"),
+    (write.clickhouse, "SpanAttributes"),
+]
+
+
+@pytest.mark.parametrize(("writer", "above"), HEADINGS)
+def test_attribute_is_kept_by_its_heading(writer, above, tmp_path):
+    spans = one_span(cookie="crumb", plan="gold", kind="new")
+    recording = spans.read(tmp_path, writer, keep_fields=f"{above}.*")
+    (text,) = recording.frame("request.finished")["attributes"]
+    assert text.count(f'"{above}.plan":"gold"') == text.count('"plan":"gold"') == 1
+    assert recording.with_attributes()[f"{above}.cookie", f"{above}.kind"].row(0) == (
+        "crumb",
+        "new",
+    )
+
+
+@pytest.mark.parametrize(("writer", "above"), HEADINGS)
+def test_attribute_has_two_names_and_answers_use_one(writer, above, tmp_path):
+    dice, spans = random.Random(1), write.Spans()
+    for now in range(600):
+        tenant = dice.choice("abc")
+        took = dice.uniform(0.04, 0.06) * (8 if now > 400 and tenant == "a" else 1)
+        spans.add("shop", "GET", "server", (now, now + took), tags={"tenant": tenant})
+    recording, heading = spans.read(tmp_path, writer), f"{above}.tenant"
+    sides = recording.between(0, 400), recording.between(400, 600)
+    for by in (None, heading, "tenant"):
+        changes = analytics.what_changed(*sides, by=by)
+        assert [each.conditions for each in changes.regressions] == [{by or heading: "a"}]
+    for shown in (
+        recording,
+        analytics.investigate(recording),
+        filters_of(recording, recording.requests),
+    ):
+        assert "tenant" in str(shown)
+        assert heading not in str(shown)
 
 
 def test_damaged_cell_is_named(tmp_path):

@@ -28,7 +28,9 @@ def test_subscriptions_of_one_service_are_told_apart(key, tmp_path):
             spans.add("worker", operation, "consumer", times, sent, tags=tags, failed=failed)
     recording = spans.read(tmp_path)
     assert recording.work("messages")["outcome"].unique_counts().sort().to_list() == [5, 295]
-    assert "mails) were sent but not handled" in analytics.investigate(recording).sentences[0]
+    symptom, cause, *_ = analytics.investigate(recording).sentences
+    assert "mails) were sent but not handled" in symptom
+    assert "no message of this subscription after" in cause
 
 
 @pytest.mark.parametrize("key", ["operation.type", "operation"])

@@ -1,10 +1,14 @@
 """The answer states the totals that a file has, and no success that it lacks."""
 
+import re
+
 import polars as pl
 import pytest
 from bs4 import BeautifulSoup
+from rich.console import Console
 
 from foundation_lab import analytics, formats
+from foundation_lab.cli.printing import terminal
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer
 from foundation_lab.reporting.report import render
@@ -57,4 +61,11 @@ def test_unknown_outcomes_are_no_success():
     assert "name it with outcome=" in page.select_one("#answer").text
     assert not any(each in page.text for each in ("Success rate", "succeeded", "an outage"))
     assert not {"success", "ok", "error rate"} & {each.text for each in page.select("th")}
+    assert "ok" not in page.stripped_strings
+    assert "of which 0 failed" not in page.text
+    summary, console = summarise(recording), Console(record=True)
+    console.print(terminal.render(summary))
+    for text in (recording._repr_html_(), summary._repr_html_(), console.export_text()):
+        assert "unknown" in text
+        assert not re.search(r"100\s%|\bok\b", text)
     assert "It is unknown how many" in str(analytics.investigate(recording.between(10, 390)))

@@ -20,6 +20,7 @@ from foundation_lab.analytics.investigation.clues import HINT, USUAL, Clue, belo
 from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import is_shown
+from foundation_lab.recording.traces.headings import without_copies
 
 _PARTS: Final = 10
 """The number of parts in which the rate is measured, in a period and in as long a time before."""
@@ -116,7 +117,8 @@ class Slices:
     def _rows(self) -> pl.DataFrame:
         # A user's own service may have outcomes that `what_changed` does not know.
         outcome = pl.when(outcome="ok").then("outcome").otherwise(pl.lit("error"))
-        return self._recording.with_attributes(self._requests).with_columns(outcome=outcome)
+        rows = self._recording.with_attributes(self._requests)
+        return without_copies(rows, self._recording.facts).with_columns(outcome=outcome)
 
 
 def _stands_out(change: Change, changes: Sequence[Change]) -> bool:
