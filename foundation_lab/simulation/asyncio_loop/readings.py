@@ -100,6 +100,10 @@ class Reading:
         self._advance(instant)
         return self._report()
 
+    def peek(self, instant: float) -> float:
+        """Return roughly the seconds at a virtual time; this does not count as a reading."""
+        return (self._count + self._offset) / SECOND + instant - self._instant
+
     def _report(self) -> int:
         count = self._count + self._offset
         if self.on_reading is not None:

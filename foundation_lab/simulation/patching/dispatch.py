@@ -178,6 +178,15 @@ def travelled_time() -> int | None:
     return others[-1].time_ns() if others else None
 
 
+def is_date_set() -> bool:
+    """Return whether a test has set the date with time-machine or freezegun."""
+    return bool(_freezers()) or any(each is not _Traveller for each in _TRAVELLERS or ())
+
+
+def _freezers() -> Any:
+    return getattr(sys.modules.get("freezegun.api"), "freeze_factories", ())
+
+
 class _Target:
     """The replacements of a block.
 
@@ -342,8 +351,7 @@ def _dates() -> Iterator[None]:
 @contextmanager
 def _same_dates() -> Iterator[None]:
     """Undo what the block does to the ticking dates of time-machine and freezegun."""
-    freezers = getattr(sys.modules.get("freezegun.api"), "freeze_factories", ())
-    ticking = [(each, each()) for each in freezers if hasattr(each, "start")]
+    ticking = [(each, each()) for each in _freezers() if hasattr(each, "start")]
     travels = [(each, each.time_ns()) for each in _TRAVELLERS or () if each is not _Traveller]
     yield
     for traveller, before in travels:

@@ -15,6 +15,11 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from foundation_lab.errors import LivelockError, warn
 from foundation_lab.simulation.asyncio_loop.blocking import block_the_loop, can_block_the_loop
+from foundation_lab.simulation.asyncio_loop.clocks.outside_readings import (
+    OF_THE_DATE,
+    OF_THE_UPTIME,
+    reading_since_last_run,
+)
 from foundation_lab.simulation.asyncio_loop.clocks.real_threads import RealThreads
 from foundation_lab.simulation.asyncio_loop.clocks.start_times import HISTORY, UPTIME, rounded_up
 from foundation_lab.simulation.asyncio_loop.clocks.time_windows import caller_computes_a_window
@@ -53,6 +58,9 @@ BUSY: Final = 500
 
 _TICK: Final = SECOND // 512
 """The uptime of coroutines starts at an odd multiple of this (2 ms), which is an exact float."""
+
+_LEAD_OF_ROUNDING: Final = 2
+"""The seconds by which a run can be ahead merely because its start and the last were rounded up."""
 
 _READING_ERROR: Final = 1e-8
 """The seconds by which rounding can change the difference between two readings of `Uptime`."""
@@ -295,8 +303,10 @@ class Clock(Lateness):
     @contextmanager
     def _dispatched(self) -> Iterator[None]:
         _warn_of_unreachable_clocks()
-        if not self._has_started:
+        is_first = not self._has_started
+        if is_first:
             self._start_for_coroutines()
+        self._warn_of_outside_reading(is_first=is_first)
         functions = {**self.functions(), "sleep": self._sleep}
         with ExitStack() as block:
             try:
@@ -307,6 +317,25 @@ class Clock(Lateness):
                 warn(f"coroutines see real time, because {error}", RuntimeWarning)
             with replaced([(self, "is_shown", True)]), self.threads.running():
                 yield
+
+    def _warn_of_outside_reading(self, *, is_first: bool) -> None:
+        """Warn if the run is handed a time from a clock that is behind its own."""
+        if HISTORY.planned is not None or dispatch.is_in_virtual_time():
+            return
+        now, outside = self._sim.now, HISTORY.outside_of_runs()
+        behind: frozenset[str] = frozenset()
+        if self.uptime.peek(now) - outside.uptime / SECOND > _LEAD_OF_ROUNDING:
+            behind |= OF_THE_UPTIME
+        is_date_set = self._start is not None or dispatch.is_date_set()
+        if not is_date_set and self.wall.peek(now) - outside.wall / SECOND > _LEAD_OF_ROUNDING:
+            behind |= OF_THE_DATE
+        if place := reading_since_last_run(behind, is_first=is_first):
+            warn(
+                f"{place} reads the time outside of a run, but earlier runs have moved the virtual "
+                "clock ahead, so a deadline or token from there expires too early. Create it in "
+                "the coroutine, or put that line and the run in 'with virtual_time(sim):'",
+                RuntimeWarning,
+            )
 
     def _sleep(self, seconds: float) -> None:
         """Block the event loop in virtual time; outside of it, sleep in real time."""

@@ -6,7 +6,7 @@ may start far ahead of the real clocks, so this code must be as far ahead.
 
 from __future__ import annotations
 
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.simulation.asyncio_loop.clocks.clock import READS_AT_ONCE
@@ -23,19 +23,23 @@ from foundation_lab.simulation.patching.time_functions import clock_and_date_fun
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
-    from contextlib import AbstractContextManager
 
 _HOUR: Final = 3600 * SECOND
 
 
-def clocks_of_a_test() -> AbstractContextManager[None]:
-    """Return a block whose clocks continue from the latest times shown, at real speed."""
+@contextmanager
+def clocks_of_a_test() -> Iterator[None]:
+    """Let the clocks of the block continue from the latest times shown, at real speed."""
     start, now = HISTORY.earliest(), present()
-    lead = max(start.wall - now.wall, start.uptime - now.uptime)
-    if lead <= SECOND or dispatch.is_in_virtual_time():  # each start is rounded up by that much
-        return nullcontext()
+    lead = Times(start.wall - now.wall, start.uptime - now.uptime)
+    is_ahead = max(lead.wall, lead.uptime) > SECOND  # each start is rounded up by that much
+    if not is_ahead or dispatch.is_in_virtual_time():
+        yield
+        return
     functions = _functions(start, _stopwatch())
-    return dispatch.keeping_dates(dispatch.dispatched(functions, spared=dispatch.BESIDE_REAL_LOOPS))
+    shown = dispatch.dispatched(functions, spared=dispatch.BESIDE_REAL_LOOPS)
+    with replaced([(HISTORY, "lead_of_test", lead)]), dispatch.keeping_dates(shown):
+        yield
 
 
 @contextmanager

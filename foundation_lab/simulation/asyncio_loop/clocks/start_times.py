@@ -40,6 +40,7 @@ class History:
         shown: The latest ones.
         planned: The least start of the model that is being built; see `preparation`.
         of_the_round: The latest ones within the present block of `same_start`, if there is one.
+        lead_of_test: How far the running test's own clocks are ahead of the real ones.
         starts: The number of starts so far.
         date_readings: How often the time of day was read.
     """
@@ -48,6 +49,7 @@ class History:
         self.shown = Times()
         self.planned: Times | None = None
         self.of_the_round: Times | None = None
+        self.lead_of_test = Times()
         self.starts = 0
         self.date_readings = 0
 
@@ -78,6 +80,11 @@ class History:
         if self.of_the_round is not None and self.planned is None:
             wall = self.of_the_round.wall
         return Times(wall, max(least.uptime, self.shown.uptime))
+
+    def outside_of_runs(self) -> Times:
+        """Return the times that a script or a test sees now between its runs."""
+        now, lead = present(), self.lead_of_test
+        return Times(now.wall + lead.wall, now.uptime + lead.uptime)
 
     def next_start(self, *, of_a_block: bool = False) -> Times:
         """Return the first readings of a simulation's coroutines, or of a block of virtual time."""
