@@ -13,6 +13,7 @@ from unittest import mock
 import foundation_lab.recording.recording
 import foundation_lab.simulation.asyncio_loop.clocks.preparation
 import foundation_lab.simulation.engine  # noqa: F401
+from foundation_lab.telemetry.event import catalogue
 from foundation_lab.testing import plugin
 
 if TYPE_CHECKING:
@@ -39,4 +40,15 @@ def run_pytest(pytester: Pytester, *options: str, inside: bool = True, **more: b
     with mock.patch.dict(os.environ, PYTEST_DISABLE_PLUGIN_AUTOLOAD="1", PYTHONPATH=path):
         if not inside:
             return pytester.runpytest_subprocess("-p", PLUGIN, *OPTIONS, *options)
-        return pytester.runpytest_inprocess(*OPTIONS, *options, plugins=(plugin,), **more)
+        known = set(catalogue)
+        try:
+            return pytester.runpytest_inprocess(*OPTIONS, *options, plugins=(plugin,), **more)
+        finally:
+            _forget_events(set(catalogue) - known)
+
+
+def _forget_events(names: set[str]) -> None:
+    """Drop the event classes of unloaded modules; they would match the patterns of later tests."""
+    for name in names:
+        if catalogue[name].__module__ not in sys.modules:
+            del catalogue._classes[name]
