@@ -18,7 +18,6 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.scales import Scale, Tick
 from foundation_lab.reporting.views.drawing import (
     Numbers,
-    Row,
     Windows,
     area,
     cells,
@@ -166,7 +165,7 @@ def explore_of(
     total, failed = counts.totals(counts.every)
     if is_in_report:
         filters = filters._replace(source="", note="")
-    chart = "" if is_in_report else _chart(counts, windows, windows.faults(recording))
+    chart = "" if is_in_report else _chart(counts, windows, recording)
     figure = chart + _controls(
         filters, "Select" if is_in_report else "Drag over the figure, or select"
     )
@@ -272,14 +271,16 @@ class _Counts:
         return np.asarray(shades[::-1])  # in SVG, y grows downwards
 
 
-def _chart(counts: _Counts, windows: Windows, faults: list[Row]) -> str:
+def _chart(counts: _Counts, windows: Windows, recording: Recording) -> str:
     """Return the heat map above the share that failed in each window, and their legend."""
     latency_scale, heat_map = _heat(counts, windows)
     total, failed = counts.totals(counts.every)
     top_text, failures = _failures(total, failed)
+    faults = windows.faults(recording)
+    no_failure = "failures are unknown" if recording.facts.unknown_outcomes else "none failed"
     keys = [
         ("var(--busy)", "latency of successful requests (stronger colour: more requests)"),
-        ("var(--bad)", "share that failed" if failed.any() else "none failed"),
+        ("var(--bad)", "share that failed" if failed.any() else no_failure),
         *fault_legend(faults),
     ]
     return (

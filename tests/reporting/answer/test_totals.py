@@ -13,6 +13,7 @@ from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.reporting.views.latencies import explore
 
 
 def answer_to(lines, path):
@@ -63,6 +64,7 @@ def test_unknown_outcomes_are_no_success():
     assert not {"success", "ok", "error rate"} & {each.text for each in page.select("th")}
     assert "ok" not in page.stripped_strings
     assert "of which 0 failed" not in page.text
+    assert "failures are unknown" in explore(recording).body
     summary, console = summarise(recording), Console(record=True)
     console.print(terminal.render(summary))
     for text in (recording._repr_html_(), summary._repr_html_(), console.export_text()):
