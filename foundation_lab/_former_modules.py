@@ -21,6 +21,7 @@ MOVED: Final = {
     "experiments.pool": "experiments.running.pool",
     "experiments.scenario_model": "experiments.models.scenario",
     "experiments.store": "experiments.reuse.store",
+    "experiments.unfinished": "experiments.cautions",
     "experiments.worker": "experiments.running.worker",
     "recording.batches": "recording.storage.batches",
     "recording.columns": "recording.storage.columns",
