@@ -340,7 +340,7 @@ class Investigation(Redirecting):
         if self.overdue:
             return "The calls that ended show no incident."
         if len(self.other_changes) or not self.has_outcomes:
-            return "No incident stands out."
+            return f"No incident stands out{' in this period' if self.normal else ''}."
         if self.examined == ("traces",) and not self.unexamined:
             return f"The behaviour did not change{' in this period' if self.normal else ''}."
         return "Nothing stands out in this period." if self.normal else "No period stands out."

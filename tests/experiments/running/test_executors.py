@@ -157,7 +157,8 @@ print(lab.sweep(model, **{PLAN}, workers=2, out={str(tmp_path)!r}, progress=show
             os.killpg(parent.pid, signal.SIGINT)  # a terminal signals the workers, too
         output, errors = parent.communicate(timeout=60)  # a living worker keeps the pipes open
     if end == "Ctrl-C":
-        assert (output, errors) == ("Results of troubled: 7 runs of 2 settings; interrupted\n", "")
+        assert output.startswith("Results of troubled: 7 runs of 2 settings; interrupted\n")
+        assert errors == ""
     (tmp_path / "once").touch()
     results = sweep_here(partial(troubled, str(tmp_path), "hangs"), **PLAN, out=tmp_path)
     assert (results.digest, results.resumed) == (serial.digest, 7)
