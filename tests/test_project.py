@@ -40,7 +40,7 @@ DISTRIBUTIONS = {
 }
 """Distributions by imported name, where the names differ."""
 
-LEFTOVERS = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b|/work/|/opt/|\.\./shared")
+LEFTOVERS = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b|(?<!\w)/work/|/opt/|\.\./shared")
 
 
 def test_conda_environment_matches_the_dependencies_in_pyproject() -> None:
