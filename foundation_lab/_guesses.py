@@ -6,14 +6,14 @@ from collections.abc import Callable, Iterable
 from functools import wraps
 from importlib import import_module
 from inspect import Parameter, signature
-from typing import Any, Final, ParamSpec, TypeVar
+from typing import Any, Final, TypeVar, cast
 
 import msgspec
 
 from foundation_lab.errors import nearest
 
-T = TypeVar("T")
-P = ParamSpec("P")
+Function = TypeVar("Function", bound=Callable[..., Any])
+"""A decorated function keeps its type. With a `ParamSpec`, mypy loses the defaults of its types."""
 
 _CALLS: Final = {
     "lab.plot({subject})": "plot chart draw figure show",
@@ -135,22 +135,22 @@ class _Redirection(msgspec.Struct):
 
 
 def explains_keywords(
-    function: Callable[P, T], receiver: Callable[..., object] | None = None
-) -> Callable[P, T]:
+    function: Function, receiver: Callable[..., object] | None = None
+) -> Function:
     """Decorate a function so that it refuses an unknown keyword with the right one."""
 
     @wraps(function)
-    def explaining(*arguments: P.args, **keywords: P.kwargs) -> T:
+    def explaining(*arguments: Any, **keywords: Any) -> Any:
         try:
             return function(*arguments, **keywords)
         except TypeError:
             refuse_unknown_keywords(function, keywords, receiver)
             raise
 
-    return explaining
+    return cast("Function", explaining)
 
 
-def explains_options(receiver: Callable[..., object]) -> Callable[[Callable[P, T]], Callable[P, T]]:
+def explains_options(receiver: Callable[..., object]) -> Callable[[Function], Function]:
     """Return `explains_keywords` for a function that passes its further keywords to `receiver`."""
     return lambda function: explains_keywords(function, receiver)
 

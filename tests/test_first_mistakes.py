@@ -4,6 +4,7 @@ import pickle
 import re
 from contextlib import nullcontext
 
+import polars as pl
 import pytest
 
 from foundation_lab import (
@@ -120,13 +121,10 @@ def test_a_natural_guess_is_refused_with_a_call_that_works(
     assert call in str(pickle.loads(pickle.dumps(refusal.value)))
 
 
-def test_the_plot_of_a_table_names_the_function_that_draws_it(names, monkeypatch):
-    monkeypatch.setattr("polars.dataframe.frame._ALTAIR_AVAILABLE", False)
-    table = analytics.percentiles(names["run"].requests)
-    with pytest.raises(ImportError, match=re.escape("lab.plot(result)")):
-        table.plot()
-    with pytest.raises(ImportError, match=r"^altair"):
-        table.head().plot()
+def test_the_package_leaves_the_frames_of_polars_as_they_are():
+    members = [getattr(each, "fget", each) for each in vars(pl.DataFrame).values()]
+    modules = {getattr(each, "__module__", "") for each in members}
+    assert not [name for name in modules if name.startswith("foundation_lab")]
 
 
 def test_lab_offers_plots_and_reports():

@@ -161,24 +161,6 @@ def described(result: Result, about: About) -> Result:
     return result
 
 
-_PLOT_OF_POLARS: Final = vars(pl.DataFrame)["plot"]
-
-
-def _plot_of(frame: pl.DataFrame) -> Any:
-    """Return the attribute `plot` of polars; if a result lacks altair, say what draws it."""
-    try:
-        return _PLOT_OF_POLARS.__get__(frame)
-    except ImportError as error:
-        if about_of(frame) is not None:
-            error.msg = f"use lab.plot(result) to draw a result; for polars' own plots, {error.msg}"
-            error.args = (error.msg,)
-        raise
-
-
-# A property can only be replaced on the class. It behaves as before, apart from that message.
-pl.DataFrame.plot = property(_plot_of, doc=_PLOT_OF_POLARS.__doc__)  # type: ignore[assignment,method-assign]
-
-
 def as_sentence(sentence: str, about: About | None = None) -> str:
     """Return the HTML of a result that one sentence says, with what it rests on."""
     basis = "" if about is None else replace(about, title="").caption

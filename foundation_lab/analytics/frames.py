@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeAlias, TypeVar, cast, overload
 
 import numpy as np
 import polars as pl
@@ -37,14 +37,31 @@ from foundation_lab.recording.recording import Recording
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
+    import pandas as pd
+    import typing_extensions
     from numpy.typing import NDArray
 
+    # A recording leaves the variable open, so the default applies. `typing` has defaults from 3.13.
+    Frame = typing_extensions.TypeVar(
+        "Frame", bound=pl.DataFrame | pl.LazyFrame | pd.DataFrame, default=pl.DataFrame
+    )
+    """The result of an analysis: a frame of the library that it was given, or else of polars."""
+else:
+    Frame = TypeVar("Frame")
 
-Frame = TypeVar("Frame")
-"""A frame or series of polars or pandas, or a recording, which stands for its main work.
+_Table_co = TypeVar("_Table_co", covariant=True)
 
-An analysis returns a frame of the library that it was given, and a lazy one for a lazy one.
-"""
+
+class Series(Protocol[_Table_co]):
+    """A series of polars or pandas, known to type checkers by the frames of its library."""
+
+    def to_frame(self) -> _Table_co:
+        """Return the series as a frame with one column."""
+        ...
+
+
+Rows: TypeAlias = Recording | Series[Frame] | Frame
+"""The input of an analysis: a frame, a series, or a recording, which stands for its main work."""
 
 _GIVEN = "__given_"
 """The prefix of the columns that keep the given values of those that were converted to seconds."""
@@ -66,7 +83,7 @@ _ROUNDING = 1e-3
 """The seconds by which times may be off because they were rounded, as those of logs are."""
 
 
-def as_polars(frame: Frame) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Frame]]:
+def as_polars(frame: Rows[Frame]) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Frame]]:
     """Return a frame as a polars DataFrame, and the function that converts a result back.
 
     Raises:
@@ -77,7 +94,7 @@ def as_polars(frame: Frame) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Fram
     return rows, partial(dataframes.like, frame)
 
 
-def events_of(frame: Frame) -> Frame:
+def events_of(frame: Rows[Frame]) -> Rows[Frame]:
     """Return the events of a recording, and a frame as it is."""
     return cast("Frame", frame.events) if isinstance(frame, Recording) else frame
 
@@ -99,7 +116,7 @@ def require_result(argument: str, value: object, cls: type, function: str) -> No
 
 
 def values_of(
-    frame: Frame, column: str
+    frame: Rows[Frame], column: str
 ) -> tuple[pl.DataFrame, str, Callable[[pl.DataFrame, About], Frame]]:
     """Return the rows, their column of numbers, and the way back for statistics of that column.
 
@@ -201,7 +218,11 @@ class Timed(Generic[Frame]):
 
     @classmethod
     def of(
-        cls, frame: Frame, time: str = "time", column: str | None = None, also: Sequence[str] = ()
+        cls,
+        frame: Rows[Frame],
+        time: str = "time",
+        column: str | None = None,
+        also: Sequence[str] = (),
     ) -> Timed[Frame]:
         """Return a frame with its time column in seconds.
 
@@ -329,7 +350,7 @@ class Timed(Generic[Frame]):
         is_empty = start < 0 and (self.rows["time"] >= start + length).all()
         return start + length if is_empty else start
 
-    def with_numbers(self, frame: Frame, argument: str, *columns: str) -> Timed[Frame]:
+    def with_numbers(self, frame: Rows[Frame], argument: str, *columns: str) -> Timed[Frame]:
         """Return the frame with further columns of numbers; durations become seconds."""
         rows = self.rows
         for column in columns:

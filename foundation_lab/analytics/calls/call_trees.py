@@ -22,7 +22,7 @@ from foundation_lab.analytics.arguments import (
     require_unused_names,
 )
 from foundation_lab.analytics.display import About, described
-from foundation_lab.analytics.frames import Frame, Timed, as_polars, holds_seconds, values_of
+from foundation_lab.analytics.frames import Frame, Rows, Timed, as_polars, holds_seconds, values_of
 from foundation_lab.analytics.samples.percentiles import percentiles
 from foundation_lab.analytics.subjects import (
     lack_of_calls,
@@ -57,7 +57,7 @@ clock. The value is a convention."""
 
 
 @explains_keywords
-def requests(calls: Frame) -> Frame:
+def requests(calls: Rows[Frame]) -> Frame:
     """Return the requests: the outermost calls of any kind, without waits for a pool.
 
     In a simulation with clients, the requests are the clients' calls. Any other outermost call is
@@ -85,7 +85,7 @@ def requests(calls: Frame) -> Frame:
 
 
 @explains_keywords
-def self_times(calls: Frame) -> Frame:
+def self_times(calls: Rows[Frame]) -> Frame:
     """Return the calls with their self time: the duration without that of the calls they made.
 
     Where child calls overlap, such as hedged attempts, the overlapping time is subtracted only
@@ -128,7 +128,7 @@ def self_times(calls: Frame) -> Frame:
 
 
 @explains_keywords
-def critical_path(calls: Frame, correlation_id: str | None = None) -> Frame:
+def critical_path(calls: Rows[Frame], correlation_id: str | None = None) -> Frame:
     """Return what a request spent its time on, one after the other.
 
     The path is traced backwards from the end of the request. Each moment is attributed to the
@@ -209,7 +209,7 @@ def add_inner_calls(outermost: pl.DataFrame, calls: pl.DataFrame) -> pl.DataFram
 
 
 @explains_keywords
-def incoming(calls: Frame) -> Frame:
+def incoming(calls: Rows[Frame]) -> Frame:
     """Return the calls that services received, without their inner and outgoing spans.
 
     A span is left out if its parent is in the frame and belongs to the same service, unless it has
@@ -234,7 +234,7 @@ def incoming(calls: Frame) -> Frame:
 
 
 @explains_keywords
-def service_map(calls: Frame, pools: Any = None) -> Frame:
+def service_map(calls: Rows[Frame], pools: Any = None) -> Frame:
     """Return which service calls which, how often, with which errors and how long.
 
     Args:
@@ -298,7 +298,7 @@ def service_map(calls: Frame, pools: Any = None) -> Frame:
 # -- private ---------------------------------------------------------------------------------------
 
 
-def _calls(calls: Frame, *more: str) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Frame]]:
+def _calls(calls: Rows[Frame], *more: str) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Frame]]:
     """Return `as_polars` of calls that have the needed columns and `more`."""
     rows, back = as_polars(_only_calls(calls))
     require_columns(rows, "calls", [*_NEEDED, *more])
@@ -337,7 +337,7 @@ def _described(
     return described(result, about)
 
 
-def _timed_calls(calls: Frame, *more: str) -> tuple[pl.DataFrame, Timed[Frame]]:
+def _timed_calls(calls: Rows[Frame], *more: str) -> tuple[pl.DataFrame, Timed[Frame]]:
     """Return the rows of `_calls` with times and durations in seconds, and the way back."""
     timed = Timed.of(_only_calls(calls), column="duration", also=["start"])
     return _calls(timed.rows, *more)[0], timed
@@ -347,7 +347,7 @@ def _has_only_sessions(calls: object) -> bool:
     return isinstance(calls, Recording) and are_sessions(rows_of(calls))
 
 
-def _only_calls(calls: Frame) -> Frame:
+def _only_calls(calls: Rows[Frame]) -> Rows[Frame]:
     """Return the empty calls of a recording that stands for other work, which has no tree."""
     lack = lack_of_trees(calls)
     if lack is None:

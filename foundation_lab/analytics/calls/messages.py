@@ -15,7 +15,7 @@ from foundation_lab._guesses import explains_keywords
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.traced_messages import traced_messages
 from foundation_lab.analytics.display import About, described
-from foundation_lab.analytics.frames import Frame, as_polars, require_recording
+from foundation_lab.analytics.frames import Frame, Rows, as_polars, require_recording
 from foundation_lab.clock import Moment
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.recording import Recording
@@ -167,7 +167,7 @@ def select_messages(
 
 
 @explains_keywords
-def agent_activity(messages: Frame) -> Frame:
+def agent_activity(messages: Rows[Frame]) -> Frame:
     """Return what each agent did: its messages, and its time at work.
 
     Args:
@@ -283,7 +283,7 @@ def _counted(rows: pl.DataFrame) -> str:
     return ", ".join([count_text(len(rows), "message"), *details])
 
 
-def _messages_of(given: Frame) -> Frame:
+def _messages_of(given: Rows[Frame]) -> Rows[Frame]:
     return cast("Frame", messages(given)) if isinstance(given, Recording) else given
 
 

@@ -18,7 +18,15 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.autocorrelation import correlation_time
 from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.floats import RELATIVE_ROUNDING, magnitude
-from foundation_lab.analytics.frames import Frame, Timed, as_floats, as_polars, finite_rows, parts
+from foundation_lab.analytics.frames import (
+    Frame,
+    Rows,
+    Timed,
+    as_floats,
+    as_polars,
+    finite_rows,
+    parts,
+)
 from foundation_lab.analytics.samples.intervals import is_too_short, mean_error, mean_interval
 from foundation_lab.analytics.subjects import messages_instead, unmixed
 from foundation_lab.recording.recording import Recording
@@ -278,7 +286,7 @@ _SCHEMA = {
 
 @explains_keywords
 def steady_state(
-    frame: Frame,
+    frame: Rows[Frame],
     column: str = "duration",
     by: str | Sequence[str] = (),
     *,

@@ -17,7 +17,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.floats import magnitude
-from foundation_lab.analytics.frames import Frame, Timed, as_polars
+from foundation_lab.analytics.frames import Frame, Rows, Timed, as_polars
 from foundation_lab.analytics.series.windows import tumbled
 from foundation_lab.formatting import duration_text
 from foundation_lab.quantities import seconds
@@ -50,7 +50,7 @@ class BestLag(NamedTuple):
 
 @explains_keywords
 def lag_correlation(
-    frame: Frame,
+    frame: Rows[Frame],
     first: str,
     second: str,
     *,

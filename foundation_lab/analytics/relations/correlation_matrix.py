@@ -17,7 +17,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.calls.call_trees import TREE
 from foundation_lab.analytics.floats import DURATION_DIGITS, Numbers, usual_step
-from foundation_lab.analytics.frames import Frame, Timed
+from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.relations.correlation import EQUAL_STRENGTH, pearson, shifted
 from foundation_lab.analytics.relations.correlation_significance import Pair, deviations, p_values
 from foundation_lab.analytics.series.windows import (
@@ -64,7 +64,7 @@ _SCHEMA = {
 
 @explains_keywords
 def correlations(
-    frame: Frame,
+    frame: Rows[Frame],
     column: str | Sequence[str] | None = None,
     by: str | Sequence[str] | None = None,
     window: float | str | None = None,
@@ -176,7 +176,7 @@ def _finding(pairs: pl.DataFrame) -> str:
 
 
 def _without_groups(
-    frame: Frame, column: str | Sequence[str] | None, window: float | str | None, time: str
+    frame: Rows[Frame], column: str | Sequence[str] | None, window: float | str | None, time: str
 ) -> tuple[Timed[Frame], pl.DataFrame, float]:
     """Return the input, a column for each series with a row for each window, and their length."""
     timed = Timed.of(frame, time)
@@ -200,7 +200,7 @@ def _without_groups(
 
 
 def _of_groups(
-    frame: Frame,
+    frame: Rows[Frame],
     column: Any,
     groups: str | Sequence[str],
     window: float | str | None,
@@ -278,7 +278,7 @@ def _keep_largest_groups(rows: pl.DataFrame, by: str) -> pl.DataFrame:
 
 
 def _of_one_service(
-    calls: Frame, window: float | str | None, time: str
+    calls: Rows[Frame], window: float | str | None, time: str
 ) -> tuple[Timed[Frame], pl.DataFrame, float]:
     """Return what `_without_groups` returns, for the load, the errors and the durations."""
     timed = Timed.of(calls, time, "duration")

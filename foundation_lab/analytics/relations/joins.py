@@ -12,7 +12,14 @@ from foundation_lab._guesses import explains_keywords
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.session_causes import events_behind, explain, session_named
 from foundation_lab.analytics.display import About, described
-from foundation_lab.analytics.frames import Frame, Timed, as_polars, events_of, require_recording
+from foundation_lab.analytics.frames import (
+    Frame,
+    Rows,
+    Timed,
+    as_polars,
+    events_of,
+    require_recording,
+)
 from foundation_lab.analytics.subjects import in_model_time, lack_of_calls
 from foundation_lab.errors import warn
 from foundation_lab.formatting import count_text
@@ -29,7 +36,7 @@ How = Literal["inner", "left", "full", "semi", "anti"]
 
 
 @explains_keywords
-def correlate(left: Frame, right: Any, suffix: str = "_right", how: How = "inner") -> Frame:
+def correlate(left: Rows[Frame], right: Any, suffix: str = "_right", how: How = "inner") -> Frame:
     """Join two frames of events by correlation id.
 
     As in SQL, an id with 2 rows on the left and 3 on the right gives 6 rows, and a null id matches
@@ -75,7 +82,7 @@ def correlate(left: Frame, right: Any, suffix: str = "_right", how: How = "inner
 
 
 @explains_keywords
-def affected(events: Frame, struck: Any, fault_id: str | Iterable[str]) -> Frame:
+def affected(events: Rows[Frame], struck: Any, fault_id: str | Iterable[str]) -> Frame:
     """Return all events of the requests that a fault affected.
 
     Args:
@@ -107,7 +114,7 @@ def affected(events: Frame, struck: Any, fault_id: str | Iterable[str]) -> Frame
 
 
 @explains_keywords
-def journeys(events: Frame) -> Frame:
+def journeys(events: Rows[Frame]) -> Frame:
     """Return one row per correlation id that summarises its events.
 
     Args:
@@ -161,7 +168,7 @@ def journeys(events: Frame) -> Frame:
 
 
 @explains_keywords
-def causes(events: Frame, sequence: int | str) -> Frame:
+def causes(events: Rows[Frame], sequence: int | str) -> Frame:
     """Return the chain of events that led to an event, or why a session of agents ended as it did.
 
     The cause of an event is mostly the step before it in the same process. So a chain has no event
@@ -206,7 +213,7 @@ def causes(events: Frame, sequence: int | str) -> Frame:
 
 
 @explains_keywords
-def effects(events: Frame, sequence: int) -> Frame:
+def effects(events: Rows[Frame], sequence: int) -> Frame:
     """Return all events that followed from an event, directly or through others.
 
     Args:

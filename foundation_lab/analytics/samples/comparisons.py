@@ -19,6 +19,7 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.floats import Numbers, tolerance
 from foundation_lab.analytics.frames import (
     Frame,
+    Rows,
     Timed,
     describe,
     finite_rows,
@@ -41,7 +42,7 @@ _RESULTS = ("first", "second", "difference", "low", "high", "is_significant", "e
 
 @explains_keywords
 def compare_samples(
-    first: Frame,
+    first: Rows[Frame],
     second: Any = None,
     column: str = "duration",
     by: str | Sequence[str] = (),

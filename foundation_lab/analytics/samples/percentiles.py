@@ -13,6 +13,7 @@ from foundation_lab._guesses import explains_keywords
 from foundation_lab.analytics.arguments import group_columns, require_confidence
 from foundation_lab.analytics.frames import (
     Frame,
+    Rows,
     describe,
     has_time,
     in_order,
@@ -25,7 +26,7 @@ from foundation_lab.analytics.subjects import messages_instead
 
 @explains_keywords
 def percentiles(
-    frame: Frame,
+    frame: Rows[Frame],
     column: str = "duration",
     by: str | Sequence[str] = (),
     q: float | Sequence[float] = (0.5, 0.9, 0.95, 0.99),

@@ -19,7 +19,7 @@ from foundation_lab.analytics.arguments import (
     require_unused_names,
 )
 from foundation_lab.analytics.floats import Numbers, tick_count, ticks
-from foundation_lab.analytics.frames import Frame, Timed
+from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.series.anomaly_scores import may_be_anomalies
 from foundation_lab.analytics.series.unusual_periods import (
     NORMAL_MAD,
@@ -35,7 +35,7 @@ _TICK, _ROW = "__tick", "__row"
 
 @explains_keywords
 def anomalies(
-    frame: Frame,
+    frame: Rows[Frame],
     column: str | None = None,
     window: float | str | None = None,
     *,

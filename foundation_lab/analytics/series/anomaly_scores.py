@@ -13,7 +13,7 @@ from foundation_lab.analytics.arguments import (
     group_columns,
     require_unused_names,
 )
-from foundation_lab.analytics.frames import Frame, Timed
+from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.subjects import messages_instead
 
 if TYPE_CHECKING:
@@ -45,7 +45,11 @@ _PRECISION: Final = 1e-12  # share of a value below which a difference is 0
 
 @explains_keywords
 def anomaly_scores(
-    frame: Frame, column: str = "duration", *, by: str | Sequence[str] = (), time: str = "time"
+    frame: Rows[Frame],
+    column: str = "duration",
+    *,
+    by: str | Sequence[str] = (),
+    time: str = "time",
 ) -> Frame:
     """Return a frame with a score for every value, and the band in which it was to be expected.
 

@@ -15,7 +15,7 @@ from foundation_lab.analytics.arguments import (
     require_unused_names,
 )
 from foundation_lab.analytics.floats import tolerance, window_numbers
-from foundation_lab.analytics.frames import Frame, Timed
+from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.samples.percentiles import VALUE, measured
 from foundation_lab.analytics.subjects import messages_instead, unmixed
 
@@ -30,7 +30,7 @@ _POOLED: Final = 4
 
 @explains_keywords
 def baseline(
-    frame: Frame,
+    frame: Rows[Frame],
     column: str = "value",
     window: float | str = "1h",
     by: str | Sequence[str] = (),
@@ -76,7 +76,7 @@ def baseline(
         [(993600, 2, 9.0)]
     """
     frame = messages_instead(frame, by, column)
-    timed = Timed.of(unmixed(frame, by) if column == "value" else frame, time, column)
+    timed: Timed[Frame] = Timed.of(unmixed(frame, by) if column == "value" else frame, time, column)
     column = timed.column
     rows = timed.rows
     require_unused_names(rows, ["expected", "low", "high"], frame)

@@ -14,7 +14,7 @@ from foundation_lab.analytics.arguments import (
     require_positive,
 )
 from foundation_lab.analytics.floats import Numbers, magnitude
-from foundation_lab.analytics.frames import Frame, Timed
+from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.series.drifts import replace_stairs
 from foundation_lab.analytics.series.segmentation import (
     explained,
@@ -38,7 +38,7 @@ _NAMED: Final = 4
 
 @explains_keywords
 def change_points(
-    frame: Frame,
+    frame: Rows[Frame],
     column: str = "value",
     *,
     least: int = 5,
@@ -92,7 +92,9 @@ def change_points(
         [(20, 5.5, 8.5)]
     """
     frame = messages_instead(frame, column=column)
-    timed = Timed.of(unmixed(frame) if column == "value" else frame, time, column).in_time_order()
+    timed: Timed[Frame] = Timed.of(
+        unmixed(frame) if column == "value" else frame, time, column
+    ).in_time_order()
     timed = timed.used_by("change_points", "Changes in the level of {}", keeps_series=True)
     column = timed.column
     least = require_count("least", least, least=2)

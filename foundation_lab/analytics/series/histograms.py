@@ -16,6 +16,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.frames import (
     Frame,
+    Rows,
     Timed,
     as_floats,
     describe,
@@ -31,7 +32,7 @@ Scale = Literal["linear", "log"]
 
 @explains_keywords
 def histogram(
-    frame: Frame,
+    frame: Rows[Frame],
     column: str = "duration",
     by: str | Sequence[str] = (),
     *,
@@ -139,7 +140,7 @@ def with_bins(rows: pl.DataFrame, edges: np.ndarray[Any, Any]) -> pl.DataFrame:
 
 
 @explains_keywords
-def cdf(frame: Frame, column: str = "duration", by: str | Sequence[str] = ()) -> Frame:
+def cdf(frame: Rows[Frame], column: str = "duration", by: str | Sequence[str] = ()) -> Frame:
     """Return the empirical cumulative distribution function (CDF) of a column.
 
     Args:
@@ -178,7 +179,7 @@ def cdf(frame: Frame, column: str = "duration", by: str | Sequence[str] = ()) ->
 
 @explains_keywords
 def heat_map(
-    frame: Frame,
+    frame: Rows[Frame],
     column: str = "duration",
     window: float | str = 60.0,
     by: str | Sequence[str] = (),

@@ -16,7 +16,7 @@ from foundation_lab.analytics.arguments import (
     require_unused_names,
 )
 from foundation_lab.analytics.floats import tick_count, ticks
-from foundation_lab.analytics.frames import Frame, Timed
+from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.subjects import messages_instead
 from foundation_lab.formatting import count_text
 
@@ -25,7 +25,7 @@ _TICK = "__tick"
 
 @explains_keywords
 def moving_average(
-    frame: Frame,
+    frame: Rows[Frame],
     column: str = "duration",
     window: float | str = 60.0,
     by: str | Sequence[str] = (),
@@ -89,7 +89,7 @@ def moving_average(
 
 @explains_keywords
 def ewma(
-    frame: Frame,
+    frame: Rows[Frame],
     column: str = "duration",
     half_life: float | str = 60.0,
     by: str | Sequence[str] = (),

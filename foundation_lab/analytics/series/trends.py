@@ -17,7 +17,7 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.autocorrelation import autocorrelations, summed
 from foundation_lab.analytics.display import About, Described, about_of, as_sentence, described
 from foundation_lab.analytics.floats import DURATION_DIGITS, Numbers
-from foundation_lab.analytics.frames import Frame, Timed, finite_rows, parts
+from foundation_lab.analytics.frames import Frame, Rows, Timed, finite_rows, parts
 from foundation_lab.analytics.subjects import messages_instead, require_calls, unmixed
 from foundation_lab.formatting import value_text
 
@@ -115,7 +115,7 @@ def trend(
 
 @explains_keywords
 def trends(
-    frame: Frame,
+    frame: Rows[Frame],
     column: str = "value",
     by: str | Sequence[str] = (),
     *,
@@ -154,7 +154,7 @@ def trends(
     """
     confidence = require_confidence(confidence)
     frame = messages_instead(frame, by, column)
-    timed = Timed.of(unmixed(frame, by) if column == "value" else frame, time, column)
+    timed: Timed[Frame] = Timed.of(unmixed(frame, by) if column == "value" else frame, time, column)
     column = timed.column
     names = [each.name for each in fields(Trend)]
     groups = group_columns(timed.rows, by, reserved=[*names, "time", "value"], given=frame)

@@ -13,7 +13,7 @@ from numpy.lib.stride_tricks import sliding_window_view
 
 from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.floats import Numbers
-from foundation_lab.analytics.frames import Frame, Timed, as_polars
+from foundation_lab.analytics.frames import Frame, Rows, Timed, as_polars
 from foundation_lab.analytics.series.excursions import (
     FEWEST_AFFECTED,
     FEWEST_VALUES,
@@ -103,14 +103,14 @@ class _Period(NamedTuple):
         return int(self.calls[-1]) + 1
 
 
-def holds_calls(frame: object) -> bool:
+def holds_calls(frame: Rows[Frame]) -> bool:
     """Return whether a frame or a recording has calls or other work as its rows."""
     rows, _ = as_polars(frame)
     has_columns = {"sequence", "start", "duration", "outcome"} <= set(rows.columns)
     return has_columns and not lack_of_calls(frame)
 
 
-def find_unusual_periods(frame: Frame, by: str | Sequence[str], time: str) -> Frame:
+def find_unusual_periods(frame: Rows[Frame], by: str | Sequence[str], time: str) -> Frame:
     """Return the result of `anomalies` for calls."""
     timed: Timed[Frame] = Timed.of(unmixed(frame, by, with_peers=True), time, "duration")
     groups = group_columns(timed.rows, by, reserved=list(_COLUMNS))

@@ -21,7 +21,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.calls.call_trees import TREE, incoming
 from foundation_lab.analytics.floats import tolerance, window_numbers
-from foundation_lab.analytics.frames import Frame, Timed
+from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.samples.percentiles import VALUE, as_quantiles, measured, quantiles
 from foundation_lab.analytics.subjects import messages_instead, unmixed, warn_of_rows
 from foundation_lab.clock import Moment
@@ -46,7 +46,7 @@ _ROUND_WINDOWS: Final = (15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 10_800, 2
 
 @explains_keywords
 def tumbling(
-    frame: Frame,
+    frame: Rows[Frame],
     window: float | str | None = None,
     column: str | None = None,
     by: str | Sequence[str] = (),
@@ -107,7 +107,7 @@ def tumbling(
     """
     frame = messages_instead(frame, by, column)
     chooses = window is None and width is None
-    timed = Timed.of(
+    timed: Timed[Frame] = Timed.of(
         unmixed(frame, by) if chooses else frame, time, _column_or_series(frame, column)
     )
     length = round_window(timed.rows, by) if chooses else window_length(window, width)
@@ -296,7 +296,7 @@ def _last_window(windows: pl.Series, width: float, start: float, end: float | No
 
 @explains_keywords
 def align(
-    frame: Frame,
+    frame: Rows[Frame],
     window: float | str | None = None,
     column: str | None = None,
     by: str = "service",
@@ -334,7 +334,7 @@ def align(
     """
     frame = messages_instead(frame, by, column)
     chooses = window is None and width is None
-    timed = Timed.of(
+    timed: Timed[Frame] = Timed.of(
         unmixed(frame, by) if chooses else frame, time, _column_or_series(frame, column)
     )
     length = round_window(timed.rows, by) if chooses else window_length(window, width)
@@ -382,7 +382,7 @@ _TEXT: Final = (pl.String, pl.Categorical, pl.Enum)
 
 @explains_keywords
 def red_metrics(
-    frame: Frame,
+    frame: Rows[Frame],
     column: str = "duration",
     window: float | str = 60.0,
     by: str | Sequence[str] = (),
