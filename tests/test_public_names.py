@@ -118,3 +118,12 @@ def test_every_public_class_has_a_signature() -> None:
             unknown.append(f"{cls.__module__}.{cls.__name__}: {error}")
     assert len(CLASSES) > 200
     assert unknown == []
+
+
+def test_every_protocol_can_be_imported_from_agents() -> None:
+    protocols = {
+        name
+        for name, each in public(foundation_lab.agents.protocols).items()
+        if isinstance(each, type) and each.__module__.replace("_", "").endswith(f".{name.lower()}")
+    }
+    assert {"Auction", "MajorityVote"} <= protocols <= set(foundation_lab.agents.__all__)

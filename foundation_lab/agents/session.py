@@ -64,7 +64,7 @@ class Session:
         participants: The ids of the agents, including lost ones.
         lost: The reason why each lost agent left, by agent id.
         status: The status.
-        result: The result of a completed session.
+        result: The result of a completed session, as text.
         error: The reason of a failed session.
         duration: Seconds from start to end, after the end.
         correlation_id: The correlation id of all events of the session.
@@ -111,7 +111,7 @@ class Session:
 
     # -- Run -----------------------------------------------------------------------------------
 
-    def run(self) -> Generator[Any, Any, str]:
+    def run(self) -> Generator[Any, Any, Any]:
         """Run the session in the current process (``yield from``) and return the result.
 
         Raises:
@@ -135,7 +135,7 @@ class Session:
             except BaseException as error:
                 self._fail(error)
                 raise
-            self._complete(result)
+            self._complete("done" if result is None else str(result))
             return result
 
     def start(self) -> Process:

@@ -7,9 +7,8 @@ Defining a class adds it to the catalogue.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from functools import cache
-from operator import attrgetter
 from typing import Annotated, Any, ClassVar, get_args, get_origin, get_type_hints
 
 import msgspec
@@ -277,7 +276,7 @@ def describe(cls: type[Event]) -> str:
 
 def field_values(event: Event) -> dict[str, Any]:
     """Return the fields of an event by their public names."""
-    return {name: get(event) for name, get in _getters(type(event))}
+    return {name: getattr(event, each) for name, each in attributes_of(type(event)).items()}
 
 
 def check_field_name(event_name: str, field: str) -> None:
@@ -295,8 +294,9 @@ def is_dotted(name: str) -> bool:
 
 
 @cache
-def _getters(cls: type[Event]) -> tuple[tuple[str, Callable[[Event], Any]], ...]:
-    return tuple((field.name, attrgetter(field.attribute)) for field in fields_of(cls))
+def attributes_of(cls: type[Event]) -> dict[str, str]:
+    """Return the Python attribute for the public name of each field of an event class."""
+    return {field.name: field.attribute for field in fields_of(cls)}
 
 
 def _field(cls: type[Event], attribute: str, name: str, hint: Any) -> Field:

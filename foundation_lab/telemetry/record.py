@@ -2,21 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final
 
 import msgspec
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.quantities import plain
 from foundation_lab.telemetry.event import (
+    RESERVED_FIELDS,
     Event,
+    attributes_of,
     catalogue,
     check_field_name,
     field_values,
-    fields_of,
 )
 from foundation_lab.telemetry.pattern import EventName, resolve
+
+_COMMON_ATTRIBUTES: Final = {name: name for name in sorted(RESERVED_FIELDS)} | {"event": "name"}
+"""The attribute of `Record` for each column that the event bus fills."""
+
+_MISSING: Final = object()
 
 
 class AdHoc(msgspec.Struct, frozen=True, gc=False):
@@ -58,19 +64,31 @@ class Record(msgspec.Struct, frozen=True):
         return field_values(self.event)
 
     def __getitem__(self, field: str) -> Any:
-        """Return a field of the event.
+        """Return one of the event's own fields, or one that all events have, such as ``time``.
 
         Raises:
             UnknownName: The event has no such field; the message lists the nearest.
         """
-        fields = self.fields
-        if field not in fields:
-            raise UnknownName.among(f"field of {self.name}", field, fields)
-        return fields[field]
+        value = self.get(field, _MISSING)
+        if value is _MISSING:
+            raise UnknownName.among(f"field of {self.name}", field, stamped_fields(self))
+        return value
 
     def get(self, field: str, default: Any = None) -> Any:
-        """Return a field of the event, or `default` if it has no such field."""
-        return self.fields.get(field, default)
+        """Return a field as ``record[field]`` does, or `default` if the event has no such field."""
+        if field in _COMMON_ATTRIBUTES:
+            return getattr(self, _COMMON_ATTRIBUTES[field])
+        event = self.event
+        if isinstance(event, AdHoc):
+            return event.metadata.get(field, event.measurements.get(field, default))
+        attribute = attributes_of(type(event)).get(field)
+        return default if attribute is None else getattr(event, attribute)
+
+
+def stamped_fields(record: Record) -> dict[str, Any]:
+    """Return an event's own fields and the columns that the event bus fills."""
+    common = {name: getattr(record, attribute) for name, attribute in _COMMON_ATTRIBUTES.items()}
+    return common | record.fields
 
 
 # -- Events emitted by name ------------------------------------------------------------------------
@@ -122,7 +140,7 @@ def named_event(
                 )
         return AdHoc(full, numbers, labels)
     given = {**numbers, **labels}
-    attributes = {field.name: field.attribute for field in fields_of(cls)}
+    attributes = attributes_of(cls)
     for key in given:
         if key not in attributes:
             raise UnknownName.among(f"field of {full}", key, attributes)
@@ -133,25 +151,36 @@ def named_event(
 
 
 class Invariant(msgspec.Struct, frozen=True):
-    """A rule about pairs of events of one class.
+    """A rule about pairs of events of one name.
 
-    `foundation_lab.testing.monitor` and `judge` check it as one of their properties.
+    `foundation_lab.testing.monitor` and `judge` check it as one of their properties. Without `by`
+    and `consecutive`, they compare all pairs, so twice the events take four times as long.
 
     ```python
     ONE_PRICE = Invariant(
-        "a product has one price", Priced, lambda first, then: first["price"] != then["price"]
+        "a product has one price",
+        "shop.priced",
+        lambda first, then: first["price"] != then["price"],
+        by="product",
+        consecutive=True,
     )
     ```
 
     Attributes:
         name: The rule in words.
-        event: The class of the events.
+        event: The class or the name of the events.
         is_broken: Called with an earlier and a later event; returns whether they break the rule.
+        by: A field or several; only events with equal values in them are compared.
+        consecutive: Whether each event is compared only with the last one before it that agrees in
+            `by`. That is enough if a value must stay the same or grow, or if events must be some
+            time apart.
     """
 
     name: str
-    event: type[Event]
+    event: EventName
     is_broken: Callable[[Record, Record], Any]
+    by: str | Sequence[str] = ()
+    consecutive: bool = False
 
     def __str__(self) -> str:
         return self.name

@@ -15,6 +15,7 @@ from foundation_lab.agents import (
     MajorityVote,
     Network,
     NoMajority,
+    Poll,
     Session,
     SessionTimedOut,
 )
@@ -461,3 +462,26 @@ def test_bug_in_a_protocol_propagates() -> None:
     with pytest.raises(KeyError, match="typo"):
         sim.run()
     assert session.status == "failed"
+
+
+@pytest.mark.parametrize(
+    ("result", "text"), [(3, "3"), (0.0, "0.0"), (False, "False"), ([1], "[1]"), (None, "done")]
+)
+def test_protocol_may_return_any_value_which_is_recorded_as_text(result, text) -> None:
+    class HeadCount:
+        name = "head_count"
+
+        def run(self, session):
+            poll = Poll(session, "there?", "here")
+            poll.ask()
+            while poll.outstanding:
+                yield from poll.next_answer()
+            return result
+
+        def answer(self, session, agent, message):
+            session.reply(agent, "here", None)
+
+    sim, coordinator = make_coordinator(1)
+    session = coordinator.session(AGENTS, HeadCount(), timeout=1)
+    assert sim.run(session.start()) is result
+    assert sim.recording.sessions.select("outcome", "result").rows() == [("ok", text)]

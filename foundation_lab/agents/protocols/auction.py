@@ -32,7 +32,7 @@ class Sold(Event, frozen=True):
 
 
 ONE_BUYER: Final = Invariant(
-    "an item is sold once", Sold, lambda first, then: first["item"] == then["item"]
+    "an item is sold once", Sold, lambda first, then: first["item"] == then["item"], by="item"
 )
 
 

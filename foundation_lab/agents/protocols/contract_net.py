@@ -32,7 +32,7 @@ class Awarded(Event, frozen=True):
 
 
 ONE_CONTRACTOR: Final = Invariant(
-    "a task is awarded once", Awarded, lambda first, then: first["task"] == then["task"]
+    "a task is awarded once", Awarded, lambda first, then: first["task"] == then["task"], by="task"
 )
 
 

@@ -37,7 +37,7 @@ class Elected(Event, frozen=True):
 
 
 ONE_LEADER_PER_TERM: Final = Invariant(
-    "a term has one leader", Elected, lambda first, then: first["term"] == then["term"]
+    "a term has one leader", Elected, lambda first, then: first["term"] == then["term"], by="term"
 )
 
 
@@ -237,7 +237,7 @@ class _Term(PeerSession):
             reason, count, what = "no_quorum", self._most["pre_vote"], "pre-votes"
         self.fail(reason, f"the best candidate had {count} of the {self._needed} {what} it needed")
 
-    def _lose(self, agent: Participant, reason: str) -> None:  # noqa: ARG002  (it overrides)
+    def _lose(self, agent: Participant, reason: str) -> None:
         self.withdraw(agent)
 
 

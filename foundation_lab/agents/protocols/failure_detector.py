@@ -53,6 +53,8 @@ PATIENCE_GROWS: Final = Invariant(
         (first["agent_id"], first["peer"]) == (then["agent_id"], then["peer"])
         and then["silence"] <= first["silence"]
     ),
+    by=("agent_id", "peer"),
+    consecutive=True,
 )
 
 

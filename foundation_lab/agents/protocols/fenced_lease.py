@@ -38,6 +38,8 @@ NO_OLD_WRITER: Final = Invariant(
     "no write follows one with a newer lease",
     Written,
     lambda first, then: first["agent_id"] == then["agent_id"] and first["token"] > then["token"],
+    by="agent_id",
+    consecutive=True,
 )
 
 

@@ -37,6 +37,7 @@ INFORMED_ONCE: Final = Invariant(
     "an agent learns a rumour once",
     Informed,
     lambda first, then: (first["agent_id"], first["rumour"]) == (then["agent_id"], then["rumour"]),
+    by=("agent_id", "rumour"),
 )
 
 
@@ -152,13 +153,13 @@ class _Rumour(PeerSession):
         self._release(agent.name)
         self._end_if_quiet()
 
-    def _lose(self, agent: Participant, reason: str) -> None:  # noqa: ARG002  (it overrides)
+    def _lose(self, agent: Participant, reason: str) -> None:
         self.retire(agent)
 
-    def _note_sent(self, message: Message) -> None:  # noqa: ARG002  (it overrides)
+    def _note_sent(self, message: Message) -> None:
         self._under_way += 1
 
-    def _note_settled(self, message: Message) -> None:  # noqa: ARG002  (it overrides)
+    def _note_settled(self, message: Message) -> None:
         self._under_way -= 1
         self._end_if_quiet()
 

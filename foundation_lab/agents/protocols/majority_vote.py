@@ -30,6 +30,7 @@ ONE_VOTE: Final = Invariant(
     lambda first, then: (
         (first["session_id"], first["agent_id"]) == (then["session_id"], then["agent_id"])
     ),
+    by=("session_id", "agent_id"),
 )
 
 
@@ -200,7 +201,7 @@ class MajorityVote:
         self,
         session: Session,
         agent: Agent,
-        message: Message,  # noqa: ARG002  (the protocol requires it)
+        message: Message,
     ) -> Generator[Any, Any, None]:
         """Run an agent's side: think and vote. If asked again, repeat the vote without thinking."""
         if "vote" not in agent.memory:

@@ -26,8 +26,11 @@ class CoordinationProtocol(Protocol):
     def name(self) -> str:
         """The protocol's name."""
 
-    def run(self, session: Session) -> Generator[Any, Any, str]:
-        """Run the coordinator's side (``yield from``) and return the result."""
+    def run(self, session: Session) -> Generator[Any, Any, object]:
+        """Run the coordinator's side (``yield from``) and return the result.
+
+        The result can be any value. It is recorded as text, and ``None`` as ``done``.
+        """
 
     def answer(self, session: Session, agent: Agent, message: Message) -> Any:
         """Handle a message of the session on an agent's side."""
@@ -45,7 +48,7 @@ class Poll:
         reply: The type of the answers.
         body: The content of the request.
         resend_interval: Seconds between repetitions of the request to agents that have not
-            answered. With ``None``, lost messages are not sent again.
+            answered. By default, lost messages are not sent again.
 
     Attributes:
         answers: The first answer of each agent by agent id, in order of arrival.
@@ -56,15 +59,15 @@ class Poll:
         session: Session,
         request: str,
         reply: str,
-        body: Any,
+        body: Any = None,
         *,
-        resend_interval: float | None,
+        resend_interval: float | None = None,
     ) -> None:
         self.session = session
         self.request = request
         self.reply = reply
         self.body = body
-        self.resend_interval = resend_interval
+        self.resend_interval = as_resend_interval(resend_interval)
         self.answers: dict[str, Any] = {}
         self._asked_at = 0.0
         self._absent: set[str] = set()

@@ -43,6 +43,8 @@ ALL_OR_NONE: Final = Invariant(
     lambda first, then: (
         first["transaction"] == then["transaction"] and first["outcome"] != then["outcome"]
     ),
+    by="transaction",
+    consecutive=True,
 )
 
 

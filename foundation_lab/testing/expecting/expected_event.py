@@ -11,7 +11,7 @@ import msgspec
 from foundation_lab.errors import UnknownName
 from foundation_lab.telemetry.event import NAMESPACE, RESERVED_FIELDS, Event, catalogue, fields_of
 from foundation_lab.telemetry.pattern import EventName, dotted, matcher
-from foundation_lab.telemetry.record import Record
+from foundation_lab.telemetry.record import Record, stamped_fields
 from foundation_lab.testing.formatting import describe_got, describe_record, describe_wanted
 from foundation_lab.testing.matching import agrees, holds
 
@@ -213,6 +213,11 @@ class Wanted(msgspec.Struct, frozen=True):
         return bound
 
     @property
+    def bindings(self) -> dict[str, str]:
+        """The field that each name is bound to."""
+        return {each.name: field for field, each in self.fields.items() if isinstance(each, Bind)}
+
+    @property
     def conditions(self) -> dict[str, Any]:
         """The expected field values, without the bindings around them."""
         inner = {k: v.inner if isinstance(v, Bind) else v for k, v in self.fields.items()}
@@ -268,20 +273,6 @@ def wanted_event(
             raise UnknownName.among(f"field of {pattern}", key, sorted({*names.values()}))
         wanted[names.get(key, _without_underscore(key))] = value
     return Wanted(pattern, wanted, where, matches_name, name)
-
-
-def stamped_fields(record: Record) -> dict[str, Any]:
-    """Return an event's own fields and the columns that the event bus fills."""
-    return {
-        "sequence": record.sequence,
-        "time": record.time,
-        "event": record.name,
-        "node": record.node,
-        "process": record.process,
-        "correlation_id": record.correlation_id,
-        "cause": record.cause,
-        **record.fields,
-    }
 
 
 def _public_names(classes: list[type[Event]]) -> dict[str, str]:

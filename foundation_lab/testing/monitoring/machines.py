@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+import warnings
+from collections.abc import Callable, Hashable
 from inspect import isfunction
-from typing import Any
 
 import msgspec
 
 from foundation_lab.instants import passed
-from foundation_lab.telemetry.record import Record
+from foundation_lab.telemetry.record import Invariant, Record
 from foundation_lab.testing.expecting.expected_event import Wanted
 from foundation_lab.testing.guarding.vacuous import warn
+from foundation_lab.testing.monitoring.open_cases import OpenCases, as_key
 
 #
 # When a run ends, a missing event violates the property if it has no time limit or the limit has
@@ -22,6 +23,9 @@ from foundation_lab.testing.guarding.vacuous import warn
 _PATIENCE = 10
 """At the end of a model's run, a case without a time limit is violated only if it is this many
 times older than the longest wait that ended, and did not begin in the last tenth of the run."""
+
+_MANY_EVENTS = 3000
+"""This many events form 4.5 million pairs, which take a simple predicate a few seconds."""
 
 
 class Verdict(msgspec.Struct, frozen=True):
@@ -198,48 +202,62 @@ class Eventually(Machine):
 
 
 class NeverAfter(Machine):
-    """No event of one kind follows an event of another kind."""
+    """No event of one kind follows an event of another kind, unless a third comes between them."""
 
     def __init__(self, property_: Property, start: float) -> None:
         super().__init__(property_, start)
-        self._before: list[tuple[dict[str, Any], Record]] = []
+        self._first, self._then, *self._until = property_.wanted
+        self._before = OpenCases(self._first, property_.wanted)
 
     def absent(self) -> tuple[Wanted, ...]:
         """Return the forbidden event, and the one before it if that never came."""
-        return () if self.why else self._property.wanted[bool(self._hits) :]
+        return () if self.why else (self._first, self._then)[bool(self._hits) :]
 
     def _take(self, record: Record) -> None:
-        first, then = self._property.wanted
-        for bound, earlier in self._before:
-            if then.match(record, bound) is not None:
-                self._violate("it happened after it", earlier, record)
-                return
-        found = first.match(record, {})
-        if found is not None:
+        for until in self._until:
+            self._before.close(until, record)
+        earlier = self._before.oldest_followed_by(self._then, record)
+        if earlier is not None:
+            self._violate("it happened after it", earlier, record)
+        elif self._before.oldest_followed_by(self._first, record) is not None:
+            self._hits += 1  # a second case with the same values would forbid nothing more
+        elif self._before.open(record):
             self._hits += 1
-            if all(found != known for known, _ in self._before):
-                self._before.append((found, record))
 
 
 class NoPair(Machine):
     """No two events break an invariant."""
 
-    def __init__(
-        self, property_: Property, start: float, is_broken: Callable[[Record, Record], object]
-    ) -> None:
+    def __init__(self, property_: Property, start: float, invariant: Invariant) -> None:
         super().__init__(property_, start)
-        self._is_broken = is_broken
-        self._before: list[Record] = []
+        self._invariant = invariant
+        self._by = [invariant.by] if isinstance(invariant.by, str) else invariant.by
+        self._before: dict[Hashable, list[Record]] = {}
+        self._has_warned = False
 
     def _take(self, record: Record) -> None:
         if not self._property.wanted[0].matches_name(record.name):
             return
         self._hits += 1
-        for earlier in self._before:
-            if self._is_broken(earlier, record):
+        before = self._before.setdefault(as_key([record[field] for field in self._by]), [])
+        is_broken = self._invariant.is_broken
+        for earlier in before:
+            if is_broken(earlier, record):
                 self._violate("these two events break it", earlier, record)
                 return
-        self._before.append(record)
+        if self._invariant.consecutive:
+            before.clear()
+        before.append(record)
+        if len(before) > _MANY_EVENTS and not self._has_warned:
+            self._has_warned = True
+            warnings.warn(
+                f"the invariant '{self}' is slow, because it compares all pairs of more than "
+                f"{_MANY_EVENTS:,} events. Give it by='FIELD' to compare only events that agree in "
+                "a field, or consecutive=True to compare each with the one before. For mutual "
+                "exclusion, write never_after(ENTERED, ENTERED, until=LEFT)",
+                RuntimeWarning,
+                stacklevel=4,
+            )
 
 
 class LeadsTo(Machine):
@@ -249,7 +267,8 @@ class LeadsTo(Machine):
         super().__init__(property_, start)
         self._within = within
         self._longest_wait = 0.0
-        self._waiting: list[tuple[dict[str, Any], Record]] = []
+        first, self._then = property_.wanted
+        self._waiting = OpenCases(first, [self._then])
 
     def absent(self) -> tuple[Wanted, ...]:
         """Return both events if the first never came, and the second if it never followed."""
@@ -265,7 +284,7 @@ class LeadsTo(Machine):
         """Return whether there is no time limit, and no open case is far older than others got."""
         if self._within < math.inf or not self._waiting:
             return False
-        age = end - self._waiting[0][1].time
+        age = end - self._waiting.oldest.time
         return age <= max(_PATIENCE * self._longest_wait, (end - self._start) / _PATIENCE)
 
     @property
@@ -273,35 +292,27 @@ class LeadsTo(Machine):
         return 0 < self._hits == len(self._waiting) and not self.why
 
     def _take(self, record: Record) -> None:
-        first, then = self._property.wanted
         late = self._first_late(record.time)
         if late is not None:
             self._violate(*self._nothing_followed(late))
             return
-        still_waiting = []
-        for bound, earlier in self._waiting:
-            if then.match(record, bound) is None:
-                still_waiting.append((bound, earlier))
-            else:
-                self._longest_wait = max(self._longest_wait, record.time - earlier.time)
-        self._waiting = still_waiting
-        found = first.match(record, {})
-        if found is not None:
+        for earlier in self._waiting.close(self._then, record):
+            self._longest_wait = max(self._longest_wait, record.time - earlier.time)
+        if self._waiting.open(record):
             self._hits += 1
-            self._waiting.append((found, record))
 
     def _at_the_end(self, end: float) -> tuple[str, tuple[Record, ...], int]:
         late = self._first_late(end)
         if late is None and self._waiting and self._within == math.inf:
-            late = self._waiting[0][1]
+            late = self._waiting.oldest
         if late is not None:
             why, record = self._nothing_followed(late)
             return why, (record,), 0
         return "", (), len(self._waiting)
 
     def _first_late(self, now: float) -> Record | None:
-        if self._waiting and passed(self._waiting[0][1].time + self._within, now):
-            return self._waiting[0][1]
+        if self._waiting and passed(self._waiting.oldest.time + self._within, now):
+            return self._waiting.oldest
         return None
 
     def _nothing_followed(self, record: Record) -> tuple[str, Record]:

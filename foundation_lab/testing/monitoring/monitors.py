@@ -269,9 +269,14 @@ class Monitor:
         is_unread = getattr(self, "_read", []) is None and not self._gathered
         if is_unread and not self._attempt.cut_short:
             what = "asked for its verdicts" if self._machines else "attached"
+            violated = [machine for machine in self._machines if machine.why]
+            effect = (
+                f"although '{violated[0]}' was violated" if violated else "so it checked nothing"
+            )
             warnings.warn(
-                f"monitor({', '.join(map(str, self._properties))}) was never {what}, so it "
-                "checked nothing; write 'with monitor(...):'",
+                f"monitor({', '.join(map(str, self._properties))}) was never {what}, {effect}; "
+                "write 'with monitor(...):' around the run. In a model function, write "
+                "'monitor(...).attach()', and give the function to lab.run",
                 RuntimeWarning,
                 stacklevel=2,
             )

@@ -123,12 +123,18 @@ def eventually(
     )
 
 
-def never_after(first: Step, then: Step, /) -> Property:
+def never_after(first: Step, then: Step, /, *, until: Step | None = None) -> Property:
     """Return the property that no event of one kind follows an event of another kind.
 
     Values bound by `first` apply to `then` too: with ``bind("id")`` in both, only events with the
     same id are compared. An event that matches both `first` and `then` does not follow itself.
-    Both arguments are written like the steps of `assert_sequence`.
+    All arguments are written like the steps of `assert_sequence`.
+
+    Args:
+        first: The event that forbids the other.
+        then: The forbidden event.
+        until: An event that allows it again; values bound by `first` apply to it, too. Mutual
+            exclusion is ``never_after("lock.taken", "lock.taken", until="lock.freed")``.
 
     Raises:
         UnknownName: There is no such event or field.
@@ -144,7 +150,10 @@ def never_after(first: Step, then: Step, /) -> Property:
         False
     """
     one, other = as_step(first).wanted, as_step(then).wanted
-    return Property(f"never {other} after {one}", (one, other), NeverAfter)
+    if until is None:
+        return Property(f"never {other} after {one}", (one, other), NeverAfter)
+    end = as_step(until).wanted
+    return Property(f"never {other} after {one} until {end}", (one, other, end), NeverAfter)
 
 
 def leads_to(first: Step, then: Step, /, *, within: float = math.inf) -> Property:
@@ -214,7 +223,7 @@ def as_property(given: Property | Invariant) -> Property:
     return Property(
         given.name,
         (wanted_event(given.event),),
-        lambda property_, start: NoPair(property_, start, given.is_broken),
+        lambda property_, start: NoPair(property_, start, given),
     )
 
 
