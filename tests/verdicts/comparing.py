@@ -54,7 +54,10 @@ def _check_harm(case: Case, impact) -> None:
                 is_named = re.search(NAMES[kind], text)
                 expect(f"{teller} names the harmed work", is_named, kind, run, text)
     if run.is_untouched:
-        expect("impact is quiet without harm", not impact.frame["is_clear"].any(), impact)
+        # One fault may shield the work from another, and then each of them has an effect.
+        has_effect = len(impact.frame) == 1 and impact.frame["is_clear"].item()
+        has_joint_harm = any(each.episode.harms for each in impact.episodes)
+        expect("impact is quiet without harm", not (has_effect or has_joint_harm), impact)
 
 
 def _check_recovery(case: Case, impact) -> None:
@@ -70,6 +73,7 @@ def _check_recovery(case: Case, impact) -> None:
             is_honest = DENIES_RECOVERY.search(text) or not CLAIMS_RECOVERY.search(text)
             expect(f"{teller} claims no false recovery", is_honest, run, text)
     elif faults_have_ended(case) and all(truth.ends_well for truth in run.truths.values()):
-        expect("impact has the time of a true recovery", has_recovered, run, impact)
+        if not any(truth.stops_after_failures for truth in run.truths.values()):
+            expect("impact has the time of a true recovery", has_recovered, run, impact)
         for teller, text in texts.items():
             expect(f"{teller} denies no true recovery", not DENIES_RECOVERY.search(text), run, text)

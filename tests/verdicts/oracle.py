@@ -183,6 +183,11 @@ class Truth:
         return all(self.served(*each) <= 0.5 or self.spoilt(*each) >= 0.25 for each in periods)
 
     @cached_property
+    def stops_after_failures(self) -> bool:
+        """Whether at most one piece follows the last failure, which leaves a recovery in doubt."""
+        return self.silence > LONG and not all(each.ok for each in self.pieces[-2:])
+
+    @cached_property
     def ends_well(self) -> bool:
         end = (CALM + LONG, UNTIL - 5)
         if self.silence > LONG and not (self.ended and self.ended[-1].ok):

@@ -23,6 +23,7 @@ NUMBERS = range(*map(int, os.environ.get("RANDOM_SYSTEMS", f"0:{USUAL}").split("
 ONCE_MISJUDGED = (
     73,  # a consumer hangs soon after it has handled a few very old messages
     137,  # a pause causes one further election, which succeeds
+    5495,  # two thirds of the heartbeats stay away, which is just within the noise at the end
 )
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")  # broken systems get cautions

@@ -20,6 +20,10 @@ DEVIATIONS: Final = 5.0
 """The standard deviations from which a difference is clear. Many periods are tried, and waits are
 skewed, so the usual 3 are not enough."""
 
+_STILL_WORSE: Final = 2.0
+"""The standard deviations from which harm that is already known counts as going on. This is one
+test of the rest of the run, so it needs no allowance for many periods."""
+
 _TOLERANCE: Final = 0.2
 """Work that is worse by less than this share is served alike, as it is for `what_changed`."""
 
@@ -85,7 +89,7 @@ def harmed_measures(pair: Pair, period: Period) -> tuple[Measure, ...]:
 
 def recovery_of(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> Recovery:
     """Return from when harmed work was served as without the faults, and stayed so."""
-    time = _end_of_harm(pair, period, has_waited="wait" in harmed)
+    time = _end_of_harm(pair, period, harmed)
     if "unfinished" in harmed or _leaves_backlog(pair, time):
         return Recovery(None, is_lasting=True)
     if period.is_recurring and time < period.until:
@@ -140,7 +144,7 @@ def _leaves_backlog(pair: Pair, time: float) -> bool:
     )
 
 
-def _end_of_harm(pair: Pair, period: Period, *, has_waited: bool) -> float:
+def _end_of_harm(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> float:
     """Return the first time at which no period begins that is clearly worse, short or long."""
     times = _times(pair, period.last_change, period.until)
     places = np.arange(len(times))
@@ -148,7 +152,11 @@ def _end_of_harm(pair: Pair, period: Period, *, has_waited: bool) -> float:
     ends = times[np.minimum(places + lengths[:, None], len(times) - 1)]
     starts = np.broadcast_to(times, ends.shape)
     is_harmed = np.any([_is_worse(pair, each, starts, ends) for each in MEASURES], axis=(0, 1))
-    if has_waited:  # a fading backlog sinks into the noise of a busy queue long before it has gone
+    # Any lasting harm is no longer clear once little enough of the run remains.
+    last = np.full(len(times), period.until)
+    for measure in set(MEASURES).intersection(harmed):
+        is_harmed |= _is_worse(pair, measure, times, last, deviations=_STILL_WORSE)
+    if "wait" in harmed:  # a backlog sinks into the noise of a busy queue long before it has gone
         soon = times[np.minimum(places + _FEW, len(times) - 1)]
         is_harmed |= _is_worse(pair, "wait", times, soon, deviations=0)
     return float(times[np.argmin(is_harmed)])

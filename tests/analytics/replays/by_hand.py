@@ -33,6 +33,19 @@ def ledger(seed=1, *, slow=(), failed=(), hung=(), missing=(), factor=10, client
     return Ledger({"requests": REQUESTS}, {"requests": pieces[~within(missing)]}, (0, unit * UNTIL))
 
 
+def noisy_ledger(seed, *, until=0, factor=1, failing=0.05, missing=0):
+    """Return random requests, of which a few fail; the other keywords act from 50 s to `until`."""
+    random = np.random.default_rng(seed)
+    start = np.sort(random.uniform(0, UNTIL - 1, 2 * UNTIL))
+    count, is_harmed = len(start), (start > 50) & (start < until)
+    wait = random.exponential(0.1, count) * np.where(is_harmed, factor, 1)
+    is_failed = random.random(count) < np.where(is_harmed, failing, 0.05)
+    none = np.zeros(count, dtype=bool)
+    pieces = Pieces(start, wait, is_failed, none, none, none.astype(int), ("web",))
+    begins = random.random(count) >= missing * is_harmed
+    return Ledger({"requests": REQUESTS}, {"requests": pieces[begins]}, (0, UNTIL))
+
+
 def fault(start, end=None, plan=None, kind="outage", target="db"):
     """Return a fault; without an end, it is still on at the end of the run."""
     return Occurrence(

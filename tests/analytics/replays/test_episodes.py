@@ -4,7 +4,7 @@ import pytest
 
 from foundation_lab.analytics.replays.comparison import compare
 from foundation_lab.analytics.replays.episodes import episodes_of
-from tests.analytics.replays.by_hand import fault, ledger
+from tests.analytics.replays.by_hand import UNTIL, fault, ledger, noisy_ledger
 
 
 def episodes(*faults, unit=1, **trouble):
@@ -74,3 +74,14 @@ def test_a_fault_that_recurs_until_the_end_has_no_recovery():
 def test_two_failures_of_a_sparse_client_are_lasting_harm_to_that_client():
     ((harm,),) = (each.harms for each in episodes(fault(288), failed=[(288, 300)], client="small"))
     assert (harm.pair.group, harm.recovery) == ("small", (None, True))
+
+
+@pytest.mark.parametrize("harm", [{"factor": 1.6}, {"failing": 0.2}, {"missing": 0.5}], ids=str)
+@pytest.mark.parametrize(("until", "share_recovered"), [(170, 1), (UNTIL, 0)])
+def test_harm_that_is_barely_above_the_noise_recovers_only_if_it_ends(harm, until, share_recovered):
+    found = []
+    for seed in range(1000, 1080, 2):
+        runs = noisy_ledger(seed), noisy_ledger(seed + 1, until=until, **harm)
+        found += episodes_of(compare(*runs), [fault(50, 60)])
+    recovered = [each.recovered is not None for each in found if each.harms]
+    assert sum(recovered) / len(recovered) == pytest.approx(share_recovered, abs=0.1)
