@@ -21,6 +21,11 @@ def _twin_for_report(run):  # noqa: ANN001, ANN202  (`_repeats` has the types, w
 _repeats.twin_for_report = _twin_for_report
 sys.meta_path.append(FormerModules())
 
+if "IPython" in sys.modules:
+    from foundation_lab._tracebacks import hide_our_frames_in_ipython
+
+    hide_our_frames_in_ipython()
+
 __getattr__, __dir__, __all__ = lazy_names(
     __name__,
     __file__,

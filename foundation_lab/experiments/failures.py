@@ -6,23 +6,21 @@ import linecache
 import traceback
 import warnings
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
-from foundation_lab._own_code import PRODUCT, is_installed_file
-from foundation_lab.errors import ModelFailed, SimulationFailed, TaskFailed
+from foundation_lab._own_code import is_installed_file
+from foundation_lab._tracebacks import ENGINES, down_to_original
+from foundation_lab.errors import ModelFailed
 from foundation_lab.experiments.settings import labels, noted, printable
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.schema import Defect
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Sequence
 
     from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.experiments.results import Runs
     from foundation_lab.experiments.settings import Setting
-
-_ENGINES: Final = frozenset({PRODUCT, "simpy", "asyncio", "contextlib"})
-"""The packages that run a model, and pass its exceptions on."""
 
 
 class WithDefects(NamedTuple):
@@ -52,11 +50,11 @@ def line_of(error: BaseException) -> Line | None:
     If the model is itself an installed package, this is its innermost line in any such package.
     """
     own, installed = None, None
-    for each in _down_to_original(error):
+    for each in down_to_original(error):
         for frame, number in traceback.walk_tb(each.__traceback__):
             line = Line(frame.f_code.co_filename, number)
             package = str(frame.f_globals.get("__name__")).partition(".")[0]
-            if package in _ENGINES:
+            if package in ENGINES:
                 continue
             is_generated = line.file == "<string>" and package != "__main__"  # as by `dataclass`
             if is_generated or line.file.startswith("<frozen") or is_installed_file(line.file):
@@ -64,20 +62,6 @@ def line_of(error: BaseException) -> Line | None:
             else:
                 own = line
     return own or installed
-
-
-def _down_to_original(error: BaseException | None) -> Iterator[BaseException]:
-    """Yield an exception, and then those that it only passes on."""
-    seen = set()
-    while error is not None and id(error) not in seen:
-        seen.add(id(error))
-        yield error
-        if isinstance(error, TaskFailed) and error.errors:
-            error = error.errors[0]
-        elif isinstance(error, BaseExceptionGroup):
-            error = error.exceptions[0]
-        elif isinstance(error, SimulationFailed) or type(error.__cause__) is type(error):
-            error = error.__cause__  # SimPy raises a copy of a process's exception
 
 
 def warn_of_failure(name: str, setting: Setting, seed: int, outcome: Outcome) -> None:

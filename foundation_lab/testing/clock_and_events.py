@@ -68,12 +68,10 @@ class Clock:
             AssertionError: The clock got stuck, or the limit of real time was exceeded.
             RuntimeError: The simulation is running already, or was stopped on the way.
         """
-        __tracebackhide__ = True
         return self._advance_to(self.now + require_seconds(seconds, "seconds"))
 
     def settle(self) -> float:
         """Run all steps that are due now, and those that they schedule for this instant."""
-        __tracebackhide__ = True
         return self.advance(0)
 
     def run_until(self, goal: float | simpy.Event) -> Any:
@@ -86,7 +84,6 @@ class Clock:
             SchedulingError: The time is in the past.
             DeadlockError: No events are scheduled, and the event has not been triggered.
         """
-        __tracebackhide__ = True
         require_outside(self._sim, REMEDY)
         time = as_seconds(goal)
         goal = goal if time is None else time
@@ -98,7 +95,6 @@ class Clock:
         return self._advance_to(goal)
 
     def _advance_to(self, time: float) -> float:
-        __tracebackhide__ = True
         sim = self._sim
         require_outside(sim, REMEDY)
         if math.isinf(time):

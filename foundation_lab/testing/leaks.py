@@ -60,7 +60,6 @@ def check_leaks(sim: Simulation, level: Level = "forbid") -> None:
         >>> sim.run()
         >>> check_leaks(sim, "forbid")
     """
-    __tracebackhide__ = True
     if level not in LEVELS:
         raise ValueError(f"leaks={level!r}; there are {', '.join(LEVELS)}")
     if level == "allow":

@@ -92,7 +92,6 @@ class SweepVerdicts:
         Raises:
             AssertionError: One of these fails, or there was no run.
         """
-        __tracebackhide__ = True
         missed, violated = self.missed(), self.violated()
         if self._runs and not missed and not violated:
             return

@@ -252,7 +252,6 @@ def _wrapped(binding: _Binding) -> Iterator[None]:
 def _noting(function: Any, name: str) -> Any:
     @wraps(function, assigned=(*WRAPPER_ASSIGNMENTS, "__self__"))
     def call(*args: Any, **kwargs: Any) -> Any:
-        __tracebackhide__ = True
         result = function(*args, **kwargs)
         if _THREAD.watch is not None:
             _THREAD.watch.note(name, result, sys._getframe(1))

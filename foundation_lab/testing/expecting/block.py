@@ -93,7 +93,6 @@ class Expectation(Listener):
 
     def called(self) -> Self:
         """Run the `block` function at once if there is one and the caller is the main program."""
-        __tracebackhide__ = True
         if self._block is not None and not is_running(self._sim):
             with self:
                 self._act()
@@ -173,7 +172,6 @@ class Expectation(Listener):
         return self._decisive is not None or self._broken is not None
 
     def _go_on(self) -> Ending:
-        __tracebackhide__ = True
         self._idle = None if self._period is None else self._period.why_elsewhere()
         self._runs = True
         try:
@@ -208,7 +206,6 @@ class Expectation(Listener):
         return self._outcome
 
     def _leave(self) -> None:
-        __tracebackhide__ = True
         if self._waited:
             return
         ending = DONE
@@ -218,7 +215,6 @@ class Expectation(Listener):
         self._conclude(ending)
 
     def _go_on_outside(self) -> Ending:
-        __tracebackhide__ = True
         require_outside(
             self._sim,
             "use 'yield from expectation.wait()' inside the block of a process, 'async with' "
@@ -235,7 +231,6 @@ class Expectation(Listener):
         return ending
 
     async def _leave_async(self) -> None:
-        __tracebackhide__ = True
         if self._waited:
             return
         ending = DONE
@@ -265,7 +260,6 @@ class Expectation(Listener):
         return DONE if self._settled or window.over is None else Ending(window.over)
 
     def _conclude(self, ending: Ending) -> None:
-        __tracebackhide__ = True
         if self._broken is not None:
             return
         self._raise_unseen()
@@ -291,7 +285,6 @@ class Expectation(Listener):
 
     def _raise_unseen(self) -> None:
         """Raise the exception of the block's task, unless it was retrieved already."""
-        __tracebackhide__ = True
         if getattr(self.result, "_log_traceback", None) is True:
             self.result.result()
 

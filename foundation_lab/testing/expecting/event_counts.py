@@ -247,7 +247,6 @@ class Capture(Listener):
             AssertionError: No record matches.
             UnknownName: There is no such event or field.
         """
-        __tracebackhide__ = True
         sought = wanted_event(name, {**(wanted or {}), **fields}, where)
         for place, record in enumerate(self.records):
             if sought.matches(record):
@@ -275,7 +274,6 @@ class Capture(Listener):
         self._is_empty = self._is_empty and not self.records
 
     def _leave(self) -> None:
-        __tracebackhide__ = True
         if self._is_empty and self._broken is None and not self._missed_events:
             # Between two runs, a test may well check that a plain function emits nothing.
             period, has_run = self._period, self._sim._runs > 0

@@ -92,7 +92,6 @@ def assert_event(
         >>> served.time
         2.0
     """
-    __tracebackhide__ = True
     sought = wanted_event(name, {**(wanted or {}), **fields}, where)
     return EventExpectation(
         sim, "assert_event", [sought], within, since=since, block=block
@@ -132,7 +131,6 @@ def refute_event(
         >>> with refute_event(sim, Backend.Served, within=1.5):
         ...     process = sim.process(db.request())
     """
-    __tracebackhide__ = True
     sought = wanted_event(name, {**(wanted or {}), **fields}, where)
     return Refutation(sim, "refute_event", [sought], within, since=since, block=block).called()
 
@@ -176,7 +174,6 @@ def assert_count(
         >>> [record.time for record in served.records]
         [2.0, 4.0]
     """
-    __tracebackhide__ = True
     least, most = bounds(exactly, at_least, at_most)
     sought = wanted_event(name, {**(wanted or {}), **fields}, where)
     return CountExpectation(
@@ -237,7 +234,6 @@ def assert_sequence(
         >>> paid.bound
         {'n': 'b'}
     """
-    __tracebackhide__ = True
     if order not in ORDERS:
         raise ValueError(f"order={order!r}; use 'simple', 'strict' or 'none'")
     found = [as_step(each) for each in _some(steps, "assert_sequence")]
@@ -277,7 +273,6 @@ def assert_any(
         >>> ended.time
         3.0
     """
-    __tracebackhide__ = True
     sought = [as_step(each).wanted for each in _some(choices, "assert_any")]
     return EventExpectation(sim, "assert_any", sought, within, since=since, block=block).called()
 

@@ -18,7 +18,6 @@ from foundation_lab.testing.guarding.vacuous import warn
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-    from types import TracebackType
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.bus import Telemetry
@@ -89,7 +88,6 @@ class Listener:
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         """Detach the handler; an exception in the block propagates."""
-        __tracebackhide__ = True
         try:
             if kind is None:
                 self._leave()
@@ -102,7 +100,6 @@ class Listener:
         return self.__enter__()
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        __tracebackhide__ = True
         try:
             if kind is None:
                 await self._leave_async()
@@ -152,7 +149,6 @@ class Listener:
 
     def _warn_if_vacuous(self, idle: str | None, short: str | None = None) -> None:
         """Warn if no event could have matched; the arguments are those of `warn_if_vacuous`."""
-        __tracebackhide__ = True
         warn_if_vacuous(self, Subject(self._sim), self._wanted, idle, short)
 
     def _why_on_another_clock(self, *, has_waited: bool = True) -> str | None:
@@ -167,7 +163,6 @@ class Listener:
         return AssertionError("\n".join([headline, *([reason] if reason else []), *details]))
 
     def _warn_of_a_stray_event(self) -> None:
-        __tracebackhide__ = True
         if self._stray is not None:
             warn(f"{self} counted an event of another test: {self._stray}")
 
@@ -221,31 +216,15 @@ class Listener:
             if len(self.records) > matches and (thread := stray_thread()):
                 self._stray = f"{record.name} came from {thread}; join or stop it in that test"
         except Exception as error:  # noqa: BLE001  (the emitter is not to blame for a predicate)
-            self._broken = from_the_test(error)
+            self._broken = error
             self._wake()
 
     def _raise_broken(self) -> None:
-        __tracebackhide__ = True
         if self._broken is not None:
             raise self._broken
 
     def _wake(self) -> None:
         """Resume the waiting process, if there is one."""
-
-
-def from_the_test(error: Exception) -> Exception:
-    """Return an error of a predicate without the traceback entries of this package above it.
-
-    An error that was not raised by the test's own code is returned unchanged.
-    """
-    traceback = error.__traceback__
-    while traceback is not None and _is_ours(traceback):
-        traceback = traceback.tb_next
-    return error if traceback is None else error.with_traceback(traceback)
-
-
-def _is_ours(traceback: TracebackType) -> bool:
-    return str(traceback.tb_frame.f_globals.get("__name__")).startswith("foundation_lab.testing.")
 
 
 def free_id(telemetry: Telemetry, label: str) -> str:

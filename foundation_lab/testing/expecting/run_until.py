@@ -52,7 +52,6 @@ def run_until_settled(sim: Simulation, settled: Callable[[], bool], within: floa
     step, at the deadline, or at the last step. The simulation must not be running yet. `settled`
     returns whether the condition is met, and `within` is the timeout in virtual seconds.
     """
-    __tracebackhide__ = True
     window = None if within == math.inf else Window(sim, within)
     watch, guard = Watch(current().wall), _Guard(sim)
     try:
@@ -80,7 +79,6 @@ def advance(sim: Simulation, done: Callable[[], object], within: float) -> Endin
 
     Otherwise like `run_until_settled`.
     """
-    __tracebackhide__ = True
     deadline = sim.now + within
     watch, guard = Watch(current().wall), _Guard(sim)
     before = sim.running
@@ -104,7 +102,6 @@ def advance(sim: Simulation, done: Callable[[], object], within: float) -> Endin
 def _step_by_step(
     sim: Simulation, done: Callable[[], object], deadline: float, look: Callable[[], None]
 ) -> Ending:
-    __tracebackhide__ = True
     while True:
         if sim.stopped:
             return Ending("stopped")
@@ -130,7 +127,6 @@ def watched(ask: Callable[[], object]) -> Ending:
     Returns:
         `DONE`, or an ending of kind ``wall`` if the limit was exceeded.
     """
-    __tracebackhide__ = True
     with Watch(current().wall) as watch:
         ask()
         return DONE

@@ -86,7 +86,6 @@ class CallLedger:
 
         @wraps(getattr(cls, name))
         def call(self_: Any, /, *args: Any, **kwargs: Any) -> Any:
-            __tracebackhide__ = True
             method = getattr(cls, name)  # the test may have patched it since
             bound = MethodType(method, self_) if isinstance(method, FunctionType) else method
             result = bound(*args, **kwargs)
@@ -105,7 +104,6 @@ class CallLedger:
 
             @wraps(request)
             def call(*args: Any, **kwargs: Any) -> Any:
-                __tracebackhide__ = True
                 result, caller = request(*args, **kwargs), sys._getframe(1)
                 self._note(Place(caller.f_code, caller.f_lineno, request.name), result)
                 return result

@@ -31,7 +31,6 @@ def warn_if_vacuous(
         idle: Why it observed nothing, if that is so.
         short: Why it ended too early, if that is so; a wrong event is the better reason.
     """
-    __tracebackhide__ = True
     for wanted in absent:
         reason = idle or why_no_event(wanted, subject) or why_no_match(wanted, subject) or short
         if reason is not None:

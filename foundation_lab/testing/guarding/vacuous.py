@@ -31,7 +31,6 @@ class VacuousWait(UserWarning):
 
 def warn(message: str) -> None:
     """Issue a `VacuousWait` for the line of the test that made the check."""
-    __tracebackhide__ = True
     frame, level = sys._getframe(), 1
     while frame.f_back is not None and str(frame.f_globals.get("__package__")).startswith(_OURS):
         frame, level = frame.f_back, level + 1

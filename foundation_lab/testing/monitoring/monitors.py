@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Self
 from foundation_lab.quantities import seconds as length_of_time
 from foundation_lab.recording.replay import records
 from foundation_lab.testing.expecting.failure_message import compose, describe_simulation
-from foundation_lab.testing.expecting.listener import free_id, from_the_test
+from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.expecting.pending import attempt, gather, is_kept, keep
 from foundation_lab.testing.formatting import record_lines
 from foundation_lab.testing.guarding.activity import Period, why_too_early
@@ -86,7 +86,6 @@ class Judgement(list["Verdict"]):  # noqa: PLW1641  (a list has no hash)
         Raises:
             AssertionError: Some do not; the message shows a counterexample of each.
         """
-        __tracebackhide__ = True
         if self.violated:
             recording = self._recording()
             sections = []
@@ -160,7 +159,6 @@ class Monitor:
             AssertionError: The monitor received no events, because it is not attached or telemetry
                 is disabled.
         """
-        __tracebackhide__ = True
         self._read = self._read or []
         if self._broken is not None:
             self._raised = True
@@ -179,7 +177,6 @@ class Monitor:
         Raises:
             AssertionError: Some do not; the message shows a counterexample of each.
         """
-        __tracebackhide__ = True
         self.verdicts().check()
         if self._is_attached and not is_kept(self._sim) and not self._is_in_block:
             idle = self._period.why_idle() if self._period else None
@@ -193,7 +190,6 @@ class Monitor:
         Raises:
             AssertionError: A property does not hold, or the monitor received no events.
         """
-        __tracebackhide__ = True
         read = self._read
         blind = self._last is None and not self._receives_events
         if read is not None and (blind or self._raised):
@@ -255,7 +251,6 @@ class Monitor:
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         """Check the properties, unless the block raised an exception, and detach."""
-        __tracebackhide__ = True
         try:
             if kind is None:
                 self.check()
@@ -294,7 +289,6 @@ class Monitor:
 
     def _guard(self, idle: str | None) -> None:
         """Warn at the end of the properties that hold, but could not have been violated."""
-        __tracebackhide__ = True
         subject, end = Subject(self._sim), float(self._sim.now)
         for machine in self._machines:
             if machine.verdict(end).holds:
@@ -323,7 +317,7 @@ class Monitor:
             try:
                 machine.take(record)
             except Exception as error:  # noqa: BLE001  (the emitter is not to blame)
-                self._broken = from_the_test(error)
+                self._broken = error
                 return
             if self._stop and machine.why:
                 self._sim.stop()
@@ -331,7 +325,6 @@ class Monitor:
 
 def _guard(machines: list[Machine], run: Simulation | Recording, idle: str | None) -> None:
     """Warn of the properties that hold, but could not have been violated."""
-    __tracebackhide__ = True
     subject = Subject(run)
     for machine in machines:
         warn_if_vacuous(f"'{machine}'", subject, machine.absent(), idle)

@@ -34,6 +34,7 @@ from foundation_lab.testing.plugin.options import (
     pytest_load_initial_conftests,
 )
 from foundation_lab.testing.plugin.running import (
+    pytest_hide_our_frames,
     pytest_runtest_makereport,
     pytest_runtest_protocol,
     pytest_runtest_setup,
@@ -46,6 +47,7 @@ __all__ = [
     "lab",
     "pytest_addoption",
     "pytest_configure",
+    "pytest_hide_our_frames",
     "pytest_itemcollected",
     "pytest_load_initial_conftests",
     "pytest_runtest_makereport",

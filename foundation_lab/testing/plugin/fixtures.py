@@ -172,7 +172,6 @@ def _bound(name: str) -> Any:
 
         @wraps(function)
         def call(*args: Any, **kwargs: Any) -> Any:
-            __tracebackhide__ = True
             if args and isinstance(args[0], Simulation):
                 raise TypeError(
                     f"the fixture {name} has the simulation of the test already: write {name}(...) "

@@ -145,6 +145,21 @@ def pytest_runtest_makereport(
     return report
 
 
+@pytest.hookimpl(specname="pytest_runtest_makereport")
+def pytest_hide_our_frames(item: pytest.Item, call: pytest.CallInfo[Any]) -> None:
+    """Hide our frames before pytest formats a failure.
+
+    A wrapper would run too early to see the failure of a `unittest.TestCase`.
+    """
+    if call.excinfo is None or item.config.getoption("fulltrace", default=False):
+        return
+    from foundation_lab._tracebacks import hide_our_frames  # noqa: PLC0415  (rarely needed)
+
+    failure = call.excinfo
+    if hide_our_frames(failure.value):  # the traceback may have grown since pytest read it
+        call.excinfo = pytest.ExceptionInfo.from_exc_info((failure.type, failure.value, failure.tb))
+
+
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     """Print the results of ``--lab-search`` and ``--lab-flaky``."""
     config = terminalreporter.config
@@ -203,17 +218,13 @@ def _hang(bench: Bench, error: BaseException) -> Iterator[tuple[str, str]]:
 
 def _refusals(failure: BaseException | None, report: str) -> Iterator[tuple[str, str]]:
     """Yield why a connection was refused, if a library replaced that error by its own."""
-    behind: list[BaseException | None] = [failure]
-    for error in behind:  # the list grows during the loop
-        if error is None:
-            continue
+    from foundation_lab._tracebacks import chain_of  # noqa: PLC0415  (rarely needed)
+
+    for error in () if failure is None else chain_of(failure):
         if isinstance(error, ConnectionRefusedError) and "in memory" in str(error):
             if str(error) not in report:
                 yield "connections", str(error)
             return
-        inner = error.exceptions if isinstance(error, BaseExceptionGroup) else ()
-        more = (error.__cause__, error.__context__, *inner)
-        behind.extend(each for each in more if not any(each is known for known in behind))
 
 
 def _limits(

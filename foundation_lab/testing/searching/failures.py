@@ -6,12 +6,12 @@ import linecache
 from traceback import walk_tb
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from foundation_lab._tracebacks import chain_of
 from foundation_lab.errors import DeadlockError, LivelockError
 from foundation_lab.simulation.asyncio_loop.places import file_name
 from foundation_lab.testing.searching.tracing import is_under_test
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
 
     from foundation_lab.testing.searching.hangs import Hang
 
@@ -64,17 +64,6 @@ class Failure(NamedTuple):
     def __str__(self) -> str:
         """Return error and line."""
         return f"{self.error} at {self.line}" if self.line else self.error
-
-
-def chain_of(error: BaseException) -> Iterator[BaseException]:
-    """Yield an exception, its causes and contexts, and the members of groups."""
-    chain = [error]
-    for link in chain:  # the list grows during the loop
-        yield link
-        members = link.exceptions if isinstance(link, BaseExceptionGroup) else ()
-        for other in (link.__cause__, link.__context__, *members):
-            if other is not None and not any(other is known for known in chain):
-                chain.append(other)
 
 
 def has_timed_out(error: BaseException) -> bool:

@@ -73,7 +73,6 @@ class FirstRun(HangWatch):
     @contextmanager
     def watching(self) -> Iterator[None]:
         """Note the lines in the block, which is the test function."""
-        __tracebackhide__ = True
         tracer = new_tracer()
         with self._tracing:
             self._tracing.callback(tracer.close)

@@ -212,7 +212,6 @@ class Run(HangWatch):
             Exception: The exception that has ended a thread or the done-callback of a pool's
                 future, which would else only be logged.
         """
-        __tracebackhide__ = True
         self._sim, self.began = sim, sim.now
         tracer, excepthook = self._tracer, threading.excepthook
 

@@ -49,7 +49,6 @@ def wait_for_resource_cleanup(
         >>> wait_for_resource_cleanup(sim, "cad"), sim.now
         (True, 3.0)
     """
-    __tracebackhide__ = True
 
     def out() -> dict[str, float]:
         return {
@@ -98,7 +97,6 @@ def wait_for_connection_pool_ready(
         >>> wait_for_connection_pool_ready(sim, "db") is pool, sim.now
         (True, 3.0)
     """
-    __tracebackhide__ = True
 
     def ready() -> ConnectionManager | None:
         pool = sim.components.get((ConnectionManager.kind, pool_id))
@@ -142,7 +140,6 @@ def wait_for_metric_threshold(
         >>> wait_for_metric_threshold(sim, "db.waiting", 2)
         2
     """
-    __tracebackhide__ = True
     if comparison not in (">=", "<="):
         raise ValueError(f"comparison={comparison!r}; use '>=' or '<='")
 
@@ -211,7 +208,6 @@ def wait_for_agent_registration(
         >>> wait_for_agent_registration(sim, "ann").time
         2.0
     """
-    __tracebackhide__ = True
     kinds = (events.agent.Registered, events.agent.Unregistered)
     collected = MatchingEvents(sim, kinds, since, agent_id=agent_id)
 
@@ -250,7 +246,6 @@ def wait_for_coordination_completion(
         >>> wait_for_coordination_completion(sim, "vote").event.result
         'yes'
     """
-    __tracebackhide__ = True
     if not isinstance(session_id, str):
         session_id = session_id.session_id
     failures = (events.coordination.Failed, events.coordination.PeerFailed)

@@ -43,7 +43,6 @@ def wait_for_service_ready(
         >>> wait_for_service_ready(sim, "db") is db, sim.now
         (True, 4.0)
     """
-    __tracebackhide__ = True
     wait = _state(sim, name, kind, since, within, what="ready", good=lambda up, _: up)
     return until(sim, "wait_for_service_ready", wait, block=block)
 
@@ -72,7 +71,6 @@ def wait_for_service_health(
         >>> wait_for_service_health(sim, "db", "unhealthy") is db, sim.now
         (True, 4.0)
     """
-    __tracebackhide__ = True
     health = _health(expected)
     wait = _state(sim, name, kind, since, within, what=health, good=lambda _, now: now is health)
     return until(sim, "wait_for_service_health", wait, block=block)
@@ -108,7 +106,6 @@ def wait_for_health_improvement(
         >>> wait_for_health_improvement(sim, "db") is db, sim.now
         (True, 4.0)
     """
-    __tracebackhide__ = True
     service = require_service(sim, name, kind)
     if than is None and since is not None and (seen := _seen(since, service)) is not None:
         than = seen.health
@@ -156,7 +153,6 @@ def wait_for_process_restart(
         >>> wait_for_process_restart(sim, "db", block=db.kill) is db, sim.now
         (True, 3.0)
     """
-    __tracebackhide__ = True
     service = require_service(sim, name, kind)
     if isinstance(since, Mark):
         sequence_at(sim, since)

@@ -68,7 +68,6 @@ def wait_for(
         >>> wait_for(sim, lambda: answers), sim.now
         (['ready'], 1.5)
     """
-    __tracebackhide__ = True
     wait = _wait_for(sim, predicate, within, what)
     return until(sim, "wait_for", wait, since=since, block=block)
 
@@ -102,7 +101,6 @@ def assert_condition(
         >>> answered.value
         ['ready']
     """
-    __tracebackhide__ = True
     wait = _wait_for(sim, predicate, within, what)
     return ConditionExpectation(sim, "assert_condition", wait, block=block).called()
 
@@ -164,7 +162,6 @@ def until(
     Raises:
         RuntimeError: The caller is a coroutine on an event loop that is not the simulation's.
     """
-    __tracebackhide__ = True
     if since is not None:
         wait = msgspec.structs.replace(wait, held_before=unchanged(sim, wait.predicate, since))
     expectation = ConditionExpectation(sim, call, wait, block=block)

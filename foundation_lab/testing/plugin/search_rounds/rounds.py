@@ -198,7 +198,6 @@ def _quiet_at_exit() -> Iterator[None]:
 
 
 def _raise(error: BaseException) -> None:
-    __tracebackhide__ = True
     raise error
 
 
@@ -234,7 +233,6 @@ class RoundHooks:
     @pytest.hookimpl(wrapper=True, trylast=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, None, None]:
         """Disturb the test function. An exception that ends one of its threads fails it."""
-        __tracebackhide__ = True
         bench = item.stash.get(BENCH, None)
         with ExitStack() as block:
             if bench is not None and bench.clock is not None:
