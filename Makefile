@@ -35,7 +35,7 @@ ACTIONLINT = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/foundation_lab/actionlint
 WORKERS ?= auto
 
 .DEFAULT_GOAL := help
-.PHONY: help setup core run check static format format-check lint types contracts sleeps test test-special \
+.PHONY: help setup core run check static format format-check lint types pyright contracts sleeps test test-special \
         test-manual test-downloads test-newer test-internals test-windows test-windows-short workflows \
         search verdicts coverage coverage-report floors latest bench docs manual outputs gallery \
         check-service check-analysis check-protocol notebooks notebook-pages schema constraints clean
@@ -69,7 +69,7 @@ check-analysis: manual  ## the same for an analysis: make check-analysis NAME=pe
 check-protocol: schema manual  ## the same for a protocol: make check-protocol NAME=auction
 	$(call PART_PYTEST,agents) $(SIMULATED_PART_TESTS) tests/reporting/of_agents/test_total_failure.py
 
-static: format-check lint types contracts sleeps  ## the checks that run no code
+static: format-check lint types pyright contracts sleeps  ## the checks that run no code
 
 format:  ## lay the code out, and fix what lint can fix
 	$(BIN)ruff format
@@ -83,6 +83,9 @@ lint:  ## ruff, with nearly all rules
 
 types:  ## mypy --strict over the package
 	$(BIN)mypy
+
+pyright:  ## Pyright over the examples of README.md and the manual, as an editor sees them; needs Node.js
+	$(BIN)python -m tests.manual.editors
 
 contracts:  ## the architecture: who may import whom
 	$(BIN)lint-imports --no-logo

@@ -1,6 +1,6 @@
 """What counts as a number or a length of time, and types with limits, for annotating arguments.
 
-Type checkers treat these types as plain numbers and sequences. Scenario files are checked against
+Type checkers know nothing of the limits of these types. Scenario files are checked against
 the limits, which `foundation_lab.scenario.schema.section` defines under the same names. In Python,
 `converts_arguments` reads the annotations, so that a function gets plain numbers and seconds that
 are within the limits.
@@ -35,6 +35,13 @@ MOST_OBJECTS: Final = 10**6
 """The limit of `Many`: a million connections take seconds to create, and a third of a gigabyte."""
 MOST_REPLICAS: Final = 10**5
 """The limit of `ReplicaCount`: each start of a replica takes time in proportion to their number."""
+
+if TYPE_CHECKING:
+    # A caller may give text or a timedelta, but the function gets a float, and attributes hold one.
+    # A union of these types would reject all arithmetic with them; `Any` allows both uses.
+    _Length: TypeAlias = float | Any
+else:
+    _Length = float
 
 Positive: TypeAlias = float
 """A finite number above 0."""
@@ -74,15 +81,15 @@ ReplicaCountOrZero: TypeAlias = int
 """A whole number from 0 to 100,000."""
 NonEmpty: TypeAlias = "Sequence[T]"
 """A sequence of at least one entry."""
-Seconds: TypeAlias = float
+Seconds: TypeAlias = _Length
 """A finite length of time, at least 0, in any form that `as_seconds` reads."""
-PositiveSeconds: TypeAlias = float
+PositiveSeconds: TypeAlias = _Length
 """A finite length of time above 0."""
-SignedSeconds: TypeAlias = float
+SignedSeconds: TypeAlias = _Length
 """A finite length of time that may be negative, such as the offset of a clock."""
-Duration: TypeAlias = "float | Distribution"
+Duration: TypeAlias = "_Length | Distribution"
 """A duration in seconds, at least 0: a number or a distribution."""
-PositiveDuration: TypeAlias = "float | Distribution"
+PositiveDuration: TypeAlias = "_Length | Distribution"
 """A duration in seconds: a number above 0 or a distribution."""
 
 

@@ -197,7 +197,7 @@ class Agent(Participant):
         body: Any = None,
         *,
         type: str = "request",  # noqa: A002
-        timeout: float | None = None,
+        timeout: Seconds | None = None,
         tries: int = 1,
         session: PeerSession | None = None,
     ) -> Generator[Any, Any, Message]:
@@ -231,7 +231,7 @@ class Agent(Participant):
             session=session,
         ).wait(self._until_resumed)
 
-    def after(self, delay: float, call: Callable[[], Any]) -> Timer:
+    def after(self, delay: Seconds, call: Callable[[], Any]) -> Timer:
         """Call a function after `delay` seconds, unless the agent has crashed or stopped by then.
 
         The function runs in a process of the agent, beside the handler of a message, and may return

@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import ResourceExhausted, ServiceDown, TimedOut, UnknownName
-from foundation_lab.quantities import converts_arguments, whole
+from foundation_lab.quantities import Seconds, converts_arguments, whole
 from foundation_lab.services.lease import Lease
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.arguments import length, with_method
@@ -91,7 +91,7 @@ class ResourceManager(Service):
         super().__init__(sim, name)
 
     def acquire(
-        self, resource: str, *, wait: bool = True, timeout: float | None = None
+        self, resource: str, *, wait: bool = True, timeout: Seconds | None = None
     ) -> Generator[Any, Any, Token]:
         """Acquire a token of a resource for the running process (``yield from``).
 
@@ -143,7 +143,7 @@ class ResourceManager(Service):
         fn: Callable[[], Any],
         *,
         wait: bool = True,
-        timeout: float | None = None,
+        timeout: Seconds | None = None,
     ) -> Generator[Any, Any, Any]:
         """Call `fn` while holding a token (``yield from``).
 

@@ -6,7 +6,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import TimedOut
-from foundation_lab.quantities import PositiveSeconds, converts_arguments
+from foundation_lab.quantities import PositiveSeconds, Seconds, converts_arguments
 from foundation_lab.services.service import CountingService
 from foundation_lab.simulation.arguments import length, one_of, renamed
 from foundation_lab.simulation.invocation import delegated_call, invoke
@@ -99,7 +99,7 @@ class Timeout(CountingService):
         self._finishes = sim.telemetry.emitting(events.timeout.Finished)
 
     def call(
-        self, fn: Callable[[], Any], *, seconds: float | None = None
+        self, fn: Callable[[], Any], *, seconds: Seconds | None = None
     ) -> Generator[Any, Any, Any]:
         """Call `fn`, and wait for its result until the time limit (``yield from``).
 

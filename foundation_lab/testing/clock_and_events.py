@@ -6,7 +6,7 @@ import math
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.errors import SchedulingError
-from foundation_lab.quantities import as_seconds
+from foundation_lab.quantities import Seconds, as_seconds
 from foundation_lab.testing.expecting.failure_message import (
     compose,
     describe_ending,
@@ -60,7 +60,7 @@ class Clock:
         """The virtual time in seconds."""
         return float(self._sim.now)
 
-    def advance(self, seconds: float) -> float:
+    def advance(self, seconds: Seconds) -> float:
         """Advance virtual time by some seconds, and return the new time.
 
         Raises:
@@ -74,7 +74,7 @@ class Clock:
         """Run all steps that are due now, and those that they schedule for this instant."""
         return self.advance(0)
 
-    def run_until(self, goal: float | simpy.Event) -> Any:
+    def run_until(self, goal: Seconds | simpy.Event) -> Any:
         """Run until a virtual time or until an event has been processed.
 
         Returns:

@@ -10,6 +10,7 @@ import msgspec
 from foundation_lab.agents.network.participant import Participant
 from foundation_lab.agents.network.requests import Request
 from foundation_lab.errors import TimedOut
+from foundation_lab.quantities import Seconds
 from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.invocation import error_name
 from foundation_lab.simulation.kernel.timer import Timer
@@ -89,7 +90,7 @@ class Mailbox(Participant):
 
     # -- Messages ------------------------------------------------------------------------------
 
-    def receive(self, timeout: float | None = None) -> Coroutine[Any, Any, Message]:
+    def receive(self, timeout: Seconds | None = None) -> Coroutine[Any, Any, Message]:
         """Wait for the next message and return it.
 
         The message counts as handled when the task receives the next one, or ends.
@@ -149,7 +150,7 @@ class Mailbox(Participant):
         body: Any = None,
         *,
         type: str = "request",  # noqa: A002
-        timeout: float | None = None,
+        timeout: Seconds | None = None,
         tries: int = 1,
         session: PeerSession | None = None,
     ) -> Coroutine[Any, Any, Message]:

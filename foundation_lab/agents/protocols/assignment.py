@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any
 
 from foundation_lab.agents.protocols.protocol import Poll, as_resend_interval
 from foundation_lab.errors import AgentLost
@@ -31,7 +31,7 @@ class Assignment:
             reported.
     """
 
-    name: ClassVar[str] = "assignment"
+    name: str = "assignment"
 
     @converts_arguments
     def __init__(self, task: str, *, resend_interval: PositiveSeconds | None = None) -> None:

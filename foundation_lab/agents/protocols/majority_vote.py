@@ -136,7 +136,7 @@ class MajorityVote:
             voted.
     """
 
-    name: ClassVar[str] = "majority_vote"
+    name: str = "majority_vote"
     Vote = events.coordination.Vote
     Decision = events.coordination.Decision
 

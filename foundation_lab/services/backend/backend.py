@@ -12,6 +12,7 @@ from foundation_lab.instants import passed
 from foundation_lab.quantities import (
     Duration,
     PositiveSeconds,
+    Seconds,
     Share,
     Whole,
     WholeOrZero,
@@ -131,7 +132,7 @@ class Backend(QueueingResponder):
         self._served = sim.telemetry.emitting(events.backend.Served)
 
     def request(  # noqa: C901, PLR0912  (not split: another generator would double the cost)
-        self, *, priority: int = 0, deadline: float | None = None, size: float | None = None
+        self, *, priority: int = 0, deadline: Seconds | None = None, size: float | None = None
     ) -> Generator[Any, Any, None]:
         """Serve one request (``yield from``).
 

@@ -13,6 +13,7 @@ from foundation_lab.quantities import (
     Duration,
     Positive,
     PositiveSeconds,
+    Seconds,
     Share,
     Whole,
     WholeOrZero,
@@ -120,7 +121,7 @@ class ProcessorSharing(Backend):
         )
 
     def request(  # noqa: C901  (not split: another generator would double the cost)
-        self, *, priority: int = 0, deadline: float | None = None, size: float | None = None
+        self, *, priority: int = 0, deadline: Seconds | None = None, size: float | None = None
     ) -> Generator[Any, Any, None]:
         """Serve one request (``yield from``); arguments and errors as for `Backend.request`."""
         sim, slots, impairments = self.sim, self._slots, self.impairments

@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from foundation_lab.errors import CircuitOpen, ServiceDown, TimedOut
-from foundation_lab.quantities import PositiveSeconds, Whole, converts_arguments
+from foundation_lab.quantities import PositiveSeconds, Seconds, Whole, converts_arguments
 from foundation_lab.services.circuit_breaker.opening import (
     TOO_FEW,
     Consecutive,
@@ -174,7 +174,7 @@ class CircuitBreaker(CountingService):
         self._call_succeeds = sim.telemetry.emitting(events.circuit_breaker.CallSuccess)
 
     def call(
-        self, fn: Callable[[], Any], *, timeout: float | None = None
+        self, fn: Callable[[], Any], *, timeout: Seconds | None = None
     ) -> Generator[Any, Any, Any]:
         """Call `fn` unless the breaker rejects the call (``yield from``).
 

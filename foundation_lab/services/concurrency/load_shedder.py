@@ -6,7 +6,7 @@ import math
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import LoadShed, ServiceDown
-from foundation_lab.quantities import Whole, WholeOrZero, converts_arguments, whole
+from foundation_lab.quantities import Seconds, Whole, WholeOrZero, converts_arguments, whole
 from foundation_lab.services.concurrency.bulkhead import SlotService
 from foundation_lab.services.service import Health
 from foundation_lab.simulation.arguments import renamed
@@ -112,7 +112,7 @@ class LoadShedder(SlotService):
         self._finishes = sim.telemetry.emitting(events.load_shed.Finished)
 
     def call(
-        self, fn: Callable[[], Any], *, priority: int = 0, deadline: float | None = None
+        self, fn: Callable[[], Any], *, priority: int = 0, deadline: Seconds | None = None
     ) -> Generator[Any, Any, Any]:
         """Wait for a slot and call `fn` (``yield from``).
 

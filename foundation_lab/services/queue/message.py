@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from foundation_lab.quantities import Seconds
 from foundation_lab.services.service import Outbox, Service
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.withdrawal import withdraw
@@ -126,7 +127,7 @@ class Delivery(msgspec.Struct, eq=False):
         return self.queue.deliveries.acknowledge(self)
 
     def nack(
-        self, *, requeue: bool = True, reason: str = "nack", delay: float | None = None
+        self, *, requeue: bool = True, reason: str = "nack", delay: Seconds | None = None
     ) -> bool:
         """Reject the message; return false if the delivery had already ended.
 
@@ -138,7 +139,7 @@ class Delivery(msgspec.Struct, eq=False):
         """
         return self.queue.deliveries.reject(self, requeue=requeue, reason=reason, delay=delay)
 
-    def extend(self, seconds: float) -> bool:
+    def extend(self, seconds: Seconds) -> bool:
         """Let the visibility timeout expire `seconds` from now.
 
         Return false if the delivery had already ended.

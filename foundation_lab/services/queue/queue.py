@@ -260,9 +260,9 @@ class Queue(Service):
         body: Any,
         *,
         key: str | None = None,
-        delay: float = 0.0,
+        delay: Seconds = 0.0,
         importance: int = 0,
-        ttl: float | None = None,
+        ttl: Seconds | None = None,
         priority: int | None = None,
     ) -> Generator[Any, Any, Message]:
         """Publish a message (``yield from``); waits only if a full queue has ``overflow="block"``.
@@ -292,9 +292,9 @@ class Queue(Service):
         body: Any,
         *,
         key: str | None = None,
-        delay: float = 0.0,
+        delay: Seconds = 0.0,
         importance: int = 0,
-        ttl: float | None = None,
+        ttl: Seconds | None = None,
         priority: int | None = None,
     ) -> Message:
         """Publish a message without waiting, for instance from outside a process.

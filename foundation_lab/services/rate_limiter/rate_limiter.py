@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import RateLimited, ServiceDown
 from foundation_lab.instants import exceeds
-from foundation_lab.quantities import plain, positive
+from foundation_lab.quantities import Seconds, plain, positive
 from foundation_lab.services.rate_limiter.limits import Reserving
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.arguments import a_function, length
@@ -141,7 +141,7 @@ class RateLimiter(Service):
         return self.up and not self._queues.get(key) and self.retry_after(key, amount) <= 0
 
     def acquire(
-        self, key: str = "", amount: float = 1, *, timeout: float | None = None
+        self, key: str = "", amount: float = 1, *, timeout: Seconds | None = None
     ) -> Generator[Any, Any, None]:
         """Wait for permits and take them, first in, first out (``yield from``).
 

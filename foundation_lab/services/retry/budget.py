@@ -56,8 +56,6 @@ class RetryBudget(Protocol):
         [(3, 'OnlyEarly')]
     """
 
-    label: str
-
     def admit(self, now: float, stream: random.Random) -> bool:  # noqa: ARG002  (for subclasses)
         """Record the start of a call; return whether its first attempt is allowed."""
         return True

@@ -19,7 +19,7 @@ from foundation_lab.errors import (
     ServiceDown,
 )
 from foundation_lab.faults import EVERY, Impairments
-from foundation_lab.quantities import converts_arguments, whole
+from foundation_lab.quantities import Seconds, converts_arguments, whole
 from foundation_lab.services.backend.responder import QueueingResponder
 from foundation_lab.services.server.call import Eviction, ServerCall
 from foundation_lab.services.server.processor import Processor
@@ -184,7 +184,7 @@ class Server(QueueingResponder):
         *,
         key: Any = None,
         priority: int = 0,
-        deadline: float | None = None,
+        deadline: Seconds | None = None,
         baggage: Any = None,
     ) -> Generator[Any, Any, Any]:
         """Serve one request, and return the result of its handler (``yield from``).
@@ -252,7 +252,7 @@ class Server(QueueingResponder):
         finished = self.sim.telemetry.emitting(events.server.Finished)
 
         def request(  # noqa: C901, PLR0912, PLR0915  (more generators would double the cost)
-            key: Any = None, priority: int = 0, deadline: float | None = None, baggage: Any = None
+            key: Any = None, priority: int = 0, deadline: Seconds | None = None, baggage: Any = None
         ) -> Generator[Any, Any, Any]:
             sim, slots, impairments = self.sim, self._slots, self.impairments
             process = sim._active_proc

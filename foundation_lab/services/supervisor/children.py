@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Protocol
 
 import msgspec
 
@@ -21,11 +21,10 @@ if TYPE_CHECKING:
 class Supervised(Protocol):
     """What a supervisor needs of a child, which is a service or an agent."""
 
-    supervisor: str | None
+    kind: ClassVar[str]
+    """``supervisor`` for a supervisor."""
 
-    @property
-    def kind(self) -> str:
-        """``supervisor`` for a supervisor."""
+    supervisor: str | None
 
     @property
     def name(self) -> str:

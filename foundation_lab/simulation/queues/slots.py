@@ -17,6 +17,7 @@ from simpy.events import PENDING
 
 from foundation_lab._core import accelerated
 from foundation_lab.errors import LoadShed, TimedOut
+from foundation_lab.quantities import Seconds
 from foundation_lab.simulation.arguments import renamed, with_method
 from foundation_lab.simulation.kernel.events import possible_delay
 from foundation_lab.simulation.kernel.process import Process
@@ -165,7 +166,7 @@ class Slots:
 
     def acquire(
         self,
-        timeout: float | None = None,
+        timeout: Seconds | None = None,
         on_timeout: Callable[[], ServiceError] | None = None,
         on_wait: Callable[[], object] | None = None,
         *,

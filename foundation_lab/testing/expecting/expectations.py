@@ -19,6 +19,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
+from foundation_lab.quantities import Seconds
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Record
@@ -41,7 +42,7 @@ def assert_event(
     wanted: Mapping[str, Any] | None = None,
     /,
     *,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     where: Callable[[Record], object] | None = None,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
@@ -104,7 +105,7 @@ def refute_event(
     wanted: Mapping[str, Any] | None = None,
     /,
     *,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     where: Callable[[Record], object] | None = None,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
@@ -144,7 +145,7 @@ def assert_count(
     exactly: int | None = None,
     at_least: int | None = None,
     at_most: int | None = None,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     where: Callable[[Record], object] | None = None,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
@@ -186,7 +187,7 @@ def assert_sequence(
     steps: Iterable[Step],
     /,
     *,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     order: Order = "simple",
     gap: float = math.inf,
     total: float = math.inf,
@@ -249,7 +250,7 @@ def assert_any(
     choices: Iterable[Step],
     /,
     *,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> EventExpectation:

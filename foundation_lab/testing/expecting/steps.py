@@ -13,6 +13,7 @@ from typing import Any, Literal, TypeAlias
 
 import msgspec
 
+from foundation_lab.quantities import Seconds
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.expecting.expected_event import Wanted, wanted_event
@@ -46,7 +47,7 @@ def step(
     wanted: Mapping[str, Any] | None = None,
     /,
     *,
-    within: float = math.inf,
+    within: Seconds = math.inf,
     where: Callable[[Record], object] | None = None,
     **fields: Any,
 ) -> SequenceStep:

@@ -10,6 +10,7 @@ import math
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from foundation_lab.quantities import Seconds
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Invariant, Record
 from foundation_lab.testing.expecting.expected_event import wanted_event
@@ -93,7 +94,7 @@ def eventually(
     wanted: Mapping[str, Any] | None = None,
     /,
     *,
-    within: float = math.inf,
+    within: Seconds = math.inf,
     where: Callable[[Record], object] | None = None,
     **fields: Any,
 ) -> Property:
@@ -156,7 +157,7 @@ def never_after(first: Step, then: Step, /, *, until: Step | None = None) -> Pro
     return Property(f"never {other} after {one} until {end}", (one, other, end), NeverAfter)
 
 
-def leads_to(first: Step, then: Step, /, *, within: float = math.inf) -> Property:
+def leads_to(first: Step, then: Step, /, *, within: Seconds = math.inf) -> Property:
     """Return the property that each event of one kind is followed by an event of another kind.
 
     One `then` event satisfies all earlier `first` events; an event that matches both does not

@@ -12,7 +12,6 @@ from foundation_lab.simulation.asyncio_loop.places import file_name
 from foundation_lab.testing.searching.tracing import is_under_test
 
 if TYPE_CHECKING:
-
     from foundation_lab.testing.searching.hangs import Hang
 
 CONNECTION_FAULTS: Final = frozenset({"reset", "refuse", "crash"})

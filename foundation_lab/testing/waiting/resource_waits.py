@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Literal, Protocol
 
 from foundation_lab.errors import nearest
+from foundation_lab.quantities import Seconds
 from foundation_lab.services.connection_pool.connection_manager import ConnectionManager
 from foundation_lab.services.resource_manager import ResourceManager
 from foundation_lab.services.service import Service
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
 def wait_for_resource_cleanup(
     sim: Simulation,
     resource: str,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     *,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
@@ -77,7 +78,7 @@ def wait_for_resource_cleanup(
 def wait_for_connection_pool_ready(
     sim: Simulation,
     pool_id: str,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     *,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
@@ -119,7 +120,7 @@ def wait_for_metric_threshold(
     sim: Simulation,
     metric: str | Callable[[], float],
     threshold: float,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     *,
     comparison: Literal[">=", "<="] = ">=",
     since: Mark | int | None = None,
@@ -188,7 +189,7 @@ class Session(Protocol):
 def wait_for_agent_registration(
     sim: Simulation,
     agent_id: str,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     *,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
@@ -226,7 +227,7 @@ def wait_for_agent_registration(
 def wait_for_coordination_completion(
     sim: Simulation,
     session_id: str | Session | PeerSession,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     *,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,

@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from foundation_lab.errors import UnknownName, nearest
+from foundation_lab.quantities import Seconds
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
@@ -20,7 +21,7 @@ from foundation_lab.testing.waiting.waits import MatchingEvents, Wait, nothing_s
 def wait_for_service_ready(
     sim: Simulation,
     name: str,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     *,
     kind: str | None = None,
     since: Mark | int | None = None,
@@ -51,7 +52,7 @@ def wait_for_service_health(
     sim: Simulation,
     name: str,
     expected: Health | str,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     *,
     kind: str | None = None,
     since: Mark | int | None = None,
@@ -79,7 +80,7 @@ def wait_for_service_health(
 def wait_for_health_improvement(
     sim: Simulation,
     name: str,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     *,
     than: Health | str | None = None,
     kind: str | None = None,
@@ -126,7 +127,7 @@ def wait_for_health_improvement(
 def wait_for_process_restart(
     sim: Simulation,
     name: str,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     *,
     above: int = 0,
     since: Mark | int | None = None,

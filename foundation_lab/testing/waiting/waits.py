@@ -20,6 +20,7 @@ from typing import Any, Self
 
 import msgspec
 
+from foundation_lab.quantities import Seconds
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.event import Event
 from foundation_lab.telemetry.record import Record
@@ -35,7 +36,7 @@ from foundation_lab.testing.guarding.activity import services_in, unstarted_user
 def wait_for(
     sim: Simulation,
     predicate: Callable[[], object],
-    within: float = 5.0,
+    within: Seconds = 5.0,
     *,
     what: str | None = None,
     since: Mark | int | None = None,
@@ -77,7 +78,7 @@ def assert_condition(
     predicate: Callable[[], object],
     /,
     *,
-    within: float = 5.0,
+    within: Seconds = 5.0,
     what: str | None = None,
     block: Callable[[], object] | None = None,
 ) -> ConditionExpectation:

@@ -1,0 +1,156 @@
+"""IPython and pytest show the user's lines and the message, and our frames only for our bugs."""
+
+import json
+import re
+import subprocess
+import sys
+from xml.etree import ElementTree as ET
+
+import pytest
+
+MODEL = """
+import asyncio, json
+from foundation_lab import Backend, ErrorRate, Simulation, Timeout, Workload, lab, poisson, testing
+
+def shop(request, concurrency=1):
+    sim = Simulation(seed=1)
+    db = Backend(sim, "db", service_time=0.01, concurrency=concurrency)
+    timeout = Timeout(sim, "timeout", 1)
+    Workload(sim, "web", poisson(10), lambda: timeout.call(lambda: request(db)))
+    return sim
+
+def look_up(db):
+    yield from db.request()
+    yield {}["tea"]
+
+def parse(db):
+    yield json.loads("tea")
+
+def nested(db):
+    yield db.sim.process(look_up(db))
+
+def reworded(db):
+    try:
+        yield from nested(db)
+    except KeyError as error:
+        raise KeyError("drinks") from error
+
+def break_the_backend(db):
+    del db.sim
+    yield from db.request()
+
+async def divide():
+    await asyncio.sleep(1)
+    return 1 / 0
+"""
+
+SLIPS = {
+    "shop(look_up, concurrency=0)": ["concurrency=concurrency", "give a whole number"],
+    "shop(nested).run(5)": ['{}["tea"]', "process(look_up(db))", "raised in a request of 'web'"],
+    "shop(reworded).run(5)": ["KeyError: 'tea'", "KeyError: 'drinks'"],
+    "shop(parse).run(5)": ['json.loads("tea")', "decoder.py"],
+    "lab.run(lambda: shop(look_up), until=5)": ['{}["tea"]', "the simulation failed at t="],
+    "lab.run(shop, duration=5)": ["did you mean until?"],
+    "lab.simulate": ["use lab.run("],
+    "lab.read('missing.log')": ["missing.log"],
+    "Backend(Simulation())": ["missing 1 required"],
+    "ErrorRate()": ["Missing required argument 'rate'"],
+    "sim = Simulation(); Workload(sim, 'web', poisson(9), parse); sim.run(5)": ["parse() missing"],
+    "Simulation().run_async(divide())": ["return 1 / 0", "ZeroDivisionError"],
+    "testing.wait_for(Simulation(), lambda: False)": ["AssertionError"],
+}
+"""Mistakes of users, and what their tracebacks must show."""
+
+BUGS = [
+    "shop(break_the_backend).run(5)",
+    "lab.run(lambda: shop(break_the_backend), until=5)",
+    "sim = Simulation(); sim.register = divmod; Timeout(sim, 'timeout', 1)",
+]
+"""Code that damages our objects, so that our code fails as it would with a bug."""
+
+OUR_FRAME = re.compile(r"foundation_lab[/\\](?!\.venv)[\w/\\]+\.py:\d+")
+
+SHELL = """
+import contextlib, io, json, sys
+from IPython.core.interactiveshell import InteractiveShell
+
+shell = InteractiveShell.instance(colors="nocolor", ipython_dir=".")
+outputs = {}
+for cell in json.load(sys.stdin):
+    with contextlib.redirect_stdout(io.StringIO()) as output:
+        shell.run_cell(cell)
+    outputs[cell] = output.getvalue()
+print(json.dumps(outputs))
+"""
+
+AS_IN_A_WIDGET = "try: shop(look_up, 0)\nexcept ValueError: get_ipython().showtraceback()"
+SHOW_ALL = "%xmode --show\n%tb"
+
+UNITTEST = """
+import unittest
+
+class Shop(unittest.TestCase):
+    def test_of_unittest(self):
+        shop(nested).run(5)
+"""
+
+
+@pytest.fixture(scope="module")
+def in_ipython(tmp_path_factory):
+    """The output of each cell, by its code."""
+    cells = json.dumps([MODEL, *BUGS, *SLIPS, AS_IN_A_WIDGET, SHOW_ALL]).encode()
+    folder = tmp_path_factory.mktemp("ipython")
+    command = [sys.executable, "-c", SHELL]
+    return json.loads(subprocess.check_output(command, input=cells, cwd=folder))
+
+
+@pytest.fixture(scope="module")
+def in_pytest(tmp_path_factory):
+    """The report of each failure, by the code of its test."""
+    folder, lines = tmp_path_factory.mktemp("pytest"), [*BUGS, *SLIPS]
+    tests = "".join(f"\ndef test_{number}():\n    {line}\n" for number, line in enumerate(lines))
+    (folder / "test_shop.py").write_text(MODEL + tests + UNITTEST, encoding="utf-8")
+    options = ["-p", "no:randomly", "-p", "no:langsmith_plugin", "--junitxml", "report.xml"]
+    subprocess.run([sys.executable, "-m", "pytest", *options], cwd=folder, check=False)
+    failures = [failure.text for failure in ET.parse(folder / "report.xml").iter("failure")]
+    return dict(zip([*lines, UNITTEST], failures, strict=True))
+
+
+@pytest.fixture(params=["in_ipython", "in_pytest"])
+def shown(request):
+    return request.getfixturevalue(request.param)
+
+
+@pytest.mark.parametrize("slip", SLIPS)
+def test_slip_shows_only_the_users_lines_and_the_message(shown, slip):
+    assert not OUR_FRAME.search(shown[slip]), shown[slip]
+    for text in [slip, *SLIPS[slip]]:
+        assert text in shown[slip]
+
+
+@pytest.mark.parametrize("bug", BUGS)
+def test_bug_of_ours_keeps_our_frames(shown, bug):
+    assert OUR_FRAME.search(shown[bug]), shown[bug]
+    assert "hidden" not in shown[bug]
+
+
+def test_error_that_passes_several_processes_is_shown_once(shown):
+    assert shown["shop(nested).run(5)"].count("KeyError: 'tea'") == 1
+
+
+def test_libraries_that_worked_for_us_are_hidden_too(shown):
+    assert "pathlib" not in shown["lab.read('missing.log')"]
+
+
+def test_error_in_a_widget_is_as_short_as_in_a_cell(in_ipython):
+    assert "give a whole number" in in_ipython[AS_IN_A_WIDGET]
+    assert not OUR_FRAME.search(in_ipython[AS_IN_A_WIDGET])
+
+
+def test_ipython_shows_all_frames_of_the_last_error_on_request(in_ipython):
+    assert "quantities.py" in in_ipython[SHOW_ALL]
+
+
+def test_failure_of_a_unittest_case_shows_only_the_users_lines(in_pytest):
+    assert '{}["tea"]' in in_pytest[UNITTEST]
+    assert not OUR_FRAME.search(in_pytest[UNITTEST])
