@@ -64,7 +64,7 @@ SLIPS = {
 BUGS = [
     "shop(break_the_backend).run(5)",
     "lab.run(lambda: shop(break_the_backend), until=5)",
-    "sim = Simulation(); sim.register = divmod; Timeout(sim, 'timeout', 1)",
+    "sim = Simulation(); sim.stream = divmod; Backend(sim, 'db', service_time=1)",
 ]
 """Code that damages our objects, so that our code fails as it would with a bug."""
 

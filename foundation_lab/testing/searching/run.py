@@ -10,6 +10,7 @@ from contextlib import contextmanager, nullcontext
 from traceback import format_exception_only
 from typing import Any, Final, NamedTuple
 
+from foundation_lab._tracebacks import chain_of
 from foundation_lab.errors import LivelockError
 from foundation_lab.simulation.asyncio_loop.handles import TimerHandle
 from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
@@ -21,7 +22,6 @@ from foundation_lab.testing.searching.deaths import Deaths
 from foundation_lab.testing.searching.failures import (
     CONNECTION_FAULTS,
     Failure,
-    chain_of,
     reports_broken_connection,
 )
 from foundation_lab.testing.searching.hangs import HangWatch, Wait, waits_at
