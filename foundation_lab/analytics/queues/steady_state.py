@@ -27,6 +27,7 @@ from foundation_lab.analytics.frames import (
     finite_rows,
     parts,
 )
+from foundation_lab.analytics.ranks import ranked
 from foundation_lab.analytics.samples.intervals import is_too_short, mean_error, mean_interval
 from foundation_lab.analytics.subjects import messages_instead, unmixed
 from foundation_lab.recording.recording import Recording
@@ -119,7 +120,7 @@ def confidence_interval(
         >>> interval.mean, round(interval.low, 9), round(interval.high, 9)
         (2.0, 1.0, 3.0)
     """
-    from scipy.stats import t as student  # noqa: PLC0415 - scipy takes most of a second to import
+    from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
 
     confidence = require_confidence(confidence)
     values = finite("means", as_floats("means", means))
@@ -127,7 +128,7 @@ def confidence_interval(
         raise ValueError(f"means holds {len(values)} numbers; an interval needs at least 2")
     mean = float(np.mean(values))
     error, degrees = mean_error(values)
-    half_width = float(student.ppf((1 + confidence) / 2, degrees)) * error
+    half_width = float(stdtrit(degrees, (1 + confidence) / 2)) * error
     return ConfidenceInterval(mean, mean - half_width, mean + half_width)
 
 
@@ -201,7 +202,7 @@ def run_length(
         >>> run_length([9.0, 11.0, 11.0, 9.0] * 100, precision=0.01)
         384
     """
-    from scipy.stats import norm  # noqa: PLC0415 - scipy takes most of a second to import
+    from scipy.special import ndtri  # noqa: PLC0415 - scipy is slow to import
 
     precision = require_positive("precision", precision)
     confidence = require_confidence(confidence)
@@ -212,7 +213,7 @@ def run_length(
     mean = float(series.mean())
     if mean == 0:
         raise ValueError("values have a mean of 0, of which precision cannot be a share")
-    wanted = precision * abs(mean) / float(norm.ppf((1 + confidence) / 2))
+    wanted = precision * abs(mean) / float(ndtri((1 + confidence) / 2))
     return max(1, math.ceil(correlation_time(series) * float(series.var(ddof=1)) / wanted**2))
 
 
@@ -387,11 +388,9 @@ def _is_transient(first: NDArray[np.float64], rest: NDArray[np.float64]) -> bool
     MSER-5 also drops a beginning that has large values by chance. The rest then has too low a mean
     and too small a variance.
     """
-    from scipy.stats import rankdata  # noqa: PLC0415 - scipy takes most of a second to import
-
     if _begins_outside(first, rest):
         return True
-    ranks = rankdata(np.concatenate([first, rest]))
+    ranks = ranked(np.concatenate([first, rest]))
     before, after = ranks[: len(first)], ranks[len(first) :]
     alike = max(correlation_time(after), 1.0)
     error = ranks.std() * math.sqrt(alike * (1 / len(first) + 1 / len(rest)))

@@ -18,6 +18,7 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.floats import magnitude
 from foundation_lab.analytics.frames import Frame, Rows, Timed, as_polars
+from foundation_lab.analytics.ranks import ranked
 from foundation_lab.analytics.series.windows import tumbled
 from foundation_lab.formatting import duration_text
 from foundation_lab.quantities import seconds
@@ -184,13 +185,11 @@ def shifted(
 def _correlations(
     now: NDArray[np.float64], later: NDArray[np.float64], min_pairs: int
 ) -> tuple[float | None, float | None, int]:
-    from scipy.stats import rankdata  # noqa: PLC0415 - scipy takes most of a second to import
-
     pairs = len(now)
     linear = pearson(now, later) if pairs >= min_pairs else math.nan
     if math.isnan(linear):
         return None, None, pairs
-    return linear, pearson(rankdata(now), rankdata(later)), pairs
+    return linear, pearson(ranked(now), ranked(later)), pairs
 
 
 def pearson(first: NDArray[np.float64], second: NDArray[np.float64]) -> float:

@@ -11,6 +11,7 @@ import polars as pl
 
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.analytics.arguments import group_columns, require_confidence
+from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.frames import (
     Frame,
     Rows,
@@ -128,20 +129,30 @@ def _is_too_short(series: pl.Series) -> bool:
 
 def _with_intervals(found: pl.DataFrame, q: Sequence[float], confidence: float) -> pl.DataFrame:
     """Return the result with the ends of the intervals in place of the sorted values."""
-    from scipy.stats import binom  # noqa: PLC0415 - scipy takes most of a second to import
-
     counts = found["count"].to_numpy()
     outside = (1 - confidence) / 2
     for name, each in zip(quantile_names(q), q, strict=True):
         # Of n values, the number below the quantile is binomial.
-        low = np.asarray(binom.ppf(outside, counts, each)) - 1
-        high = np.asarray(binom.isf(outside, counts, each))
+        low = _binomial_quantile(outside, counts, each) - 1
+        high = _binomial_quantile(1 - outside, counts, each)
         for end, places in (("low", low), ("high", np.where(high < counts, high, -1))):
             index = pl.Series(places, dtype=pl.Int64)
             at = pl.lit(index.set(index < 0, None))
             ends = pl.col(_SORTED).list.get(at, null_on_oob=True)
             found = found.with_columns(ends.alias(f"{name}_{end}"))
     return found.drop(_SORTED)
+
+
+def _binomial_quantile(share: float, trials: Numbers, chance: float) -> Numbers:
+    """Return the lowest numbers of successes whose cumulative probability reaches `share`."""
+    from scipy.special import betaincc  # noqa: PLC0415 - scipy is slow to import
+
+    low, high = np.zeros(len(trials), np.int64), trials.astype(np.int64)
+    while (low < high).any():
+        middle = (low + high) // 2
+        is_too_low = (low < high) & (betaincc(middle + 1, trials - middle, chance) < share)
+        low, high = np.where(is_too_low, middle + 1, low), np.where(is_too_low, high, middle)
+    return low
 
 
 def _widened(

@@ -18,11 +18,12 @@ from foundation_lab.analytics.autocorrelation import autocorrelations, summed
 from foundation_lab.analytics.display import About, Described, about_of, as_sentence, described
 from foundation_lab.analytics.floats import DURATION_DIGITS, Numbers
 from foundation_lab.analytics.frames import Frame, Rows, Timed, finite_rows, parts
+from foundation_lab.analytics.ranks import kendall_test, median_slope, ranked
 from foundation_lab.analytics.subjects import messages_instead, require_calls, unmixed
 from foundation_lab.formatting import value_text
 
 _MIN_VALUES = 5  # four points in perfect order still have p = 2 / 4! = 0.083
-_MAX_PAIRED = 3_000  # Theil-Sen holds all pairs in memory: about 300 MB for 3 000 points
+_MAX_PAIRED = 3_000  # Theil-Sen holds all pairs in memory: 36 MB for 3 000 points
 
 _MAX_SCORE = 8
 """The widest interval, in standard deviations. Beyond it, the confidence rounds to 1."""
@@ -223,18 +224,18 @@ def _require_enough(points: pl.DataFrame, column: str) -> None:
 
 
 def _tested(points: pl.DataFrame, confidence: float, about: About) -> Trend:
-    from scipy import stats  # noqa: PLC0415 - scipy takes most of a second to import
+    from scipy.special import ndtri, stdtr  # noqa: PLC0415 - scipy is slow to import
 
     times, values = points["time"].to_numpy(), points["value"].to_numpy()
     count = len(values)
     levels = values.round(DURATION_DIGITS) if about.is_seconds else values
     if levels.min() == levels.max():
         return Trend("none", 1.0, 0.0, 0.0, 0.0, 0.0, count)
-    tau, p_value = (float(each) for each in stats.kendalltau(times, levels))
+    tau, p_value = kendall_test(times, levels)
     inflation = _inflation(levels)
     if inflation > 1:
-        score = float(stats.norm.isf(p_value / 2)) / np.sqrt(inflation)
-        p_value = 2 * float(stats.t.sf(score, max(count / inflation - 2, 1)))
+        score = float(ndtri(p_value / 2)) / np.sqrt(inflation)
+        p_value = 2 * float(stdtr(max(count / inflation - 2, 1), score))
 
     block = -(-count // _MAX_PAIRED)
     if block > 1:
@@ -242,18 +243,17 @@ def _tested(points: pl.DataFrame, confidence: float, about: About) -> Trend:
         sizes = np.diff(np.append(starts, count))
         times, values = (np.add.reduceat(each, starts) / sizes for each in (times, values))
         inflation = _inflation(values)
-    # The interval of the slope assumes independent values, so a higher level widens it.
-    widened = float(stats.norm.ppf((1 + confidence) / 2)) * np.sqrt(inflation)
-    level = 1 - 2 * float(stats.norm.sf(min(widened, _MAX_SCORE)))
-    slope = stats.theilslopes(values, times, alpha=level)
+    # The interval of the slope assumes independent values, so it is widened.
+    widened = float(ndtri((1 + confidence) / 2)) * np.sqrt(inflation)
+    slope, low, high = median_slope(times, values, min(widened, _MAX_SCORE))
     rising: Literal["increasing", "decreasing"] = "increasing" if tau > 0 else "decreasing"
     return Trend(
         direction=rising if p_value < 1 - confidence else "none",
         p_value=p_value,
         tau=tau,
-        slope_per_second=float(slope.slope),
-        low=float(slope.low_slope),
-        high=float(slope.high_slope),
+        slope_per_second=slope,
+        low=low,
+        high=high,
         count=count,
     )
 
@@ -265,11 +265,9 @@ def _inflation(values: Numbers) -> float:
     (2 + 4 r) / n. The factor before `arcsin` turns correlations of normal values into those of
     their ranks.
     """
-    from scipy.stats import rankdata  # noqa: PLC0415 - as above
-
     count = len(values)
     places = np.arange(count) - (count - 1) / 2
-    ranks = rankdata(values) - (count + 1) / 2
+    ranks = ranked(values) - (count + 1) / 2
     ranks -= places * (places @ ranks) / (places @ places)
     if float(ranks @ ranks) <= _ROUNDING * count**3:  # a straight line
         return 1.0
