@@ -24,7 +24,7 @@ from foundation_lab.scenario.schema.table_section import (
     tables_in,
     with_parts,
 )
-from foundation_lab.scenario.shipped import scenario_file
+from foundation_lab.scenario.shipped import scenario_file, shipped
 from foundation_lab.scenario.times_of_day import with_times_as_seconds
 from foundation_lab.scenario.what_if.changes import with_what_ifs
 
@@ -112,6 +112,7 @@ def scenario_of(document: Document, overrides: Sequence[str] = ()) -> Scenario:
         expand=with_replica_sets,
         convert=with_times_as_seconds,
         further=further_problems,
+        schema_file=shipped("scenarios") / "scenario.schema.json",
     )
 
 

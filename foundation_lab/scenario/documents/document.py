@@ -19,7 +19,7 @@ import pathlib
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property, lru_cache
+from functools import cache, cached_property, lru_cache
 from typing import Any, TypeVar, cast
 
 from pydantic import BaseModel, ValidationError
@@ -77,11 +77,13 @@ def validated(
     expand: Callable[[Document], Document] | None = None,
     convert: Callable[[Data], Data] | None = None,
     further: Callable[[Data, ValidationError], Sequence[tuple[DataPath, str]]] | None = None,
+    schema_file: pathlib.Path | None = None,
 ) -> M:
     """Return a document as a validated model; arguments and errors as for `load`.
 
     Before the validation, `expand` writes out short forms, and `convert` replaces values. If the
-    data is invalid, `further` returns the path and message of more problems to report.
+    data is invalid, `further` returns the path and message of more problems to report, and the
+    valid keys come from `schema_file`. That saves generating the JSON Schema of a large model.
     """
     refused: list[object] = []
     for override in overrides:
@@ -96,7 +98,7 @@ def validated(
         loaded = model.model_validate_json(json.dumps(data), strict=True)
     except ValidationError as error:
         more = () if further is None else further(data, error)
-        wrong = explain(error, model, data, document.place, more)
+        wrong = explain(error, _schema_of(model, schema_file), data, document.place, more)
         raise InvalidFile(*wrong, *refused) from None
     if refused:
         raise InvalidFile(*refused)
@@ -155,6 +157,11 @@ def schema(model: type[BaseModel]) -> dict[str, Any]:
     of a YAML file is `# yaml-language-server: $schema=<file>`.
     """
     return {"$schema": GenerateJsonSchema.schema_dialect, **model.model_json_schema()}
+
+
+@cache
+def _schema_of(model: type[BaseModel], file: pathlib.Path | None) -> dict[str, Any]:
+    return json.loads(file.read_bytes()) if file and file.is_file() else schema(model)
 
 
 _BEGINNING = "begin with a `key: value` line"

@@ -5,11 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
-from functools import cache
 from types import UnionType
 from typing import Any, cast
 
-from pydantic import BaseModel, ValidationError
+from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
 from foundation_lab.quantities import HOW_TO_WRITE_SECONDS, as_seconds
@@ -28,7 +27,7 @@ from foundation_lab.scenario.schema.section import NAME, PERCENTAGE, TARGET, per
 
 def explain(
     error: ValidationError,
-    model: type[BaseModel],
+    schema: dict[str, Any],
     data: Data,
     locate: Callable[[DataPath, bool], Place],
     further: Iterable[tuple[DataPath, str]] = (),
@@ -41,13 +40,12 @@ def explain(
 
     Args:
         error: The exception that the validation of `data` as JSON raised.
-        model: The model class; it must have a JSON Schema.
+        schema: The JSON Schema of the model.
         data: The validated data.
         locate: Returns the position of the value at a path or, if the second argument is true, of
             its key; for a path that does not exist, the position of the enclosing value.
         further: Paths and messages of more problems; those of an invalid value are left out.
     """
-    schema = _schema_of(model)
     findings = [
         finding
         for each in error.errors(include_url=False)
@@ -71,11 +69,6 @@ def explain(
         for finding in _merged(findings)
     ]
     return tuple(sorted(dict.fromkeys(problems), key=_order))
-
-
-@cache
-def _schema_of(model: type[BaseModel]) -> dict[str, Any]:
-    return model.model_json_schema()
 
 
 @dataclass(frozen=True, slots=True)
