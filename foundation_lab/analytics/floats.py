@@ -36,6 +36,17 @@ def magnitude(values: Numbers) -> float:
     return math.ldexp(0.5, math.frexp(np.abs(values).max(initial=0.0))[1])
 
 
+def rescaled(rows: Numbers) -> Numbers:
+    """Return a series, or each row of a matrix, divided by its `magnitude`."""
+    largest = np.abs(rows).max(-1, keepdims=True, initial=0.0)
+    return np.asarray(rows / np.ldexp(0.5, np.frexp(largest)[1]))
+
+
+def without_mean(rows: Numbers) -> Numbers:
+    """Return a series, or each row of a matrix, less its mean."""
+    return np.asarray(rows - rows.mean(-1, keepdims=True))
+
+
 def rounding_error(times: pl.Series) -> float:
     """Return by how many seconds rounding may have changed the difference of two of the times."""
     ends: list[Any] = [times.min(), times.max()]

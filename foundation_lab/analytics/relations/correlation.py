@@ -16,7 +16,7 @@ from foundation_lab.analytics.arguments import (
     window_length,
 )
 from foundation_lab.analytics.display import as_sentence
-from foundation_lab.analytics.floats import magnitude
+from foundation_lab.analytics.floats import Numbers, rescaled, without_mean
 from foundation_lab.analytics.frames import Frame, Rows, Timed, as_polars
 from foundation_lab.analytics.ranks import ranked
 from foundation_lab.analytics.series.windows import tumbled
@@ -115,7 +115,7 @@ def lag_correlation(
             "give a smaller one"
         )
     lags = [
-        (step * length, *_correlations(*shifted(leader, follower, step), min_pairs))
+        (step * length, *_correlations(*_shifted(leader, follower, step), min_pairs))
         for step in range(-steps, steps + 1)
     ]
     schema = {"lag": pl.Float64, "pearson": pl.Float64, "spearman": pl.Float64, "pairs": pl.Int64}
@@ -171,7 +171,7 @@ def _means(
     return tumbled(frame, width, column, (), start=start, end=None)["mean"].to_numpy()
 
 
-def shifted(
+def _shifted(
     leader: NDArray[np.float64], follower: NDArray[np.float64], step: int
 ) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
     """Return the finite pairs of a value of `leader` and the value of `follower` `step` later."""
@@ -186,19 +186,23 @@ def _correlations(
     now: NDArray[np.float64], later: NDArray[np.float64], min_pairs: int
 ) -> tuple[float | None, float | None, int]:
     pairs = len(now)
-    linear = pearson(now, later) if pairs >= min_pairs else math.nan
+    linear = float(pearson(now, later)) if pairs >= min_pairs else math.nan
     if math.isnan(linear):
         return None, None, pairs
-    return linear, pearson(ranked(now), ranked(later)), pairs
+    return linear, float(pearson(ranked(now), ranked(later))), pairs
 
 
-def pearson(first: NDArray[np.float64], second: NDArray[np.float64]) -> float:
-    """Return Pearson's correlation of finite values of any size; NaN if a series is constant."""
-    first, second = first / magnitude(first), second / magnitude(second)
-    if _is_constant(first) or _is_constant(second):
-        return math.nan
-    return float(np.corrcoef(first, second)[0, 1])
+def pearson(first: Numbers, second: Numbers) -> Numbers:
+    """Return Pearson's correlation of two series, or of each pair of rows; NaN for a constant.
+
+    The values must be finite, and may be of any size.
+    """
+    first, second = rescaled(first), rescaled(second)
+    is_constant = _is_constant(first) | _is_constant(second)
+    first, second = without_mean(first), without_mean(second)
+    scale = np.sqrt(np.vecdot(first, first) * np.vecdot(second, second))
+    return np.asarray(np.vecdot(first, second) / np.where(is_constant, np.nan, scale)).clip(-1, 1)
 
 
-def _is_constant(values: NDArray[np.float64]) -> bool:
-    return bool(np.ptp(values) <= _NOISE * np.max(np.abs(values)))
+def _is_constant(rows: Numbers) -> Numbers:
+    return np.asarray(np.ptp(rows, axis=-1) <= _NOISE * np.abs(rows).max(-1))

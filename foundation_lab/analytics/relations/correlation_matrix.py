@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import numpy as np
@@ -18,8 +18,12 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.calls.call_trees import TREE
 from foundation_lab.analytics.floats import DURATION_DIGITS, Numbers, usual_step
 from foundation_lab.analytics.frames import Frame, Rows, Timed
-from foundation_lab.analytics.relations.correlation import EQUAL_STRENGTH, pearson, shifted
-from foundation_lab.analytics.relations.correlation_significance import Pair, deviations, p_values
+from foundation_lab.analytics.relations.correlation import EQUAL_STRENGTH, pearson
+from foundation_lab.analytics.relations.correlation_significance import (
+    Pairs,
+    deviations,
+    p_values,
+)
 from foundation_lab.analytics.series.windows import (
     align,
     every_window,
@@ -140,11 +144,7 @@ def correlations(
         max_lag = seconds(max_lag, "max_lag")
         require_not_negative("max_lag", max_lag)
         steps = min(math.floor(max_lag / length + 1e-9), max(values.shape[1] - 1, 0))
-    rows = [
-        (series.columns[first], series.columns[second], lag * length, *found)
-        for first, second, lag, *found in _strongest(values, steps)
-    ]
-    found = pl.DataFrame(rows, schema=_SCHEMA, orient="row").fill_nan(None)
+    found = _strongest(series.columns, values, steps).with_columns(pl.col("lag") * length)
     by_strength = ["p_value", pl.col("correlation").abs()]
     found = found.sort(by_strength, descending=[False, True], nulls_last=True, maintain_order=True)
     return timed.noting(_finding(found)).converted(found, seconds=["lag"])
@@ -313,11 +313,23 @@ def _averaged(
 # -- correlation -----------------------------------------------------------------------------------
 
 
-def _strongest(values: Numbers, steps: int) -> list[tuple[Any, ...]]:
-    """Return both rows of each pair, the best lag, correlation, number of pairs and p-value."""
+def _strongest(names: list[str], values: Numbers, steps: int) -> pl.DataFrame:
+    """Return the rows of `correlations` for the rows of a matrix, with the lags in columns."""
+    if len(values) < 2 or not values.size:
+        return pl.DataFrame(schema=_SCHEMA)
+    by_first = _best_lags(values, steps)
+    lags, strengths, counts = (np.concatenate(each) for each in zip(*by_first, strict=True))
+    first, second = np.triu_indices(len(values), 1)
+    tried = (2 * steps + 1) * len(lags)
+    chances = p_values(values, Pairs(first, second, lags), strengths, counts, tried)
+    labels = pl.Series(names)
+    columns = labels[first], labels[second], lags, strengths, counts, chances
+    return pl.DataFrame(dict(zip(_SCHEMA, columns, strict=True)), _SCHEMA).fill_nan(None)
+
+
+def _best_lags(values: Numbers, steps: int) -> Iterator[tuple[Numbers, Numbers, Numbers]]:
+    """Yield for each series the best lag, correlation and number of pairs with each later one."""
     count, length = values.shape
-    if count < 2 or length == 0:
-        return []
     known = np.isfinite(values)
     centred = np.array([deviations(row) for row in values])
     limits = _IMPRECISE * (centred**2).sum(1, keepdims=True)
@@ -332,7 +344,6 @@ def _strongest(values: Numbers, steps: int) -> list[tuple[Any, ...]]:
 
     is_complete = bool(known.all())
     edges = _edges(centred, lags) if is_complete else None
-    found = []
     for first in range(count - 1):
         if edges is None:
             pairs = np.rint(summed(first, 0, 0))
@@ -350,19 +361,15 @@ def _strongest(values: Numbers, steps: int) -> list[tuple[Any, ...]]:
         scale = np.sqrt(np.where(is_known, spreads[0] * spreads[1], 1.0))
         strength = np.where(is_known, np.clip(both / scale, -1, 1), np.nan)
         # At these lags, a huge value has no partner, but has taken the digits of the sums.
-        for row, at in np.argwhere(is_enough & ~is_known):
-            strength[row, at] = pearson(*shifted(values[first], values[first + 1 + row], lags[at]))
+        rows, at = np.nonzero(is_enough & ~is_known)
+        imprecise = Pairs(np.full(len(rows), first), first + 1 + rows, lags[at])
+        for block, now, later in imprecise.aligned(values):
+            strength[rows[block], at[block]] = pearson(now, later)
         order = np.argsort(np.abs(lags), kind="stable")
         sizes = np.nan_to_num(np.abs(strength[:, order]), nan=-1.0)
         best = order[(sizes >= sizes.max(1, keepdims=True) - EQUAL_STRENGTH).argmax(1)]
-        found += [
-            Pair(
-                first, first + 1 + row, int(lags[at]), float(strength[row, at]), int(pairs[row, at])
-            )
-            for row, at in enumerate(best)
-        ]
-    chances = p_values(values, found, tried=len(lags) * len(found))
-    return [(*pair, chance) for pair, chance in zip(found, chances, strict=True)]
+        rows = np.arange(len(best))
+        yield lags[best], strength[rows, best], pairs[rows, best].astype(np.int64)
 
 
 def _fast_size(least: int) -> int:

@@ -2,28 +2,55 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from collections.abc import Iterator
+from typing import Final, NamedTuple
 
 import numpy as np
-import polars as pl
+from numpy.lib.stride_tricks import sliding_window_view
 
 from foundation_lab.analytics.autocorrelation import autocorrelations, neighbour_correlation
-from foundation_lab.analytics.floats import RELATIVE_ROUNDING, Numbers, magnitude
-from foundation_lab.analytics.permutations import evidence, is_about_normal
-from foundation_lab.analytics.relations.correlation import shifted
+from foundation_lab.analytics.floats import RELATIVE_ROUNDING, Numbers, magnitude, without_mean
+from foundation_lab.analytics.permutations import evidence_by_row, is_about_normal
+from foundation_lab.analytics.ranks import ranked
+
+_VALUES_AT_ONCE: Final = 2**15
+"""Pairs are compared in blocks of this many values, which fit into the processor's cache."""
 
 
-class Pair(NamedTuple):
-    """Two rows of a matrix, the lag in columns, its correlation and its number of pairs."""
+class Pairs(NamedTuple):
+    """Pairs of rows of a matrix, each with the number of columns by which the second follows."""
 
-    first: int
-    second: int
-    lag: int
-    correlation: float
-    pairs: int
+    first: Numbers
+    second: Numbers
+    lag: Numbers
+
+    def aligned(self, values: Numbers) -> Iterator[tuple[Numbers, Numbers, Numbers]]:
+        """Yield the indices of a block of pairs, and the values of their first and second series.
+
+        Values without a partner are left out. The pairs of a block keep equally many.
+        """
+        if not len(self.lag):
+            return
+        length, reach = values.shape[1], np.abs(self.lag).max()
+        padded = np.pad(values, [(0, 0), (reach, reach)], constant_values=np.nan)
+        at_each_lag = sliding_window_view(padded, length, axis=1)
+        size = max(_VALUES_AT_ONCE // length, 1)
+
+        def blocks(indices: Numbers) -> Iterator[tuple[Numbers, Numbers, Numbers, Numbers]]:
+            for block in np.split(indices, range(size, len(indices), size)):
+                now = values[self.first[block]]
+                later = at_each_lag[self.second[block], reach + self.lag[block]]
+                yield block, now, later, np.isfinite(now) & np.isfinite(later)
+
+        counts = np.concatenate([both.sum(1) for *_, both in blocks(np.arange(len(self.lag)))])
+        for count in np.unique(counts):
+            for block, now, later, both in blocks(np.flatnonzero(counts == count)):
+                yield block, now[both].reshape(-1, count), later[both].reshape(-1, count)
 
 
-def p_values(values: Numbers, pairs: list[Pair], tried: int) -> list[float]:
+def p_values(
+    values: Numbers, pairs: Pairs, correlations: Numbers, counts: Numbers, tried: int
+) -> Numbers:
     """Return the p-value of each correlation, times the number of those that were tried.
 
     Student's test holds if one of the two series is about normal. Other pairs get a permutation
@@ -32,28 +59,21 @@ def p_values(values: Numbers, pairs: list[Pair], tried: int) -> list[float]:
 
     Args:
         values: One series in each row, with NaN for missing values.
-        pairs: The correlations to test; NaN gives NaN.
+        pairs: The series and lags to test.
+        correlations: The correlation of each pair; NaN gives NaN.
+        counts: The number of values that each correlation is based on.
         tried: The number of lags times the number of pairs.
     """
-    is_normal = [is_about_normal(row[np.isfinite(row)]) for row in values]
-    effective_share, views = _effective_shares(values), []
-    if is_normal.count(False) > 1:
-        ranks = np.array([pl.Series(row, nan_to_null=True).rank().to_numpy() for row in values])
-        innovations = np.array([_innovations(row) for row in values])
-        views = [(each, _effective_shares(each)) for each in (ranks, innovations)]
-    found = []
-    for first, second, lag, correlation, count in pairs:
-        if is_normal[first] or is_normal[second] or np.isnan(correlation):
-            chance = tried * _student(correlation**2, count * effective_share[first, second])
-        else:
-            chance = min(
-                _permuted(*shifted(rows[first], rows[second], lag), share[first, second], tried)
-                for rows, share in views
-            )
-            # Among many lags, neither test gets its own best one, which makes up for using two.
-            chance *= len(views) if tried == len(pairs) else 1
-        found.append(float(np.minimum(chance, 1)))
-    return found
+    is_normal = np.array([is_about_normal(row[np.isfinite(row)]) for row in values])
+    chances = _student(correlations**2, counts * _effective_shares(values, pairs))
+    is_skewed = ~(is_normal[pairs.first] | is_normal[pairs.second] | np.isnan(correlations))
+    if is_skewed.any():
+        skewed = Pairs(*(each[is_skewed] for each in pairs))
+        views = [np.array([view(row) for row in values]) for view in (ranked, _innovations)]
+        lowest = np.min([_permuted(view, skewed, tried) for view in views], axis=0)
+        # Among many lags, neither test gets its own best one, which makes up for using two.
+        chances[is_skewed] = lowest * (len(views) if tried == len(correlations) else 1)
+    return np.asarray(np.minimum(tried * chances, 1))
 
 
 def deviations(values: Numbers) -> Numbers:
@@ -73,8 +93,8 @@ def _innovations(values: Numbers) -> Numbers:
     return np.where(np.isfinite(values), np.append(np.nan, residuals), np.nan)
 
 
-def _effective_shares(values: Numbers) -> Numbers:
-    """Return for each two series their effective sample size, as a share of their length.
+def _effective_shares(values: Numbers, pairs: Pairs) -> Numbers:
+    """Return the effective sample size of each pair, as a share of its length.
 
     This is Bartlett's formula for the variance of a correlation. Autocorrelations count up to a
     quarter of the length, beyond which their estimates are conventionally thought too noisy.
@@ -83,22 +103,28 @@ def _effective_shares(values: Numbers) -> Numbers:
     lags = np.arange(1, length // 4 + 1)
     known = autocorrelations(np.array([deviations(row) for row in values]))[:, lags]
     total = 1 + 2 * (known * (1 - lags / length)) @ known.T
-    return np.asarray(1 / np.maximum(total, 1.0))
+    return np.asarray(1 / np.maximum(total[pairs.first, pairs.second], 1.0))
 
 
-def _permuted(first: Numbers, second: Numbers, effective_share: float, tried: int) -> float:
-    """Return the p-value of the correlation of normal values that is as unlikely as this one."""
-    count = len(first)
-    first, second = first - first.sum() / count, second - second.sum() / count
-    squared = min(float((first @ second) ** 2 / ((first @ first) * (second @ second) or 1.0)), 1.0)
-    effective_size = count * effective_share
-    if tried * _student(squared, effective_size) >= 1:  # the permutations can only raise it
-        return 1.0
-    return tried * _student(min(evidence(first, second) / count, squared), effective_size)
+def _permuted(values: Numbers, pairs: Pairs, tried: int) -> Numbers:
+    """Return the p-values of correlations of normal values that are as unlikely as these."""
+    shares = _effective_shares(values, pairs)
+    chances = np.ones(len(shares))
+    for block, now, later in pairs.aligned(values):
+        first, second, count = without_mean(now), without_mean(later), now.shape[1]
+        scale = np.vecdot(first, first) * np.vecdot(second, second)
+        squared = np.minimum(np.vecdot(first, second) ** 2 / np.where(scale > 0, scale, 1.0), 1.0)
+        sizes = count * shares[block]
+        matters = tried * _student(squared, sizes) < 1  # the permutations can only raise it
+        if matters.any():
+            as_normal = evidence_by_row(first[matters], second[matters]) / count
+            weaker = np.minimum(as_normal, squared[matters])
+            chances[block[matters]] = _student(weaker, sizes[matters])
+    return chances
 
 
-def _student(squared: float, pairs: float) -> float:
+def _student(squared: Numbers, pairs: Numbers) -> Numbers:
     """Return the two-sided p-value of a squared correlation of independent normal pairs."""
     from scipy.special import betainc  # noqa: PLC0415 - scipy is slow to import
 
-    return float(betainc(max(pairs - 2, 1) / 2, 0.5, 1 - squared))
+    return np.asarray(betainc(np.maximum(pairs - 2, 1) / 2, 0.5, 1 - squared))
