@@ -7,7 +7,10 @@ Names follow the systems that the algorithms come from: nginx (smooth weighted r
 
 from __future__ import annotations
 
-from operator import truediv
+from bisect import bisect_right
+from functools import reduce
+from itertools import accumulate
+from operator import add, truediv
 from typing import TYPE_CHECKING, ClassVar
 
 from foundation_lab.quantities import positive
@@ -102,21 +105,33 @@ class Algorithm:
 
 
 class Weights:
-    """Reads the weights of hosts; skips this for hosts whose weights are equal and constant."""
+    """The weights of hosts, which are read again only if they may have changed.
+
+    Attributes:
+        values: The weight of each host.
+        sums: The running totals of the weights.
+        are_equal: Whether all hosts have the same weight.
+    """
 
     def __init__(self) -> None:
-        self._equal: tuple[Host, ...] = ()
+        self.values: list[float] = []
+        self.sums: list[float] = []
+        self.are_equal = True
+        self._hosts: tuple[Host, ...] = ()
+        self._warming: list[int] = []
 
-    def differing(self, hosts: tuple[Host, ...], now: float) -> list[float] | None:
-        """Return the current weight of each host, or ``None`` if all are equal."""
-        if hosts is self._equal:
-            return None
-        weights = [host.weight_at(now) for host in hosts]
-        if len(set(weights)) > 1:
-            return weights
-        if all(host.warming_since is None for host in hosts):
-            self._equal = hosts  # the balancer passes a new tuple when a weight or a host changes
-        return None
+    def update(self, hosts: tuple[Host, ...], now: float) -> None:
+        """Take the current weights of the hosts."""
+        if hosts is not self._hosts:  # the balancer passes a new tuple after each change
+            self._hosts = hosts
+            self.values = [host.weight for host in hosts]
+            self._warming = list(range(len(hosts)))
+        if self._warming:
+            for index in self._warming:
+                self.values[index] = hosts[index].weight_at(now)
+            self._warming = [at for at in self._warming if hosts[at].warming_since is not None]
+            self.sums = list(accumulate(self.values))
+            self.are_equal = len(set(self.values)) == 1
 
 
 class RandomPick(Algorithm):
@@ -135,15 +150,12 @@ class RandomPick(Algorithm):
         stream: random.Random,
     ) -> Host:
         """Return the host for the next request."""
-        weights = self._weights.differing(hosts, now)
-        if weights is None:
+        weights = self._weights
+        weights.update(hosts, now)
+        if weights.are_equal:
             return hosts[int(stream.random() * len(hosts))]
-        left = stream.random() * sum(weights)
-        for host, weight in zip(hosts, weights, strict=True):
-            left -= weight
-            if left < 0:
-                return host
-        return hosts[-1]  # rounding errors left no host
+        place = stream.random() * weights.sums[-1]
+        return hosts[bisect_right(weights.sums, place, hi=len(hosts) - 1)]
 
 
 class RoundRobin(Algorithm):
@@ -183,27 +195,32 @@ class Schedule:
     """
 
     def __init__(self) -> None:
-        self._credit: dict[Host, float] = {}
+        self._hosts: tuple[Host, ...] = ()
+        self._credits: list[float] = []  # of those hosts
+        self._set_aside: dict[Host, float] = {}
 
-    def pick(self, hosts: tuple[Host, ...], weights: Iterable[float]) -> Host:
-        """Return the next host; the weights may change between picks."""
-        credit, total = self._credit, 0.0
-        best, most = hosts[0], float("-inf")
-        for host, weight in zip(hosts, weights, strict=True):
-            total += weight
-            has = credit[host] = credit.get(host, 0.0) + weight
-            if has > most:
-                best, most = host, has
-        credit[best] -= total
-        return best
+    def pick(self, hosts: tuple[Host, ...], weights: Iterable[float], total: float) -> Host:
+        """Return the next host; the weights, whose sum is `total`, may change between picks."""
+        if hosts is not self._hosts:
+            self._change_to(hosts)
+        self._credits = list(map(add, self._credits, weights))
+        best = self._credits.index(max(self._credits))
+        self._credits[best] -= total
+        return hosts[best]
 
     def forget(self, host: Host) -> None:
         """Delete the credit of a removed host."""
-        self._credit.pop(host, None)
+        self._change_to(())
+        self._set_aside.pop(host, None)
 
     def clear(self) -> None:
         """Delete the credit of all hosts."""
-        self._credit.clear()
+        self._hosts, self._credits, self._set_aside = (), [], {}
+
+    def _change_to(self, hosts: tuple[Host, ...]) -> None:
+        self._set_aside.update(zip(self._hosts, self._credits, strict=True))
+        self._hosts = hosts
+        self._credits = [self._set_aside.pop(host, 0.0) for host in hosts]
 
 
 class _Scheduled(Algorithm):
@@ -211,6 +228,7 @@ class _Scheduled(Algorithm):
 
     def __init__(self) -> None:
         self._schedule = Schedule()
+        self._weights = Weights()
 
     def forget(self, host: Host) -> None:
         """Delete the state of a removed host."""
@@ -234,7 +252,9 @@ class SmoothWeighted(_Scheduled):
         stream: random.Random,  # noqa: ARG002
     ) -> Host:
         """Return the host for the next request."""
-        return self._schedule.pick(hosts, (host.weight_at(now) for host in hosts))
+        weights = self._weights
+        weights.update(hosts, now)
+        return self._schedule.pick(hosts, weights.values, weights.sums[-1])
 
 
 class LeastRequest(_Scheduled):
@@ -247,10 +267,6 @@ class LeastRequest(_Scheduled):
     with its default `active_request_bias` of 1.
     """
 
-    def __init__(self) -> None:
-        super().__init__()
-        self._weights = Weights()
-
     def pick(
         self,
         hosts: tuple[Host, ...],
@@ -259,13 +275,16 @@ class LeastRequest(_Scheduled):
         stream: random.Random,
     ) -> Host:
         """Return the host for the next request."""
-        weights = self._weights.differing(hosts, now)
-        if weights is None:
+        weights = self._weights
+        weights.update(hosts, now)
+        if weights.are_equal:
             self._schedule.clear()
             return self.least(hosts, now, stream)
-        effective = list(map(truediv, weights, self.loads(hosts, now)))
+        effective = list(map(truediv, weights.values, self.loads(hosts, now)))
         total = sum(effective)  # normalised, so that credit keeps its value when the load changes
-        return self._schedule.pick(hosts, (weight / total for weight in effective))
+        shares = [weight / total for weight in effective]
+        # Since Python 3.12, `sum` rounds differently, which would change the picks of old runs.
+        return self._schedule.pick(hosts, shares, reduce(add, shares))
 
     def least(self, hosts: tuple[Host, ...], now: float, stream: random.Random) -> Host:
         """Return the host with the least load among all hosts or a sample."""
@@ -291,7 +310,7 @@ class LeastLoaded(LeastRequest):
         stream: random.Random,
     ) -> Host:
         """Return the host with the fewest active requests."""
-        fewest = min(host.active for host in hosts)
+        fewest = min({host.active for host in hosts})
         best = [host for host in hosts if host.active == fewest]
         return best[0] if len(best) == 1 else best[int(stream.random() * len(best))]
 

@@ -248,7 +248,7 @@ class Rotation:
         return host
 
     def enter(self, host: Host) -> None:
-        """Add a host.
+        """Add a host, which can be picked after the next `settle`.
 
         Raises:
             ValueError: There is a host of this name.
@@ -256,7 +256,6 @@ class Rotation:
         if host.name in self.hosts:
             raise ValueError(f"there is a host {host.name!r} already; give each a name of its own")
         self.hosts[host.name] = host
-        self.settle()
 
     def leave(self, host: Host, on_empty: Callable[[], object]) -> None:
         """Remove a host and call `on_empty` when its last active request has ended."""

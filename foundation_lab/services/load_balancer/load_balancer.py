@@ -137,6 +137,7 @@ class LoadBalancer(Service):
         weights = {} if weights is None else weights
         for host, target in by_name(hosts):
             self._enter(host, target, weights.get(host, 1.0))
+        self._rotation.settle()
         for host in weights:
             _ = self._rotation[host]  # raises an exception for an unknown name
         super().__init__(sim, name, health_interval=health_interval)
@@ -272,6 +273,7 @@ class LoadBalancer(Service):
     def add_deferred(self, name: str, target: Any, weight: float = 1.0) -> None:
         """Add a host like `add`, but leave the pending events in `outbox` to the caller."""
         host = self._enter(name, target, weight)
+        self._rotation.settle()
         self._start_warm_up(host)
         if self.outliers is not None:
             self._watch(name)
