@@ -134,10 +134,11 @@ def _text(entry: Any, path: str, form: str | None) -> str:
 
 def _getter(path: str) -> Callable[[Any], Any]:
     """Return a function for the value of a field; tables show mappings as text."""
+    names = path.split(".")
 
     def get(entry: Any) -> Any:
         value = entry
-        for name in path.split("."):
+        for name in names:
             value = value.get(name, 0.0) if isinstance(value, dict) else getattr(value, name)
         if isinstance(value, dict):
             return ", ".join(f"{name}: {count:,}" for name, count in value.items()) or None

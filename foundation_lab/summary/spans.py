@@ -207,7 +207,9 @@ class Tally:
 
     def __init__(self, recording: Recording) -> None:
         self._counts: dict[str, dict[str, int]] = {}
+        self._emitters: dict[str, set[str]] = {}
         for service, event, count in recording._tally():
+            self._emitters.setdefault(event, set()).add(service)
             counts = self._counts.setdefault(service, {})
             counts[event] = counts.get(event, 0) + count
 
@@ -223,11 +225,9 @@ class Tally:
     def subjects(self, family: str) -> list[str]:
         """Return the emitters of ``foundation.<family>.*`` events, in order of the first event."""
         prefix = f"foundation.{family}."
-        return [
-            subject
-            for subject, counts in self._counts.items()
-            if any(event.startswith(prefix) for event in counts)
-        ]
+        events = [event for event in self._emitters if event.startswith(prefix)]
+        emitters = {subject for event in events for subject in self._emitters[event]}
+        return [subject for subject in self._counts if subject in emitters]
 
 
 # -- Step functions over time ----------------------------------------------------------------------

@@ -14,6 +14,7 @@ import polars as pl
 
 from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.episodes import Episode
+from foundation_lab.analytics.series.excursions import FEWEST_VALUES
 from foundation_lab.analytics.series.unusual_periods import periods_of_calls
 from foundation_lab.recording.calls import incoming_among
 
@@ -24,7 +25,8 @@ def find_anomalies(requests: pl.DataFrame, calls: pl.DataFrame) -> list[Episode]
     The largest rise within the system comes first, since its callers show it in a weaker form.
     """
     inner = incoming_among(calls).join(requests, on="sequence", how="anti", maintain_order="left")
-    parts = inner.drop_nulls("service").partition_by("service", maintain_order=True)
+    judged = inner.drop_nulls("service").filter(pl.len().over("service") >= FEWEST_VALUES)
+    parts = judged.partition_by("service", maintain_order=True)
     within = [each for own in parts for each in _as_episodes(own, own["service"][0])]
     return [*_as_episodes(requests, None), *sorted(within, key=lambda each: -each.rise)]
 

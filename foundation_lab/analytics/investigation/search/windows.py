@@ -16,6 +16,7 @@ from typing import Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.signals import Series, Signal
@@ -179,7 +180,7 @@ class Table:
         starts = self.start + self.width * np.arange(WINDOWS)
         for (service, name), own in _split(self._sum(rows.lazy())):
             first, last, totals = starts.copy(), starts + self.width, np.zeros(WINDOWS)
-            busy = own["window"].to_numpy()
+            busy = own["window"]
             first[busy], last[busy], totals[busy] = own["first"], own["last"], own["count"]
             counts = np.full(WINDOWS, _INSTANTS)
             series = Series(signals.LOGGED_ERROR, service, name, first, last, counts, totals)
@@ -237,7 +238,7 @@ class Table:
         counts = pl.col(count).cast(pl.Float64)
         rows = sums.select(*_KEYS, "window", "first", "last", counts=counts, totals=totals)
         for (service, name), own in _split(rows.filter(pl.col("counts") > 0)):
-            arrays = [own[column].to_numpy() for column in ("first", "last", "counts", "totals")]
+            arrays = [own[column] for column in ("first", "last", "counts", "totals")]
             self.series.append(Series(signal, service, name, *arrays))
 
 
@@ -257,9 +258,12 @@ def _step_of(series: Series) -> float:
     return float(middle) if is_regular or series.signal.source == "metrics" else 0.0
 
 
-def _split(sums: pl.DataFrame) -> Iterator[tuple[tuple[str | None, str], pl.DataFrame]]:
-    """Yield the service and name of each series with its windows, in a fixed order."""
+def _split(sums: pl.DataFrame) -> Iterator[tuple[tuple[str | None, str], dict[str, Numbers]]]:
+    """Yield the service and name of each series with its windows by column, in a fixed order."""
     # Sorting all rows by their texts would take several times as long.
-    parts = sums.partition_by(_KEYS, as_dict=True)
-    for service, name in sums.select(_KEYS).unique().sort(_KEYS).iter_rows():
-        yield (service, name), parts[service, name].sort("window")
+    by_window = sums.sort("window")
+    columns = {column.name: column.to_numpy() for column in by_window.drop(_KEYS)}
+    groups = by_window.with_row_index("rows").group_by(_KEYS).agg("rows").sort(_KEYS)
+    for key, rows in zip(groups.select(_KEYS).iter_rows(), groups["rows"], strict=True):
+        indices = rows.to_numpy()
+        yield key, {name: values[indices] for name, values in columns.items()}
