@@ -39,6 +39,10 @@ def break_the_backend(db):
     del db.sim
     yield from db.request()
 
+def expect(predicate):
+    with testing.assert_event(shop(Backend.request), "request.finished", duration=predicate):
+        pass
+
 async def divide():
     await asyncio.sleep(1)
     return 1 / 0
@@ -57,6 +61,7 @@ SLIPS = {
     "ErrorRate()": ["Missing required argument 'rate'"],
     "sim = Simulation(); Workload(sim, 'web', poisson(9), parse); sim.run(5)": ["parse() missing"],
     "Simulation().run_async(divide())": ["return 1 / 0", "ZeroDivisionError"],
+    "expect(lambda duration: duration.seconds)": ["no attribute 'seconds'"],
     "testing.wait_for(Simulation(), lambda: False)": ["AssertionError"],
 }
 """Mistakes of users, and what their tracebacks must show."""

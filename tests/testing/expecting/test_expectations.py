@@ -234,14 +234,6 @@ def test_a_matcher_error_names_the_event(
     assert notes.endswith("at #0 t=0 kit.ping(text='hello', tags=()) by main")
 
 
-def test_a_predicate_traceback_starts_in_the_test(sim: Simulation) -> None:
-    with pytest.raises(ZeroDivisionError) as caught:  # noqa: SIM117
-        with assert_event(sim, Ping, text=lambda _text: 1 / 0):
-            sim.telemetry.emit(Ping("hello"))
-    files = {str(entry.path) for entry in caught.traceback if not entry.ishidden(caught)}
-    assert files == {__file__}
-
-
 def test_expectations_can_be_nested(sim: Simulation) -> None:
     with assert_event(sim, Ping, text="b") as outer, assert_event(sim, Ping, text="a") as inner:
         sim.process(says(sim, (1.0, "a"), (1.0, "b")))
