@@ -28,12 +28,12 @@ def test_installation_ends_with_a_command_that_runs(tmp_path):
 
 
 def test_powershell_does_what_the_posix_shell_does():
-    def steps(language):
-        text = "".join(block.text for block in blocks_of(README) if block.language == language)
+    def steps(page, language):
+        text = "".join(block.text for block in blocks_of(page) if block.language == language)
         text = re.sub(r"\.venv.(bin|Scripts).|-p \.venv ", "", text.replace("python3", "python"))
         return [step for step in re.split(r" && |; |\n", text) if "activate" not in step.lower()]
 
-    assert steps("powershell") == steps("sh")
+    assert steps("start/installation", "powershell") == steps(README, "sh")
 
 
 @pytest.mark.parametrize("page", [README, *(page for page in PAGES if page.startswith("start/"))])
@@ -65,3 +65,8 @@ def test_readme_and_tour_have_the_same_model():
 )
 def test_outdated_excerpt_is_replaced_by_the_same_lines_of_the_new_output(shown, updated):
     assert outputs.excerpts(shown, "9 calls\np50 is 3 s  \np95 is 2 s\ndone\n") == updated
+
+
+def test_outdated_result_of_a_statement_is_replaced():
+    session = ">>> def twice(x):\n...     return 2 * x\n>>> twice(2)\n"
+    assert outputs.with_results(session + "5\n", {}) == session + "4\n"

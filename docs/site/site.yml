@@ -73,6 +73,7 @@ nav:
       - project/notebooks/data/README.md
       - project/ARCHITECTURE.md
       - project/CONTRIBUTING.md
+      - extending.md
 theme:
   font: false  # nothing is loaded from other sites
   features: [content.code.copy, navigation.footer, navigation.indexes, navigation.tabs, search.highlight]

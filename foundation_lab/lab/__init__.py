@@ -1,4 +1,4 @@
-"""The whole line of use, from telemetry to a tested cure.
+"""The high-level API, from telemetry to a tested cure.
 
 1. `read` telemetry as a `Recording`, or `collect` it from a running application.
 2. `investigate` what broke, and which service explains it.

@@ -46,13 +46,24 @@ def blocks_of(page):
     ]
 
 
+def pictures_of(page):
+    """Return the files of the pictures that a page's own code makes.
+
+    `pictures/NAME.svg` is the plot of its variable NAME, and `pictures/NAME.png` shows NAME.html.
+    """
+    text = path_of(page).read_text(encoding="utf-8")
+    return [path_of(page).parent / each for each in re.findall(r"\]\((pictures/.*?)\)", text)]
+
+
 PAGES = sorted(
     page.relative_to(ROOT / "docs").with_suffix("").as_posix() for page in ROOT.glob("docs/**/*.md")
 )
 BLOCKS = [block for page in PAGES for block in blocks_of(page)]
-RECIPES = sorted({block.page for block in BLOCKS if block.language == "console"})
-"""The pages that show a terminal. Their blocks build on each other, so they run in order."""
-
+RECIPES = sorted(
+    {block.page for block in BLOCKS if block.language == "console"}
+    | {page for page in PAGES if pictures_of(page)}
+)
+"""The pages that show a terminal or a picture. Their blocks build on each other."""
 
 README = "../README"
 """The front page, whose blocks also run in order."""

@@ -1,4 +1,4 @@
-"""Write today's outputs into README.md and the recipes, and take the README's picture.
+"""Write today's outputs into README.md and the recipes, and make their pictures.
 
     make outputs
 
@@ -7,14 +7,18 @@ date is replaced by the most similar lines that its command prints now. Read the
 """
 
 import difflib
+import doctest
 import html
+import io
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
-from contextlib import chdir
+from contextlib import chdir, redirect_stdout
 from pathlib import Path
 
+from foundation_lab import lab
 from tests.manual.blocks import (
     COMMAND,
     README,
@@ -23,6 +27,7 @@ from tests.manual.blocks import (
     blocks_of,
     is_shown,
     path_of,
+    pictures_of,
     prepare,
     run_command,
     run_python,
@@ -44,10 +49,17 @@ def update(page, folder):
     for block in blocks_of(page):
         if block.language == "console":
             text = text.replace(block.text, with_outputs(block.text, folder))
-        elif block.language in {"python", "pycon"} and not block.file:
+        elif block.language == "pycon":
+            text = text.replace(block.text, with_results(block.text, names))
+        elif block.language == "python" and not block.file:
             run_python(block, names)
+    for picture in pictures_of(page):
+        if picture.suffix == ".svg":
+            picture.write_text(lab.plot(names[picture.stem]).svg(), encoding="utf-8")
+        else:
+            take_picture(folder / f"{picture.stem}.html", picture)
     if page == README:
-        take_picture(folder / REPORT)
+        take_picture(folder / REPORT, ROOT / PICTURE)
         line = re.compile(rf"^!\[.*\]\({PICTURE}\)$", re.MULTILINE)
         text = line.sub(lambda _: picture_line(folder / REPORT), text)
     path_of(page).write_text(text, encoding="utf-8", newline="\n")
@@ -63,6 +75,17 @@ def with_outputs(console, folder):
         else:
             code, printed = run_command(line.replace("\\\n", " "), folder)
         text += f"$ {line}\n{excerpts(shown, printed)}"
+    return text
+
+
+def with_results(session, names):
+    """Return the text of a `pycon` block with the current output of each statement."""
+    text = ""
+    for example in doctest.DocTestParser().get_examples(session):
+        with redirect_stdout(io.StringIO()) as printed:
+            exec(compile(example.source, "docs", "single"), names)
+        statement = "\n... ".join(example.source.splitlines())
+        text += f">>> {statement}\n{excerpts(example.want, printed.getvalue())}"
     return text
 
 
@@ -95,16 +118,16 @@ def picture_line(report):
     return f"![A report that begins: {html.unescape(' '.join(answer.split()))}]({PICTURE})"
 
 
-def take_picture(report):
+def take_picture(report, picture):
     browser = shutil.which("chromium")
     if browser is None:
         raise SystemExit("the picture needs chromium: apt-get install -y chromium")
     options = ["--headless", "--no-sandbox", "--hide-scrollbars", f"--window-size={PICTURE_SIZE}"]
-    command = [browser, *options, f"--screenshot={ROOT / PICTURE}", report.as_uri()]
+    command = [browser, *options, f"--screenshot={picture}", report.as_uri()]
     subprocess.run(command, check=True, capture_output=True)
 
 
 if __name__ == "__main__":
-    for page in (README, *RECIPES):
+    for page in sys.argv[1:] or (README, *RECIPES):
         with tempfile.TemporaryDirectory() as folder, chdir(folder):
             update(page, Path(folder))

@@ -15,7 +15,8 @@ TESTED_ELSEWHERE = {
 }
 """The pages whose pytest examples have a test of their own."""
 
-ALONE = [block for block in BLOCKS if block.page not in RECIPES and not block.file]
+# The code of extending.md belongs into the package; the tests of each subject run it.
+ALONE = [each for each in BLOCKS if each.page not in {*RECIPES, "extending"} and not each.file]
 TESTS = [block for block in BLOCKS if block.language == "python" and "\ndef test_" in block.text]
 PROGRAMS = [
     block for block in ALONE if block.language in {"python", "pycon"} and block not in TESTS

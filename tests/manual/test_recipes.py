@@ -1,15 +1,24 @@
 """Each recipe gives the output that its page shows."""
 
+import re
+
 import pytest
 
-from tests.manual.blocks import RECIPES, ROOT, blocks_of, run_command, run_page
+from foundation_lab import lab
+from tests.manual.blocks import RECIPES, ROOT, blocks_of, pictures_of, run_command, run_page
+
+LABEL = re.compile(r"<text[^>]*>(.*?)</text>")
 
 
 @pytest.mark.parametrize("page", RECIPES)
 @pytest.mark.grid
 def test_recipe_prints_what_its_page_shows(page, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    run_page(page, tmp_path)
+    names = run_page(page, tmp_path)
+    for picture in pictures_of(page):
+        if picture.suffix == ".svg":
+            shown, drawn = picture.read_text(encoding="utf-8"), lab.plot(names[picture.stem]).svg()
+            assert LABEL.findall(shown) == LABEL.findall(drawn) != [], "run `make outputs`"
 
 
 def test_race_of_the_recipe_is_found_and_mended(tmp_path):

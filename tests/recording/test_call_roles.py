@@ -188,8 +188,8 @@ def test_recording_of_an_earlier_revision_keeps_the_calls_that_it_had():
 
 @pytest.fixture
 def saved(tmp_path, monkeypatch):
-    """A saved run in which the proxy of the recipe in ARCHITECTURE.md becomes slow at 6 s."""
-    page = (Path(__file__).parents[2] / "ARCHITECTURE.md").read_text(encoding="utf-8")
+    """A saved run in which the proxy of the recipe in docs/extending.md becomes slow at 6 s."""
+    page = (Path(__file__).parents[2] / "docs/extending.md").read_text(encoding="utf-8")
     recipe = page.partition("## How to add a service")[2]
     (tmp_path / "shop_proxy.py").write_text(recipe.split("```")[1].removeprefix("python"))
     monkeypatch.syspath_prepend(tmp_path)

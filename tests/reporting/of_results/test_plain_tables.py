@@ -68,7 +68,7 @@ def test_result_with_several_rows_for_a_group_is_not_drawn_as_one_bar():
 
 
 def test_analysis_of_the_recipe_for_contributors_is_computed_and_drawn():
-    page = (Path(__file__).parents[3] / "ARCHITECTURE.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parents[3] / "docs/extending.md").read_text(encoding="utf-8")
     recipe, names = page.partition("## How to add an analysis")[2], {}
     exec(recipe.split("```")[1].removeprefix("python"), names)
     in_time = names["in_time"]

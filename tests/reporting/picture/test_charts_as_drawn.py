@@ -65,7 +65,7 @@ def test_heat_map_has_slow_calls_above_fast_ones_and_one_scale_for_all_groups():
 
 
 def chart_of_the_recipe():
-    text = (Path(__file__).parents[3] / "ARCHITECTURE.md").read_text(encoding="utf-8")
+    text = (Path(__file__).parents[3] / "docs/extending.md").read_text(encoding="utf-8")
     code = re.search(r"## How to add a chart.*?```python\n(.*?)```", text, re.DOTALL)[1]
     names = {}
     exec(textwrap.dedent(code), names)
