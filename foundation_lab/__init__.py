@@ -5,7 +5,7 @@ Public names are listed in `__init__.pyi` and loaded on first use, which keeps t
 
 import sys
 
-from foundation_lab import _repeats
+from foundation_lab import _repeats, _saved_sweeps
 from foundation_lab._former_modules import FormerModules
 from foundation_lab._lazy_names import lazy_names
 
@@ -18,6 +18,13 @@ def _twin_for_report(run):  # noqa: ANN001, ANN202  (`_repeats` has the types, w
     return twin_for_report(run)
 
 
+def _load_sweep(folder):  # noqa: ANN001, ANN202  (`_saved_sweeps` has the types)
+    from foundation_lab.experiments.results import Results  # noqa: PLC0415  (heavy)
+
+    return Results.load(folder)
+
+
+_saved_sweeps.load = _load_sweep
 _repeats.twin_for_report = _twin_for_report
 sys.meta_path.append(FormerModules())
 

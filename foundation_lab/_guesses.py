@@ -20,8 +20,12 @@ _CALLS: Final = {
     "lab.report({subject}, 'report.html')": "report write_report to_html to_pdf to_excel",
     "reporting.summarise(run)": "summary summarise summarize stats statistics",
     "analytics.what_changed(run, other_run)": "compare diff difference",
-    "lab.Recording.load(folder) for a saved run, or lab.read(path) for logs and traces": (
-        "load open"
+    "lab.load(folder) for a saved run or sweep, or lab.read(path) for logs and traces": (
+        "load open load_run load_sweep load_results read_sweep"
+    ),
+    "run.parameters": "parameters params arguments args kwargs overrides settings config inputs",
+    "run.parameters, and run.facts for the seed, the end and the model": (
+        "seed until function metadata meta info"
     ),
     "run.save(folder)": "save",
     "lab.run(model, until='5m')": "simulate start",
@@ -57,6 +61,7 @@ _SYNONYMS_OF_VERBS: Final = (
     "until duration horizon end sim_time",
     "seeds max_runs trajectories runs replications repetitions repeats",
     "overrides params parameters kwargs",
+    "model function func fn",
     "workers n_jobs processes",
 )
 """They replace `_SYNONYMS` for the functions of `_PARAMETERS`, whose workers are not a model's."""
@@ -82,6 +87,11 @@ _OTHER_FUNCTIONS: Final = {
         "histogram",
         "window",
     ): "analytics.heat_map(run.work(), window={!r}) gives one for each window",
+    **{
+        (function, keyword): "lab.load(folder, model=your_function) joins a run with its function"
+        for function in ("read", "write_report", "aggregate", "Recording.load")
+        for keyword in ("model", "function")
+    },
     ("trend", "by"): "analytics.trends(run, by={!r}) tests each group",
 }
 """The keywords that users give to one function, and the function that does what they mean."""

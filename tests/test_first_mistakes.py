@@ -106,7 +106,7 @@ def names():
         ("analytics.error_rate", "analytics.red_metrics(run)"),
         ("analytics.sweep", "lab.sweep"),
         ("lab.compare", "analytics.what_changed(run, other_run)"),
-        ("lab.load", "lab.Recording.load"),
+        ("lab.open", "lab.load"),
         ("lab.anomalies", "analytics.anomalies"),
     ],
 )

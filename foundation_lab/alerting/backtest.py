@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from math import inf, nextafter
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab._guesses import explains_keywords
@@ -27,8 +28,10 @@ from foundation_lab.alerting.promql import PROMETHEUS, checked_version
 from foundation_lab.clock import Clock
 from foundation_lab.errors import UnknownName
 from foundation_lab.instants import passed
+from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.recording import opened
 from foundation_lab.telemetry.events.alert import Acknowledged
 from foundation_lab.telemetry.metrics.expression import as_expression, walk
 from foundation_lab.telemetry.metrics.selector import LOOKBACK, Selector, reach
@@ -56,7 +59,7 @@ _MILLISECOND: Final = 0.001
 
 @explains_keywords
 def backtest(
-    recording: Recording | str,
+    recording: Recording | str | Path,
     rules: Sequence[ThresholdRule | PatternRule | AlertRule | RecordingRule | RuleGroup],
     *,
     routes: Sequence[Route] = (),
@@ -99,7 +102,7 @@ def backtest(
     gives a note, too, and is used as it is written.
 
     Args:
-        recording: The recorded run, or the URL of a server with the API of Prometheus.
+        recording: The recorded run or its folder, or the URL of a server with the API of Prometheus.
         rules: The rules; their names must differ.
         routes: Routes for the alerts of rules without `notifiers`.
         notifiers: The names of all notifiers, for rules without `notifiers` and without routes.
@@ -135,9 +138,10 @@ def backtest(
         >>> history.episodes.select("rule", "firing_at").rows()
         [('Disk', 30.0)]
     """
-    if isinstance(recording, str):
+    if isinstance(recording, str) and not expanded(recording).is_dir():
         to = recipients_of(recipients, notifiers, routes, inhibit, silences)
         return _on_server(recording, rules, (last, start or None, end), to, prometheus)
+    recording = opened(recording)
     if last is not None or end is not None:
         raise ValueError("last and end apply to a server; for a recording, use Recording.between")
     start, every = recording.clock.seconds(start, "start"), seconds(every, "every")

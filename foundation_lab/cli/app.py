@@ -190,8 +190,8 @@ app = typer.Typer(
     help="Simulate services and agents in virtual time, or read the telemetry of a real system. "
     "See what happened, try a change, and keep the alert rule and the test.\n\n"
     "A scenario is a model in a YAML file. A recording is the folder with the events of a run or "
-    "an import. Model functions, and components and protocols of your own, run from Python; "
-    "the notebooks show how.",
+    "an import. In place of a scenario, you can name a model function in a Python file, as in "
+    "model.py:shop.",
     epilog="\b\nBegin with a simulation:  foundation-lab run library_outage\n"
     "or with your own log:     foundation-lab import access.log",
 )
@@ -298,7 +298,8 @@ ScenarioFile = Annotated[
     Path,
     typer.Argument(
         metavar="SCENARIO",
-        help="A scenario file (YAML), or the name of a scenario: foundation-lab list shows them.",
+        help="A scenario file (YAML), a name that foundation-lab list shows, a model function such "
+        "as model.py:shop, or the folder of a recording.",
     ),
 ]
 Folder = Annotated[
@@ -314,7 +315,8 @@ Overrides = Annotated[
     typer.Option(
         "--set",
         metavar="KEY=VALUE",
-        help="Change a value of the scenario, such as services.db.concurrency=8; may be repeated.",
+        help="Change a value of the scenario, such as services.db.concurrency=8, or an "
+        "argument of the function; may be repeated.",
     ),
 ]
 Seed = Annotated[

@@ -22,6 +22,7 @@ from foundation_lab.cli.app import (
     say,
     show,
 )
+from foundation_lab.cli.models import users_code
 from foundation_lab.cli.output_files import created
 
 EXTRAS = {"openai": "agent-frameworks"}
@@ -71,26 +72,23 @@ def events(pattern: EventPattern = "**", as_json: AsJson = False) -> None:
 def validate(
     scenarios: Annotated[
         list[Path],
-        typer.Argument(metavar="SCENARIO", help="Scenario files, or the names of scenarios."),
+        typer.Argument(metavar="SCENARIO", help="Scenario files, their names, or model functions."),
     ],
     overrides: Overrides = None,
     as_json: AsJson = False,
 ) -> None:
-    """Check scenario files with their variants and sweeps, and list every problem."""
+    """Check scenario files with their variants and sweeps, and list every problem.
+
+    A model function, such as model.py:shop, is imported and called; its simulation is not run.
+    """
     from foundation_lab.errors import InvalidFile
-    from foundation_lab.experiments.models.scenario import ScenarioSource
-    from foundation_lab.scenario.checks.volume import refuse_excessive_load
-    from foundation_lab.scenario.load import load_scenario, scenario_warnings
+    from foundation_lab.experiments.models.files import reference_in
 
     results: list[dict[str, Any]] = []
     for path in scenarios:
+        check = _check_function if reference_in(path) else _check_scenario
         try:
-            notes: list[str] = []
-            scenario = load_scenario(path, overrides=overrides or (), note=notes.append)
-            refuse_excessive_load(scenario)
-            source = ScenarioSource(path, overrides or ())
-            for setting in source.declared():
-                source.model(setting)
+            about, notes, warnings = check(path, overrides or [])
         except InvalidFile as error:
             say(str(error))
             problems = [str(problem) for problem in error.problems]
@@ -99,15 +97,49 @@ def validate(
             results.append({"file": str(path), "valid": True, "problems": []})
             for note in notes:
                 say(f"{path}: note: {note}")
-            for warning in scenario_warnings(scenario):
+            for warning in warnings:
                 results[-1].setdefault("warnings", []).append(warning)
                 say(f"{path}: note: {warning}")
             if not as_json:
-                show(f"{path}: valid ({scenario.name}, seed {scenario.seed})")
+                show(f"{path}: valid ({about})")
     if as_json:
         print_json(results)
     if not all(result["valid"] for result in results):
         raise typer.Exit(UNUSABLE)
+
+
+def _check_scenario(path: Path, overrides: list[str]) -> tuple[str, list[str], list[str]]:
+    """Return a scenario's name and seed, its notes and its warnings, or raise `InvalidFile`."""
+    from foundation_lab.experiments.models.scenario import ScenarioSource
+    from foundation_lab.scenario.checks.volume import refuse_excessive_load
+    from foundation_lab.scenario.load import load_scenario, scenario_warnings
+
+    notes: list[str] = []
+    scenario = load_scenario(path, overrides=overrides, note=notes.append)
+    refuse_excessive_load(scenario)
+    source = ScenarioSource(path, overrides)
+    for setting in source.declared():
+        source.model(setting)
+    return f"{scenario.name}, seed {scenario.seed}", notes, list(scenario_warnings(scenario))
+
+
+def _check_function(path: Path, overrides: list[str]) -> tuple[str, list[str], list[str]]:
+    """Do the same for a model function."""
+    from foundation_lab.errors import InvalidFile
+    from foundation_lab.experiments.failures import error_text
+    from foundation_lab.experiments.models.function import FunctionSource
+    from foundation_lab.experiments.models.source import function_of
+
+    with users_code():
+        source = FunctionSource(function_of(path)).changed(overrides, None, None, None)
+        try:
+            source = source.checked()
+            about, returned = f"{source.call}, seed {source.effective_seed}", source.build()
+        except Exception as error:  # the user's function may raise anything
+            raise InvalidFile(f"{path}: {source.redacted(error_text(error))}") from error
+    if returned is None:
+        raise InvalidFile(f"{path}: the function returned nothing; return the simulation")
+    return about, [], []
 
 
 @app.command(epilog=examples("schema > scenario.schema.json"))

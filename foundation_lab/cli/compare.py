@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
@@ -18,9 +18,11 @@ from foundation_lab.cli.app import (
     print_json,
     print_table,
     refuse,
+    say,
     show,
 )
 from foundation_lab.cli.compare_files import After, By, compare_files, require_scenario
+from foundation_lab.cli.models import runnable
 from foundation_lab.cli.sweep import (
     Scheduler,
     Workers,
@@ -53,7 +55,7 @@ def compare(
         typer.Argument(
             metavar="SCENARIO|BEFORE",
             help="A scenario file (YAML) or the name of a scenario. With AFTER: the earlier "
-            "telemetry (a file or folder) or recording.",
+            "telemetry (a file or folder), recording or model function.",
         ),
     ],
     after: After = None,
@@ -95,13 +97,12 @@ def compare(
     With two files of telemetry or two recordings, say for which routes and attributes latency,
     errors or traffic changed; --set then says how to read the files, as it does for import. The
     exit code is 1 if work became slower, fails more often or hangs, and 2 if that is undecided.
+
+    Two model functions, such as old.py:shop new.py:shop, are run once each and compared likewise.
     """
     from foundation_lab import lab
-    from foundation_lab.errors import UnknownName
-    from foundation_lab.experiments.settings import VARIANT, labels
     from foundation_lab.output.ownership import COMPARISON
     from foundation_lab.output.reservation import reserved
-    from foundation_lab.scenario.load import load_scenario
 
     output = None
     if out is not None:
@@ -111,6 +112,41 @@ def compare(
         return
     require_scenario(scenario, by)
     options = execution(context, scenario, overrides, seed, until, workers, scheduler)
+    given = runnable(scenario, None, overrides)
+    if callable(given):
+        if variants:
+            refuse("only scenarios have variants; compare a function's arguments with sweep --vary")
+        say("note: a function has no variants; name a second function, or use sweep --vary")
+        settings: list[dict[str, str | None]] = [{}]
+    else:
+        settings, counted = _variants(scenario, variants, client, options)
+        if counted and out is not None:
+            refuse(
+                f"the figure of --out needs events, and {counted[0]!r} keeps aggregates only; "
+                "leave --out out, or give --set keep=events"
+            )
+        if seeds == 1 or out is not None:  # one seed gives the exact percentiles of `run`
+            options["keep"] = "aggregates" if counted else "events"
+    if seeds == 1:
+        options["out"] = None
+    with reported() as problems:
+        results = lab.sweep(given, settings, seeds=seeds, **options)
+    if not results.interrupted:
+        metrics = _metrics(results)
+        figure = None if output is None else write_comparison(results, output, client, metrics)
+        _print(results, metrics, figure, as_json=as_json)
+    finish(results, options["out"], problems)
+
+
+def _variants(
+    scenario: Path, variants: list[str] | None, client: str | None, options: dict[str, Any]
+) -> tuple[list[dict[str, str | None]], list[str]]:
+    """Return the settings to compare, and the labels of those that keep aggregates only."""
+    from foundation_lab.errors import UnknownName
+    from foundation_lab.experiments.settings import VARIANT, labels
+    from foundation_lab.scenario.load import load_scenario
+
+    until = options["until"]
     whole = load_scenario(scenario, overrides=options["overrides"], until=until)
     if client is not None and client not in whole.workloads:
         raise UnknownName.among("workload", client, list(whole.workloads))
@@ -122,22 +158,7 @@ def compare(
         if load_scenario(scenario, variant=name, overrides=options["overrides"], until=until).keep
         == "aggregates"
     ]
-    if counted and out is not None:
-        refuse(
-            f"the figure of --out needs events, and {counted[0]!r} keeps aggregates only; leave "
-            "--out out, or give --set keep=events"
-        )
-    if seeds == 1:  # the exact percentiles of `run`, and no folder
-        options |= {"out": None, "keep": "aggregates" if counted else "events"}
-    elif out is not None:
-        options["keep"] = "events"
-    with reported() as problems:
-        results = lab.sweep(scenario, settings, seeds=seeds, **options)
-    if not results.interrupted:
-        metrics = _metrics(results)
-        figure = None if output is None else write_comparison(results, output, client, metrics)
-        _print(results, metrics, figure, as_json=as_json)
-    finish(results, options["out"], problems)
+    return settings, counted
 
 
 def _metrics(results: Results) -> list[str]:
@@ -155,7 +176,7 @@ def _print(results: Results, metrics: list[str], figure: str | None, *, as_json:
 
     several = len(results) > len(results.runs)
     if as_json:
-        first = {r.setting["variant"] or BASELINE_KEY: r.finished[0] for r in results.runs}
+        first = {r.setting.get("variant") or BASELINE_KEY: r.finished[0] for r in results.runs}
         clients = {name: run.clients for name, run in first.items()}
         data: dict[str, object] = {"runs": clients, "figure": figure}
         if results.consumers:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import warnings
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
 from foundation_lab.cli.app import MISSED, print_json, refuse, say, show, warnings_said
+from foundation_lab.cli.models import users_code
 from foundation_lab.cli.output_files import load_recording, refuse_aggregates
 
 if TYPE_CHECKING:
@@ -20,7 +22,7 @@ After = Annotated[
     Path | None,
     typer.Argument(
         metavar="AFTER",
-        help="The later telemetry (a file or folder) or recording.",
+        help="The later telemetry (a file or folder), recording or model function.",
     ),
 ]
 By = Annotated[
@@ -45,12 +47,8 @@ def compare_files(context: typer.Context, before: Path, after: Path, output: Out
     """
     from foundation_lab.analytics import what_changed
 
-    given = context.params
-    for option in context.command.params:
-        if option.name not in _FOR_FILES and given[option.name] not in (option.default, (), []):
-            refuse(f"{option.opts[0]} applies to a scenario, and not to two files or recordings")
-    options, by, as_json = list(given["overrides"] or ()), given["by"], given["as_json"]
-    sides = _recording(before, options), _recording(after, options)
+    by, as_json = context.params["by"], context.params["as_json"]
+    sides = _sides(context, before, after)
     try:
         result = what_changed(*sides, by=by or None)
     except ValueError as error:
@@ -82,14 +80,34 @@ def require_scenario(path: Path, by: list[str] | None) -> None:
         refuse("give a scenario, or two files or recordings: compare BEFORE AFTER")
 
 
+def _sides(context: typer.Context, before: Path, after: Path) -> tuple[Recording, Recording]:
+    """Return the recordings of two files or folders, or a run of each of two model functions."""
+    from foundation_lab import lab
+    from foundation_lab.experiments.models.files import reference_in
+
+    given, are_functions = context.params, bool(reference_in(before))
+    if are_functions != bool(reference_in(after)):
+        refuse("give two model functions or two recordings; run saves the recording of a function")
+    applicable = _FOR_FILES | {"seed", "until"} if are_functions else _FOR_FILES
+    for option in context.command.params:
+        if option.name not in applicable and given[option.name] not in (option.default, (), []):
+            refuse(f"{option.opts[0]} applies to a scenario, and not to two files or recordings")
+    options = list(given["overrides"] or ())
+    if not are_functions:
+        return _recording(before, options), _recording(after, options)
+    run = partial(lab.run, overrides=options, seed=given["seed"], until=given["until"])
+    with warnings_said(), users_code():
+        return run(before), run(after)
+
+
 def _recording(path: Path, options: list[str]) -> Recording:
     """Return a saved recording, or the telemetry in a file or a folder."""
     from foundation_lab import formats
     from foundation_lab.cli.importing import read_files
-    from foundation_lab.output.ownership import MANIFEST
+    from foundation_lab.output.ownership import is_saved
     from foundation_lab.output.reservation import expanded
 
-    if (expanded(path) / MANIFEST).exists():
+    if is_saved(expanded(path)):
         return load_recording(path)[1]
     if path.suffix in {".yaml", ".yml"}:
         refuse(f"{path} is a scenario; run it, and compare the folder of its recording")

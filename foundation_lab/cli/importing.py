@@ -124,14 +124,16 @@ def import_files(
     from foundation_lab.formats.servers.connection import is_url
     from foundation_lab.formats.servers.importing import name_of_server
     from foundation_lab.formats.sources import named_by
-    from foundation_lab.output.ownership import RECORDING, REPORT_NAME
-    from foundation_lab.output.reservation import reserved
+    from foundation_lab.output.ownership import RECORDING, REPORT_NAME, is_saved
+    from foundation_lab.output.reservation import expanded, reserved
     from foundation_lab.recording.overview import understood
     from foundation_lab.recording.storage.parquet_folder import write_folder
 
     first = files[0]
     name = name_of_server(first) if is_url(first) else name_of(named_by(shown_path(first)))
     target = out or Path("runs", name)
+    if is_saved(expanded(files[0])):
+        refuse(f"{files[0]} was saved by foundation-lab, and needs no import; report takes it")
     with reserved(target, RECORDING, force=force, cli=True) as output:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore", formats.NotAllRead)  # printed below

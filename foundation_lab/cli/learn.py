@@ -1,4 +1,4 @@
-"""The command that learns a scenario from traces."""
+"""``foundation-lab learn`` and ``check``: a model from traces, and its test on other traces."""
 
 from __future__ import annotations
 
@@ -10,9 +10,21 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from foundation_lab._shell import quoted
-from foundation_lab.cli.app import AsJson, Force, app, examples, print_json, refuse, say, show
+from foundation_lab.cli.app import (
+    MISSED,
+    AsJson,
+    Force,
+    app,
+    examples,
+    print_json,
+    print_table,
+    refuse,
+    say,
+    show,
+)
 from foundation_lab.cli.importing import ReadingOptions, read_files
 from foundation_lab.cli.output_files import load_recording
+from foundation_lab.cli.sweep import Workers, finish, reported, trust_as_json
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -125,6 +137,56 @@ def learn(
         say(f"saved; try it with: foundation-lab run {quoted(saved)} --variant more_load")
 
 
+@app.command(epilog=examples("check model.yaml first_run --seeds 1"))
+def check(
+    model: Annotated[Path, typer.Argument(metavar="MODEL", help="The file that learn wrote.")],
+    traces: Traces,
+    overrides: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--set",
+            metavar="KEY=VALUE",
+            help="A value that was different in that period, such as services.db.workers=8; may be "
+            "repeated.",
+        ),
+    ] = None,
+    sample_rate: SampleRate = None,
+    users: Users = None,
+    seeds: Annotated[int, typer.Option(min=1, metavar="N", help="The number of seeds.")] = 5,
+    workers: Workers = None,
+    as_json: AsJson = False,
+) -> None:
+    """Check a learned model: forecast another period, and compare with that period's traces.
+
+    The exit code is 1 if the forecast is wrong.
+    """
+    from foundation_lab import lab
+    from foundation_lab.cli.printing.sweep_tables import render_tables
+
+    require_sample_rate(sample_rate)
+    recording = read_traces(traces, [])
+    with reported() as problems:
+        checked = lab.check(
+            model,
+            recording,
+            overrides=overrides or (),
+            sample_rate=sample_rate,
+            users=users,
+            seeds=seeds,
+            workers=workers,
+        )
+    if not checked.results.interrupted:
+        if as_json:
+            texts = {"verdict": checked.headline, "cautions": checked.cautions}
+            rows = checked.frame.to_dicts()
+            print_json({**texts, "rows": rows, **trust_as_json(checked.results)})
+        else:
+            print_table(render_tables(checked.tables()))
+    finish(checked.results, None, problems)
+    if checked.is_wrong:
+        raise typer.Exit(MISSED)
+
+
 def require_sample_rate(sample_rate: float | None) -> None:
     """End the command unless a sample rate is missing or valid."""
     if sample_rate is not None and not 0 < sample_rate <= 1:
@@ -135,12 +197,12 @@ def read_traces(traces: list[Path], options: list[str]) -> Recording:
     """Return files of traces as a recording, or the one recording that is named."""
     from foundation_lab.formats.pipes import is_pipe
     from foundation_lab.formats.servers.connection import is_url
-    from foundation_lab.output.ownership import MANIFEST
+    from foundation_lab.output.ownership import is_saved
     from foundation_lab.output.reservation import expanded
 
     first = expanded(traces[0])
     is_name = not (first.exists() or first.suffix or is_pipe(first) or is_url(first))
-    is_saved = len(traces) == 1 and (is_name or (first / MANIFEST).exists())
-    if is_saved and options:
+    is_recording = len(traces) == 1 and (is_name or is_saved(first))
+    if is_recording and options:
         refuse(f"--set applies when files are read, but {first} is a recording; import them again")
-    return load_recording(first)[1] if is_saved else read_files(traces, options)
+    return load_recording(first)[1] if is_recording else read_files(traces, options)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
+from functools import partial
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -24,7 +26,12 @@ from foundation_lab.cli.app import (
     show,
     warnings_said,
 )
+from foundation_lab.cli.models import Model, users_code
 from foundation_lab.cli.output_files import load_recording
+
+if TYPE_CHECKING:
+    from foundation_lab.experiments.models.source import ModelFunction
+    from foundation_lab.recording.recording import Recording
 
 
 @app.command(epilog=examples("report first_run"))
@@ -38,14 +45,22 @@ def report(
             help="A .html, .pdf or .xlsx file; by default report.html in DIR.",
         ),
     ] = None,
+    model: Model = None,
 ) -> None:
-    """Write the report of a recording: one file that works offline."""
-    from foundation_lab.reporting import write_report
+    """Write the report of a recording or a sweep: one file that works offline.
 
-    folder, recording = load_recording(folder)
+    With --model, a run of a model function is repeated without its faults to measure them.
+    """
+    from foundation_lab import lab
+    from foundation_lab.output.ownership import is_experiment
+    from foundation_lab.output.reservation import expanded
+
+    if not is_experiment(expanded(folder)):
+        folder, _ = load_recording(folder)
     target = folder / "report.html" if out is None else out
-    with warnings_said():
-        show(write_report(recording, target))
+    with warnings_said(), users_code() if model else nullcontext():
+        page = lab.report(lab.load(folder, model), target)
+    show(page)
 
 
 @app.command(epilog=examples("export first_run --format csv"))
@@ -95,15 +110,28 @@ def _check_start(start: str, form: str) -> None:
 
 
 @app.command(epilog=examples("reproduce first_run"))
-def reproduce(folder: Folder, as_json: AsJson = False) -> None:
-    """Run the scenario of a recording again, and print the first event that differs.
+def reproduce(
+    folder: Folder,
+    as_json: AsJson = False,
+    model: Model = None,
+    supplied: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--set",
+            metavar="NAME=VALUE",
+            help="With --model: an argument that was not stored, such as a key; may be repeated.",
+        ),
+    ] = None,
+) -> None:
+    """Run the model of a recording again, and print the first event that differs.
 
     The exit code is 1 if an event differs.
     """
     from foundation_lab import lab
 
     _, recording = load_recording(folder)
-    again = lab.reproduce(recording)
+    with warnings_said(), users_code():
+        again = lab.reproduce(recording, _supplied(recording, model, supplied or []))
     if as_json:
         difference = None if again.difference is None else str(again.difference)
         print_json(
@@ -123,6 +151,18 @@ def reproduce(folder: Folder, as_json: AsJson = False) -> None:
         say(f"note: {again.note}")
     if not again.identical:
         raise typer.Exit(MISSED)
+
+
+def _supplied(recording: Recording, model: Path | None, texts: list[str]) -> ModelFunction | None:
+    """Return the function of --model with the arguments of --set."""
+    from foundation_lab.experiments.models.parameters import arguments_in
+    from foundation_lab.experiments.models.source import function_of
+
+    arguments, call = arguments_in(texts), recording.facts.function
+    lacking = set() if call is None else call.arguments.keys() - call.values.keys()
+    if changed := [name for name in arguments if name not in lacking]:
+        refuse(f"--set {changed[0]}: the recording lacks no such value; to change one, use run")
+    return None if model is None else partial(function_of(model), **arguments)
 
 
 @app.command("replay", hidden=True, epilog=examples("replay first_run retry"))  # its older name

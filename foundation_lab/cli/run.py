@@ -5,10 +5,10 @@ from __future__ import annotations
 import math
 import os
 import sys
-from contextlib import chdir, contextmanager, nullcontext, redirect_stdout
+from contextlib import chdir, contextmanager, nullcontext, redirect_stdout, suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, NamedTuple
+from typing import TYPE_CHECKING, Annotated, Any, NamedTuple, cast
 
 import typer
 
@@ -34,12 +34,15 @@ from foundation_lab.cli.app import (
     warnings_said,
 )
 from foundation_lab.cli.memory import REMEDY, MemoryWatch
+from foundation_lab.cli.models import Model, is_function, runnable, users_code
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from foundation_lab.cli.output_files import Saved
     from foundation_lab.errors import SimulationFailed
+    from foundation_lab.experiments.models.function import FunctionSource
+    from foundation_lab.experiments.models.source import Runnable
     from foundation_lab.output.reservation import Output
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
@@ -65,6 +68,7 @@ def run(
     seed: Seed = None,
     until: Until = None,
     overrides: Overrides = None,
+    model: Model = None,
     keep: Annotated[
         Keep | None,
         typer.Option(
@@ -112,7 +116,7 @@ def run(
         ),
     ] = None,
 ) -> None:
-    """Run a scenario or a SimPy script, save its recording and report, and say what happened.
+    """Run a model or a SimPy script, save its recording and report, and say what happened.
 
     The summary ends with what the faults did, and whether the work recovered. To measure this, a
     short run is repeated once without any fault. A long run gives only the figures during its
@@ -120,7 +124,10 @@ def run(
 
     A file that ends in .py runs as it does with python, and its SimPy model is recorded: with
     `foundation-lab run clinic.py -- --nurses 3`, the script gets the arguments after the `--`. The
-    seed, by default 0, seeds random and numpy. To run a model function, call lab.run in Python.
+    seed, by default 0, seeds random and numpy.
+
+    `foundation-lab run model.py:shop --until 5m --set tills=3` runs a model function. The folder of
+    a recording is replayed with your changes; if a function made it, name that with --model.
 
     If you press Ctrl-C while the recording is being saved, the command finishes saving first.
     A second Ctrl-C abandons the save.
@@ -133,42 +140,41 @@ def run(
             "--variant": variant,
             "--until": until,
             "--set": overrides,
+            "--model": model,
             "--keep": keep,
             "--row-limit": row_limit,
             "--notify": notify or None,
         }
-        for option, value in of_scenarios.items():
-            if value is not None:
-                refuse(f"{option} is an option for a scenario; a script sets this itself")
+        remedy = f"To run a model function, name it, as in {scenario}:shop"
+        _refuse_options(of_scenarios, f"a script sets this itself. {remedy}")
         _run_script(scenario, arguments or [], 0 if seed is None else seed, warm_up, saving)
         return
     if arguments or warm_up is not None:
         extra = f"the argument {arguments[0]!r}" if arguments else "--warm-up"
         refuse(f"{extra} is for a script that ends in .py, and {scenario} is a scenario")
 
-    from foundation_lab.output.ownership import AGGREGATES
-    from foundation_lab.output.reservation import reserved
-    from foundation_lab.scenario.load import load_scenario, scenario_warnings
+    given = runnable(scenario, model, overrides)
+    if is_function(given):
+        of_scenarios = {"--variant": variant, "--row-limit": row_limit, "--notify": notify or None}
+        _refuse_options(of_scenarios, "a function sets this itself")
+        if keep == "aggregates":
+            _refuse_what_needs_events((), row_limit=row_limit, report=report)
+        changes = {"overrides": overrides or (), "until": until, "seed": seed}
+        _run_function(given, changes, keep or "events", saving)
+        return
 
-    chosen = load_scenario(
-        scenario,
-        variant=variant,
-        overrides=overrides or (),
-        seed=seed,
-        until=until,
-        keep=keep,
-        note=None if quiet else (lambda text: say(f"note: {text}")),
-    )
+    from foundation_lab import lab
+    from foundation_lab.scenario.load import scenario_warnings
+
+    chosen = _scenario(given, variant, overrides or [], seed, until, keep, quiet=quiet)
     if notify and not (chosen.notifiers and chosen.alerts):
         refuse(f"--notify: {chosen.name} has no {'alerts' if chosen.notifiers else 'notifiers'}")
     if until is None and not quiet:
         for warning in scenario_warnings(chosen):
             say(f"note: {warning}")
     if chosen.keep == "aggregates":
-        _refuse_what_needs_events(chosen, row_limit=row_limit, report=report)
-        target = out if out is not None else Path("runs") / f"{run_name(chosen)}.json"
-        with reserved(target, AGGREGATES, force=force, cli=True) as output:
-            _aggregate(chosen, output, as_json=as_json, quiet=quiet, notify=notify)
+        _refuse_what_needs_events(chosen.objectives, row_limit=row_limit, report=report)
+        _aggregate(partial(lab.aggregate, chosen, notify=notify), run_name(chosen), saving)
         return
     with saving.reserved(run_name(chosen)) as output:
         try:
@@ -197,6 +203,74 @@ class _Saving(NamedTuple):
             if self.has_report:
                 require_replaceable(output.path / REPORT_NAME, REPORT, force=self.force, cli=True)
             yield output
+
+
+def _refuse_options(options: Mapping[str, object], reason: str) -> None:
+    for option, value in options.items():
+        if value is not None:
+            refuse(f"{option} is an option for a scenario; {reason}")
+
+
+def _scenario(
+    given: Runnable,
+    variant: str | None,
+    overrides: list[str],
+    seed: int | None,
+    until: float | None,
+    keep: Keep | None,
+    *,
+    quiet: bool,
+) -> Scenario:
+    """Return the scenario of a file or of a recording, with the changes of the options."""
+    from foundation_lab.experiments.models.source import source_of
+    from foundation_lab.experiments.settings import VARIANT
+    from foundation_lab.scenario.load import load_scenario
+
+    if isinstance(given, Path):
+        note = None if quiet else (lambda text: say(f"note: {text}"))
+        return load_scenario(
+            given,
+            variant=variant,
+            overrides=overrides,
+            seed=seed,
+            until=until,
+            keep=keep,
+            note=note,
+        )
+    changes = overrides if keep is None else [*overrides, f"keep={keep}"]
+    source = source_of(given, changes, until, seed=seed)
+    return cast("Scenario", source.declared_for({VARIANT: variant}))
+
+
+def _run_function(given: Runnable, changes: dict[str, Any], keep: Keep, saving: _Saving) -> None:
+    from foundation_lab.errors import SimulationFailed
+    from foundation_lab.experiments.failures import own_line_of
+    from foundation_lab.experiments.models.source import source_of
+    from foundation_lab.simulation.ending.ending import warn_of_defects
+
+    with warnings_said(), users_code():
+        source = cast("FunctionSource", source_of(given, **changes)).checked()
+
+    def make_run(*, progress: bool) -> Any:
+        with warnings_said(), users_code(source.redacted):
+            result = source.run(keep, None, progress=progress)
+            warn_of_defects(result.facts.defects)
+            return result
+
+    if keep == "aggregates":
+        _aggregate(make_run, _function_run_name(source), saving)
+        return
+    with saving.reserved(_function_run_name(source)) as output:
+        failure = None
+        try:
+            recording = make_run(progress=not saving.quiet)
+        except SimulationFailed as error:
+            if line := own_line_of(error):
+                error.args = (f"{error} ({line})",)
+            if error.recording is None:
+                raise
+            failure, recording = error, error.recording
+        _conclude(recording, _saved(recording, output), saving, failure)
 
 
 def _record(
@@ -263,6 +337,7 @@ def _conclude(
 ) -> None:
     """Write the report of a saved recording, print its summary, and end the command."""
     from foundation_lab.reporting import summarise
+    from foundation_lab.reporting.answer import answer
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.objectives import objectives
 
@@ -272,9 +347,11 @@ def _conclude(
     else:
         summary, evidence, page = summarise(recording), Evidence(recording), None
         verdicts = summary.objectives
-        if saving.has_report:
-            saved, page = _write_report(evidence, summary, saved)
-        _print_summary(evidence, summary, saved.path, page, as_json=as_json, quiet=quiet)
+        with redirect_stdout(sys.stderr):  # both may repeat a model function, which may print
+            if saving.has_report:
+                saved, page = _write_report(evidence, summary, saved)
+            sentence = answer(evidence, summary).text
+        _print_summary(sentence, summary, saved.path, page, as_json=as_json, quiet=quiet)
     met = all(verdict.met for verdict in verdicts)
     _end(failure, recording.facts.status, "the recording holds", saved, met=met)
 
@@ -335,24 +412,27 @@ def _report_sent(facts: Facts, *, quiet: bool) -> None:
             say(f"note: {name}: {len(errors)} notifications delivered")
 
 
-def _aggregate(
-    chosen: Scenario, output: Output, *, as_json: bool, quiet: bool, notify: bool
-) -> None:
-    """Run a scenario without keeping events; save its aggregates and print a summary."""
-    from foundation_lab import lab
+def _aggregate(make_run: Callable[..., Any], name: str, saving: _Saving) -> None:
+    """Make a run without keeping events; save its aggregates and print a summary."""
     from foundation_lab.cli.output_files import save
     from foundation_lab.errors import SimulationFailed
     from foundation_lab.output.ownership import AGGREGATES
+    from foundation_lab.output.reservation import reserved
+    from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.reporting import summarise_aggregates
 
-    failure = None
-    try:
-        with warnings_said():
-            aggregates = lab.aggregate(chosen, progress=not quiet, notify=notify)
-    except SimulationFailed as error:
-        failure, aggregates = error, error.aggregates
-    _report_sent(aggregates.facts, quiet=quiet)
-    saved = save(aggregates.write, output, AGGREGATES)
+    as_json, quiet, failure = saving.as_json, saving.quiet, None
+    target = Path("runs") / f"{name}.json" if saving.out is None else saving.out
+    with reserved(target, AGGREGATES, force=saving.force, cli=True) as output:
+        try:
+            with warnings_said():
+                aggregates = make_run(progress=not quiet)
+        except SimulationFailed as error:
+            failure, aggregates = error, error.aggregates
+            if aggregates is None:  # a function's simulation kept its events
+                aggregates = Aggregates.of(error.recording)
+        _report_sent(aggregates.facts, quiet=quiet)
+        saved = save(aggregates.write, output, AGGREGATES)
     summary = summarise_aggregates(aggregates)
     if as_json:
         import msgspec
@@ -398,8 +478,19 @@ def run_name(scenario: Scenario) -> str:
     return f"{scenario.name}-{scenario.seed}-{digest[:8]}"
 
 
+def _function_run_name(source: FunctionSource) -> str:
+    """Return the `run_name` of a function; the hash is that of its file and its shown arguments."""
+    import hashlib
+    import inspect
+
+    digest = hashlib.sha256(ascii(source.call).encode())
+    with suppress(TypeError, OSError):  # a callable object has no file
+        digest.update(Path(inspect.getfile(inspect.unwrap(source.function))).read_bytes())
+    return f"{source.call.identifier}-{source.effective_seed}-{digest.hexdigest()[:8]}"
+
+
 def _print_summary(
-    evidence: Evidence,
+    sentence: str,
     summary: Summary,
     folder: Path | None,
     page: Path | None,
@@ -409,9 +500,6 @@ def _print_summary(
 ) -> None:
     import msgspec
 
-    from foundation_lab.reporting.answer import answer
-
-    sentence = answer(evidence, summary).text
     if as_json:
         whole = {**msgspec.to_builtins(summary), "answer": sentence}
         print_json({**whole, "recording": _text(folder), "report": _text(page)})
@@ -436,12 +524,12 @@ def _text(path: Path | None) -> str | None:
 
 
 def _refuse_what_needs_events(
-    chosen: Scenario, *, row_limit: int | None, report: bool | None
+    objectives: Sequence[Any], *, row_limit: int | None, report: bool | None
 ) -> None:
     remedy = "leave it out, or let the run keep events: --keep events"
     if row_limit is not None:
         refuse(f"--row-limit limits events, and this run keeps aggregates only; {remedy}")
     if report:
         refuse(f"--report needs events, and this run keeps aggregates only; {remedy}")
-    if any(each.from_ is not None or each.until is not None for each in chosen.objectives):
+    if any(each.from_ is not None or each.until is not None for each in objectives):
         refuse(f"the period of an objective needs events, and this run keeps none; {remedy}")

@@ -32,6 +32,7 @@ from foundation_lab.cli.app import (
     until_pipe_is_closed,
     warnings_said,
 )
+from foundation_lab.cli.models import Model, is_function, name_of, runnable, users_code
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -121,6 +122,7 @@ def sweep(
     until: Until = None,
     warm_up: WarmUp = None,
     overrides: Overrides = None,
+    model: Model = None,
     workers: Workers = None,
     scheduler: Scheduler = None,
     out: Out = None,
@@ -141,15 +143,16 @@ def sweep(
     from foundation_lab.output.ownership import VIEW
     from foundation_lab.output.reservation import reserved
 
+    given = runnable(scenario, model, overrides)
     options = execution(
         context, scenario, overrides, seed, until, workers, scheduler, out, warm_up=warm_up
     )
     output = None if page is None else context.with_resource(reserved(page, VIEW, cli=True))
-    if page is not None:
+    if page is not None and not is_function(given):  # a function decides itself what it keeps
         options["keep"] = "events"
     with reported() as problems:
         results = lab.sweep(
-            scenario,
+            given,
             {key: _values(text) for key, text in _pairs("--vary", vary).items()} or None,
             variants=variants or None,
             seeds=seeds,
@@ -192,6 +195,7 @@ def find(
     until: Until = None,
     warm_up: WarmUp = None,
     overrides: Overrides = None,
+    model: Model = None,
     workers: Workers = None,
     scheduler: Scheduler = None,
     out: Out = None,
@@ -209,12 +213,13 @@ def find(
     ((key, text),) = _pairs("the argument", [values]).items()
     if not (at_most or at_least):
         refuse("give a limit, such as --at-most p99=200ms or --at-least success=0.99")
+    given = runnable(scenario, model, overrides)
     options = execution(
         context, scenario, overrides, seed, until, workers, scheduler, out, warm_up=warm_up
     )
     with reported() as problems:
         found = lab.find(
-            scenario,
+            given,
             key,
             _values(text),
             at_most=_pairs("--at-most", at_most),
@@ -255,6 +260,7 @@ def sensitivity(
     until: Until = None,
     warm_up: WarmUp = None,
     overrides: Overrides = None,
+    model: Model = None,
     workers: Workers = None,
     scheduler: Scheduler = None,
     out: Out = None,
@@ -266,15 +272,16 @@ def sensitivity(
     from foundation_lab.cli.printing.sweep_tables import render_tables
     from foundation_lab.experiments.comparison import tables
 
-    given = _pairs("the argument", ranges)
+    texts = _pairs("the argument", ranges)
+    given = runnable(scenario, model, overrides)
     options = execution(
         context, scenario, overrides, seed, until, workers, scheduler, out, warm_up=warm_up
     )
     try:
         with reported() as problems:
             effects = lab.sensitivity(
-                scenario,
-                {key: _values(text.replace("..", ",")) for key, text in given.items()},
+                given,
+                {key: _values(text.replace("..", ",")) for key, text in texts.items()},
                 *metrics or (),
                 trajectories=trajectories,
                 retry_failed=retry_failed,
@@ -305,6 +312,7 @@ def gate(
     until: Until = None,
     warm_up: WarmUp = None,
     overrides: Overrides = None,
+    model: Model = None,
     markdown: Annotated[
         Path | None, typer.Option(metavar="FILE", help="Write a summary as Markdown.")
     ] = None,
@@ -331,12 +339,13 @@ def gate(
         for text_of, path in ((lab.Verdicts.markdown, markdown), (lab.Verdicts.junit, junit))
         if path is not None
     }
+    given = runnable(scenario, model, overrides)
     options = execution(
         context, scenario, overrides, seed, until, workers, scheduler, warm_up=warm_up
     )
     with reported():
         verdicts = lab.gate(
-            scenario,
+            given,
             seeds=seeds,
             at_most=_pairs("--at-most", at_most),
             at_least=_pairs("--at-least", at_least),
@@ -387,7 +396,7 @@ def execution(
         "warm_up": warm_up,
         "workers": workers,
         "executor": None if scheduler is None else context.with_resource(dask_client(scheduler)),
-        "out": out or Path("runs", f"{scenario.stem}-sweep"),
+        "out": out or Path("runs", f"{name_of(scenario)}-sweep"),
     }
 
 
@@ -415,10 +424,8 @@ def reported() -> Iterator[list[Problem]]:
         for category in (*codes, ModelFailed):
             warnings.simplefilter("always", category)
         warnings.showwarning = report
-        try:
+        with users_code():
             yield problems
-        except ValueError as error:
-            refuse(str(error))
 
 
 def trust_as_json(results: Results) -> dict[str, object]:

@@ -17,9 +17,11 @@ from typing import Any, NamedTuple, Self, cast
 import numpy as np
 
 from foundation_lab.errors import ModelDefect, warn
+from foundation_lab.experiments import saved
 from foundation_lab.experiments.failures import UnusableModel, warn_of_failure
 from foundation_lab.experiments.forecasts.ranges import run_with_ends
 from foundation_lab.experiments.metrics import MET, Limit, metric_named
+from foundation_lab.experiments.models.function import FunctionModel
 from foundation_lab.experiments.models.source import Runnable, source_of
 from foundation_lab.experiments.outcome import Outcome, collisions, run_once, without_requests
 from foundation_lab.experiments.results import Results, Runs
@@ -30,8 +32,9 @@ from foundation_lab.experiments.reuse.installation import packages_digest, produ
 from foundation_lab.experiments.running import forwarding
 from foundation_lab.experiments.running.pool import Job, Pool, Task
 from foundation_lab.experiments.running.shipment import Finished
-from foundation_lab.experiments.settings import INT64, Overrides, Setting, labels, printable
+from foundation_lab.experiments.settings import INT64, Masks, Overrides, Setting, labels, printable
 from foundation_lab.formatting import count_text
+from foundation_lab.output.ownership import RUNS
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import expanded, uninterrupted
 from foundation_lab.output.scratch import DiskFull
@@ -67,6 +70,8 @@ class Experiment:
         source: The model, with the changes for all runs.
         limits, metrics: Those of the results; set them before the block.
         with_ranges: Whether the runs of a learned model get ranges; set it before `add`.
+        precise: That of the results; set it within the block.
+        masks: Hides the secrets among the settings.
         results: The finished runs, after the block.
     """
 
@@ -96,6 +101,8 @@ class Experiment:
         self.limits: Sequence[Limit] = ()
         self.metrics: Sequence[str] = ()
         self.with_ranges = True
+        self.precise: bool | None = None
+        self.masks = Masks()
         self.results = Results(self.name, [])
 
         self._function = self.source.function
@@ -134,8 +141,10 @@ class Experiment:
         origin = None
         if self.out is not None:
             origin = store.Origin(product_digest(), self._packages, found.digest)
-        runs = Runs(setting, model, basis=model.basis, is_unchanged=is_unchanged)
-        self._entries[runs] = _Entry(job, labels([setting])[0], origin)
+        shown = self.masks.shown(setting)
+        secrets = {name: value for name, value in setting.items() if shown[name] is not value}
+        runs = Runs(shown, model, basis=model.basis, is_unchanged=is_unchanged, secrets=secrets)
+        self._entries[runs] = _Entry(job, labels([shown])[0], origin)
         return runs
 
     def run(self, plan: Mapping[Runs, Iterable[int]]) -> None:
@@ -168,6 +177,7 @@ class Experiment:
             self.limits,
             self.metrics,
             resumed=self._resumed,
+            precise=self.precise,
             notes=self._notes(),
         )
 
@@ -193,7 +203,7 @@ class Experiment:
             self.results = self.so_far()
             self.results.interrupted = kind is KeyboardInterrupt
             if self._store is not None and kind is None:
-                self._write_table(self._store)
+                self._write_results(self._store)
         if kind is None and self._function is not None:
             self._warn_of_same_runs()
         if kind is None:
@@ -300,6 +310,8 @@ class Experiment:
         entry = self._entries[runs]
         unchecked = [Input("unchecked", reason) for reason in entry.job.fingerprint.unchecked[:1]]
         inputs = unchecked + finished.inputs
+        if finished.outcome.error and isinstance(runs.model, FunctionModel):
+            finished.outcome.error = runs.model.source.redacted(finished.outcome.error)
         with uninterrupted():
             runs.outcomes[task.seed] = finished.outcome
             self._done += 1
@@ -320,14 +332,13 @@ class Experiment:
         if self._unchecked is not None and not is_said:
             notes.append(f"the stored runs cannot be reused, because {self._unchecked}")
         if self._store is not None and self._store.damaged and self._planned:
-            notes.append(
-                f"{count_text(self._store.damaged, 'damaged line')} of {store.RUNS} ignored"
-            )
+            notes.append(f"{count_text(self._store.damaged, 'damaged line')} of {RUNS} ignored")
         return notes
 
-    def _write_table(self, folder: store.Store) -> None:
+    def _write_results(self, folder: store.Store) -> None:
         try:
             folder.write_table(self.results.frame)
+            folder.write_results(saved.encoded(self.results))
         except DiskFull as error:
             warnings.warn(f"{error}; the runs are saved", TableNotWritten, stacklevel=1)
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from foundation_lab._own_code import is_installed_file
 from foundation_lab._tracebacks import ENGINES, down_to_original
 from foundation_lab.errors import ModelFailed
-from foundation_lab.experiments.settings import labels, noted, printable
+from foundation_lab.experiments.settings import labels, printable
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.schema import Defect
 
@@ -64,6 +64,18 @@ def line_of(error: BaseException) -> Line | None:
     return own or installed
 
 
+def own_line_of(error: BaseException) -> Line | None:
+    """Return `line_of`, if that is in one of the user's own files."""
+    line = line_of(error)
+    return None if line is None or line.file[0] == "<" or is_installed_file(line.file) else line
+
+
+def error_text(error: BaseException) -> str:
+    """Return an exception with the user's line that raised it, in place of a traceback."""
+    line = own_line_of(error)
+    return f"{type(error).__name__}: {error}" + (f" ({line})" if line else "")
+
+
 def warn_of_failure(name: str, setting: Setting, seed: int, outcome: Outcome) -> None:
     """Warn that a run failed, at the line of the user's code if that is known."""
     message = f"{name} failed with {_run_text(setting, seed)}: {_error_text(outcome)}"
@@ -106,13 +118,8 @@ def shortfall(all_runs: Sequence[Runs], consequence: str | None = None) -> str:
 
 
 def _run_text(setting: Setting, seed: int) -> str:
-    """Return the values and the seed of a run, without secrets."""
-    shown = {}
-    for name, value in setting.items():
-        text = noted(name, value)
-        is_plain = value is None or (isinstance(value, str) and text == repr(value))
-        shown[name] = value if is_plain else text
-    return f"{labels([shown])[0]} and seed {seed}" if setting else f"seed {seed}"
+    """Return the values and the seed of a run."""
+    return f"{labels([setting])[0]} and seed {seed}" if setting else f"seed {seed}"
 
 
 def _error_text(outcome: Outcome) -> str:

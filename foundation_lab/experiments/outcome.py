@@ -17,11 +17,11 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.errors import SimulationFailed
+from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.consumers import consumer_name, consumers_of, has_consumers
 from foundation_lab.experiments.failures import Line, UnusableModel, WithDefects, line_of
 from foundation_lab.experiments.load import Load, cannot_have_settled, has_not_settled, load_of
 from foundation_lab.experiments.resources import resource_figures
-from foundation_lab.experiments.settings import scalar
 from foundation_lab.output.reservation import interrupts
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sketch

@@ -7,6 +7,7 @@ import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
@@ -14,6 +15,7 @@ import polars as pl
 from foundation_lab._guesses import refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
+from foundation_lab.experiments import saved
 from foundation_lab.experiments.cautions import cautions_of
 from foundation_lab.experiments.cautions.broken import bad_news
 from foundation_lab.experiments.comparison import tables
@@ -31,11 +33,15 @@ from foundation_lab.experiments.metrics import (
     note_on_work,
     usual_metrics,
 )
+from foundation_lab.experiments.models.source import ModelFunction, function_of
 from foundation_lab.experiments.outcome import LATENCY, RESULT, RUN_COLUMNS
-from foundation_lab.experiments.settings import column, labels, printable
+from foundation_lab.experiments.reuse import store
+from foundation_lab.experiments.settings import as_text, column, labels, printable
 from foundation_lab.formatting import count_text
+from foundation_lab.output.reservation import expanded
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import FunctionCall
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -78,20 +84,27 @@ class Runs:
     """The runs of one setting.
 
     Attributes:
-        setting: Its values.
+        setting: Its values, without secrets.
         model: The model with these values.
         seeds: The seeds of the planned runs, in order.
         outcomes: The finished runs by seed.
         basis: What the model rests on, if it was learned from traces.
         is_unchanged: Whether the model is a scenario that has these values already.
+        secrets: The true values of those that `setting` hides.
     """
 
     setting: Setting
-    model: Model
+    model: Model = field(repr=False)
     seeds: list[int] = field(default_factory=list)
     outcomes: dict[int, Outcome] = field(default_factory=dict)
     basis: Basis | None = None
     is_unchanged: bool = False
+    secrets: Setting = field(default_factory=dict, repr=False)
+
+    @property
+    def call(self) -> FunctionCall | None:
+        """The name and the arguments of the model, if it is a function."""
+        return getattr(self.model, "call", None)
 
     @property
     def finished(self) -> list[Outcome]:
@@ -187,6 +200,17 @@ class Results:
     def labels(self) -> list[str]:
         """A short name for each setting."""
         return labels([each.setting for each in self.runs])
+
+    @property
+    def parameters(self) -> dict[str, Any]:
+        """The values of each varied name as a list, and the other arguments of a model function."""
+        call = self.runs[0].call if self.runs else None
+        by_text: dict[str, dict[str, Any]] = {}
+        for runs in self.runs:
+            for name, value in runs.setting.items():
+                by_text.setdefault(name, {})[as_text(value)] = value
+        varied = {name: list(values.values()) for name, values in by_text.items()}
+        return varied if call is None else call.parameters | varied
 
     @property
     def clients(self) -> list[str]:
@@ -427,7 +451,7 @@ class Results:
             if row.height != 1:
                 raise ValueError(f"the frame has {row.height} rows; give one")
             row = row.row(0, named=True)
-        position = _position("row", row, self.frame.to_dicts())
+        position = _position("row", self._as_shown(row), self.frame.to_dicts())
         place, seed, outcome = self._rows[position]
         again = self.runs[place].model.run(seed, events=True)
         if not isinstance(again, Recording):
@@ -439,6 +463,52 @@ class Results:
                 "interrupted, or the model has changed or depends on more than its seed"
             )
         return again
+
+    def save(self, folder: str | Path, *, force: bool = False) -> Path:
+        """Write the results to a folder, from which `load` opens them; return the folder.
+
+        A sweep with `out` has done that already. Only the runs of such a sweep can be reused.
+
+        Raises:
+            FileExistsError: The folder has results and `force` is not given, or it is in use.
+        """
+        target = expanded(folder)
+        if (target / store.TABLE).exists() and not force:
+            raise FileExistsError(f"{target} has results already; give force=True to replace them")
+        with store.opened(target) as opened:
+            opened.write_table(self.frame)
+            opened.write_results(saved.encoded(self))
+        return target
+
+    @staticmethod
+    def load(folder: str | Path, model: ModelFunction | None = None) -> Results:
+        """Return the results of the last experiment that ended in a folder. No code is run.
+
+        Args:
+            folder: The folder `out` of an experiment, or one that `save` wrote.
+            model: The function, or its place such as ``"model.py:shop"``. Only `recording` needs
+                it.
+
+        Raises:
+            InvalidFile: The folder has no results, or they are damaged or of a newer format.
+        """
+        found = saved.read(expanded(folder))
+        function = None if model is None else function_of(model)
+        runs = []
+        for each in found.settings:
+            known = saved.SavedModel(each.takes_seed, each.call, each.scenario, function)
+            runs.append(
+                Runs(each.setting, known, each.seeds, each.finished, each.basis, each.is_unchanged)
+            )
+        return Results(
+            found.name,
+            runs,
+            found.limits,
+            found.chosen,
+            found.interrupted,
+            precise=found.precise,
+            notes=found.notes,
+        )
 
     def __len__(self) -> int:
         return len(self._rows)
@@ -487,8 +557,21 @@ class Results:
         if baseline is None:
             unchanged = [place for place, runs in enumerate(self.runs) if runs.is_unchanged]
             baseline = unchanged[0] if unchanged and grid_of(settings) else 0
-        place = _position("baseline", baseline, settings)
+        place = _position("baseline", self._as_shown(baseline), settings)
         return comparison(self, metrics, client, baseline=place, is_report=is_report)
+
+    def _as_shown(self, wanted: int | Setting) -> int | Setting:
+        return self._masked(wanted) if isinstance(wanted, Mapping) else wanted
+
+    def _masked(self, wanted: Setting) -> Setting:
+        """Return some values of a setting, with its secrets as the tables show them."""
+        masks = {
+            name: runs.setting[name]
+            for runs in self.runs
+            for name, secret in runs.secrets.items()
+            if name in wanted and wanted[name] == secret
+        }
+        return {**wanted, **masks}
 
     def _chart(self, *metrics: str, **options: Any) -> Chart:
         """Return the chart of `plot`, which `lab.plot` draws, too."""
@@ -556,7 +639,7 @@ class Results:
     ) -> pl.DataFrame:
         confidence = require_confidence(confidence)
         settings = [runs.setting for runs in self.runs]
-        base = self.runs[_position("baseline", baseline, settings)]
+        base = self.runs[_position("baseline", self._as_shown(baseline), settings)]
         places, rows = [], []
         for metric in metrics:
             for place, runs in enumerate(self.runs):

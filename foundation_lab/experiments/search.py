@@ -141,7 +141,7 @@ class Found:
             remarks += map(printable, cautions)
         if trust is None:
             return remarks
-        subject = f"With {as_text(self.value)}" if self else "With the best value that was tried"
+        subject = f"With {self._text(self.value)}" if self else "With the best value that was tried"
         remarks.append(f"{subject}, the busiest resource is: {trust.busiest_text}.")
         if trust.collapsed:
             remarks.append(f"Collapsed: {trust.collapsed_text}.")
@@ -157,12 +157,12 @@ class Found:
             texts.append(limit.text(metric))
         limits = " and ".join(texts)
         if self:
-            answer = f"{self.name}={as_text(self.value)} is the first value"
+            answer = f"{self.name}={self._text(self.value)} is the first value"
         else:
             answer = f"No value of {self.name} was"
         parts = [f"{answer} shown to keep {limits} ({len(results)} runs)"]
         if self.too_close:
-            parts.append(f"too close to call: {', '.join(map(as_text, self.too_close))}")
+            parts.append(f"too close to call: {', '.join(map(self._text, self.too_close))}")
         if NO_VALUE in self.steps["verdict"]:
             parts.append("some runs gave no value, which counts as a miss")
         if self._has_overload:
@@ -197,6 +197,9 @@ class Found:
                 if reason and limit.allows(metric.estimate(runs).estimate):
                     return f"{label} counts as a miss, because {reason}"
         return None
+
+    def _text(self, value: Any) -> str:
+        return as_text(self.results._masked({self.name: value})[self.name])
 
     def _trust(self) -> Trust | None:
         """Return the trust in the answer, or else in the best value that was judged."""
@@ -357,7 +360,7 @@ class _Search:
                 was_left = verdict == TOO_CLOSE and at not in close
                 estimate, low, high, _ = interval
                 shown = "undecided" if was_left else verdict
-                tried_values.append(self.values[at])
+                tried_values.append(self._shown(at))
                 rows.append((limit.metric, limit.value, estimate, low, high, runs, met, shown))
         steps = pl.DataFrame(rows, schema=_STEPS, orient="row")
         judged = undecided.stop if self._has_answer() else max(self._checks, default=-1)
@@ -370,8 +373,11 @@ class _Search:
             self._has_answer(),
             self._range,
             self._runs.get(judged),
-            "" if 0 in self._checks else f"{self.name}={as_text(self.values[0])}",
+            "" if 0 in self._checks else f"{self.name}={as_text(self._shown(0))}",
         )
+
+    def _shown(self, at: int) -> Any:
+        return self.experiment.masks.shown({self.name: self.values[at]})[self.name]
 
     # -- Choosing runs -------------------------------------------------------------------------
 

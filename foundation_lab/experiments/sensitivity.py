@@ -11,8 +11,9 @@ import polars as pl
 from foundation_lab._guesses import explains_options
 from foundation_lab.errors import MissingExtra, SimulationFailed, warn
 from foundation_lab.experiments import intervals
+from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.experiment import Experiment, next_seeds
-from foundation_lab.experiments.settings import printable, require_few_enough, scalar
+from foundation_lab.experiments.settings import printable, require_few_enough
 from foundation_lab.quantities import as_seconds, whole
 
 if TYPE_CHECKING:

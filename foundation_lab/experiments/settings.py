@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import inspect
 import json
 import math
 import re
 import unicodedata
 from collections.abc import Iterable, Mapping, Sequence, Set as AbstractSet
 from datetime import timedelta
-from functools import lru_cache
 from itertools import islice, product
 from os import PathLike, fspath
 from typing import Any, Final, TypeAlias
@@ -17,8 +15,7 @@ from typing import Any, Final, TypeAlias
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.texts.field_names import is_private
-from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.experiments.arguments import noted, scalar, secrets_in
 
 Setting: TypeAlias = Mapping[str, Any]
 """Values by path in a scenario, or by argument of a function."""
@@ -44,11 +41,6 @@ MOST_RUNS: Final = 1_000_000
 INT64: Final = range(-(2**63), 2**63)
 """The whole numbers that fit into a column of a table."""
 
-_MOST_ITEMS: Final = 20
-_MOST_LEVELS: Final = 3
-_MOST_CHARACTERS: Final = 200
-"""A recording notes only the type of a larger argument, which is data rather than a setting."""
-
 _CONTROL_CATEGORIES: Final = frozenset({"Cc", "Cf", "Cs"})
 """Unicode's control characters, invisible formatting characters, and surrogates."""
 
@@ -70,7 +62,8 @@ def grid(vary: Vary) -> list[Setting]:
     settings = listed("vary", vary)
     require_few_enough(len(settings))
     if not all(isinstance(each, Mapping) for each in settings):
-        raise TypeError(f"vary={vary!r}; give names with their values, such as {{'size': [1, 2]}}")
+        shown = noted("vary", vary)
+        raise TypeError(f"vary={shown}; give names with their values, such as {{'size': [1, 2]}}")
     return [{name: scalar(value) for name, value in each.items()} for each in settings]
 
 
@@ -97,7 +90,7 @@ def listed(name: str, values: Iterable[Any]) -> list[Any]:
     """
     is_single = isinstance(values, str | Mapping) or not isinstance(values, Iterable)
     if is_single or isinstance(values, set | frozenset):
-        raise TypeError(f"{name}={values!r}; give a list of values")
+        raise TypeError(f"{name}={noted(name, values)}; give a list of values")
     given = list(islice(values, MOST_RUNS + 1))
     if len(given) > MOST_RUNS:
         raise ValueError(f"{name} has more values than the limit of {MOST_RUNS:,}; give fewer")
@@ -108,14 +101,10 @@ def listed(name: str, values: Iterable[Any]) -> list[Any]:
     for value in found:
         if isinstance(value, int | float | str | None):
             if value in seen:
-                raise ValueError(f"{name} has the value {value!r} twice; give each value once")
+                shown = noted(name, value)
+                raise ValueError(f"{name} has the value {shown} twice; give each value once")
             seen.add(value)
     return found
-
-
-def scalar(value: Any) -> Any:
-    """Return a scalar of numpy as one of Python, and any other value unchanged."""
-    return value.item() if isinstance(value, np.generic) else value
 
 
 def override_texts(overrides: Overrides) -> list[str]:
@@ -141,33 +130,35 @@ def as_text(value: Any) -> str:
     return value if isinstance(value, str) else as_yaml(value)
 
 
-def noted(name: object, value: Any, level: int = 0) -> str:
-    """Return an argument as Python text, without secrets. Of an object, only its type is shown.
+class Masks:
+    """Replaces the secrets in the settings of one experiment, and keeps different ones apart.
 
-    >>> noted("login", {"user": "ann", "password": "s3cret", "retry": [1, 2.5, object()]})
-    "{'user': 'ann', 'password': '***', 'retry': [1, 2.5, <object>]}"
+    >>> masks = Masks()
+    >>> [masks.shown({"api_key": key})["api_key"] for key in ("one", "two", "one")]
+    ['***', '*** (2)', '***']
     """
-    value = scalar(value)
-    kind = type(value)
-    if isinstance(name, str) and is_private(name):
-        return "'***'"
-    if value is None or kind in {bool, int, float}:
-        return repr(value)
-    if kind is str and len(value) <= _MOST_CHARACTERS:
-        return repr(_without_secrets(value))
-    if kind in {dict, list, tuple} and len(value) <= _MOST_ITEMS and level < _MOST_LEVELS:
-        if kind is dict:
-            items = (
-                f"{noted(None, key, level + 1)}: {noted(key, each, level + 1)}"
-                for key, each in value.items()
-            )
-            return f"{{{', '.join(items)}}}"
-        return f"[{', '.join(noted(None, each, level + 1) for each in value)}]"
-    is_code = inspect.isclass(value) or inspect.isroutine(value)
-    return str(getattr(value, "__name__", "function")) if is_code else f"<{kind.__name__}>"
 
+    def __init__(self) -> None:
+        self._numbers: dict[tuple[str, str], dict[str, int]] = {}
 
-_without_secrets = lru_cache(without_secrets)  # each run of a sweep notes the same texts
+    def shown(self, setting: Setting) -> Setting:
+        """Return a setting in which each value that holds a secret has become a text."""
+        return {name: self._shown(name, value) for name, value in setting.items()}
+
+    def _shown(self, name: str, value: Any) -> Any:
+        whole = as_text(value)
+        secrets = secrets_in(name, value) or secrets_in(None, whole)
+        if secrets:
+            text = secrets.get(whole) or noted(name, value)
+        elif isinstance(value, str):  # it may equal another URL without its password
+            text = whole
+        else:
+            return value
+        numbers = self._numbers.setdefault((name, text), {})
+        number = numbers.setdefault(repr([whole, *sorted(secrets)]), len(numbers) + 1)
+        if number > 1:
+            return f"{text} ({number})"
+        return text if secrets else value
 
 
 def printable(text: str) -> str:

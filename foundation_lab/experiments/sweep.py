@@ -112,6 +112,7 @@ def sweep(
             and the packages are unchanged. For a scenario, this check includes its tables. For a
             function, it includes your code, the variables that it uses, and the files and
             environment variables that the run read. `Results.notes` says why runs were not reused.
+            `lab.load` opens the results in the folder without the model.
         retry_failed: Whether to repeat the failed runs in `out`.
         progress: Whether to show a bar in terminals and notebooks; or a function that is called
             after each run with the numbers of finished and planned runs. Runs loaded from the
@@ -164,6 +165,7 @@ def sweep(
     settings = _settings(experiment, vary, variants=variants)
     require_few_enough(len(settings), seeds if isinstance(seeds, int) else len(seeds))
     all_runs = [experiment.add(setting) for setting in settings]
+    experiment.precise = None if precision is None else False
     with experiment:
         if isinstance(seeds, int):
             experiment.run({runs: next_seeds(runs, seeds) for runs in all_runs})
@@ -171,13 +173,10 @@ def sweep(
             experiment.run(dict.fromkeys(all_runs, seeds))
         if precision is not None:
             _add_seeds(experiment, all_runs, precision, min(max_seeds, MOST_RUNS // len(settings)))
-
-    results = experiment.results
-    if precision is not None:
-        estimates = _estimates(results)
-        are_narrow = all(_is_narrow(each, precision) for each in estimates)
-        results.precise = bool(estimates) and are_narrow
-    return results
+            estimates = _estimates(experiment.so_far())
+            are_narrow = all(_is_narrow(each, precision) for each in estimates)
+            experiment.precise = bool(estimates) and are_narrow
+    return experiment.results
 
 
 def _checked(seeds: int | Iterable[int], precision: float | None) -> int | list[int]:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING, TypeAlias, cast
 
 import msgspec
 import polars as pl
@@ -29,9 +29,11 @@ from foundation_lab.formats.selection import AskedPeriod, Selection, TimesAreDat
 from foundation_lab.formats.servers.connection import address_of, is_url
 from foundation_lab.formats.servers.period import Period
 from foundation_lab.formats.sources import File, distinct, files_of, named_by
+from foundation_lab.output.ownership import is_saved
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import whole
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.recording import opened_result
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.tables.parse_options import DateOrder, Decimal, ParseOptions, TimeUnit
 from foundation_lab.tables.table import Table
@@ -88,6 +90,7 @@ def read(
     a file. An empty file beside others is left out, with a note. A folder stands for the files in
     and below it, and a pattern such as ``"traces/*.gz"`` for those that match it; of these, files
     of an unknown format are listed as not read. A file that is given twice is read once.
+    The folder of a saved recording or sweep is opened as by `lab.load`.
 
     Names, labels, errors and notes never contain the query string or the password of a URL.
     Spans and log records keep their attributes, and those of their process such as the version and
@@ -180,6 +183,16 @@ def read(
         ...shop.log: the first call of the access log in common or combined format:
         time=02/Mar/2026:12:00:01 +0000 | request=GET /cart | status=200 | field_8=0.250. If ...
     """
+    if not more and _is_saved(path):
+        selecting = (start, end, last, metric or None, service or None, sample_rate)
+        of_values = (format, unit, unknown_outcome, client_errors, keep_fields, drop_fields)
+        of_texts = (encoding, decimal, date_order, time_unit, time_zone)
+        if any(each is not None for each in (*selecting, *of_values, *of_texts)):
+            raise InvalidFile(
+                f"{path} was saved by foundation-lab, so the options for reading files cannot act; "
+                "leave them out, and select a period with Recording.between"
+            )
+        return cast("Recording", opened_result(path))
     parsing = ParseOptions(encoding, decimal, date_order, time_unit, time_zone)
     options = Options(
         parsing,
@@ -423,6 +436,10 @@ def read_series(
 
 
 # -- Private ---------------------------------------------------------------------------------------
+
+
+def _is_saved(source: Source) -> bool:
+    return isinstance(source, str | Path) and not is_url(source) and is_saved(expanded(source))
 
 
 def _read(

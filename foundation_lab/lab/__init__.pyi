@@ -13,6 +13,7 @@ from foundation_lab.experiments.sweep import sweep as sweep
 from foundation_lab.formats import read as read
 from foundation_lab.lab.checking import check as check
 from foundation_lab.lab.learning import learn as learn
+from foundation_lab.lab.loading import load as load
 from foundation_lab.lab.models import record as record
 from foundation_lab.lab.presenting import plot as plot, report as report
 from foundation_lab.lab.reading import (

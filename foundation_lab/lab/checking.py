@@ -10,6 +10,7 @@ from typing import Any
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.forecasts.checked import FIGURES, Checked, Period
+from foundation_lab.experiments.models.files import reference_in
 from foundation_lab.experiments.models.scenario import ScenarioSource
 from foundation_lab.experiments.results import Results
 from foundation_lab.experiments.settings import Overrides
@@ -69,6 +70,8 @@ def check(
         >>> checked.frame.filter(metric="p95")["verdict"].item()
         'holds'
     """
+    if callable(model) or reference_in(model):
+        raise ValueError("a function was not learned from traces; give the file that learn wrote")
     source = ScenarioSource(model, overrides)
     scenario = source.baseline
     if source.model({}).basis is None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from os import PathLike
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -18,11 +17,17 @@ from foundation_lab.alerting import (
 from foundation_lab.alerting.on_series.rules import alert_rules
 from foundation_lab.alerting.promql import PROMETHEUS
 from foundation_lab.errors import warn
-from foundation_lab.experiments.models.source import repeatable, warn_of_edits
+from foundation_lab.experiments.models.source import (
+    ModelFunction,
+    function_of,
+    repeatable,
+    warn_of_edits,
+)
+from foundation_lab.experiments.models.stored import source_of_run
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.difference import Difference, first_difference, note_on
 from foundation_lab.recording.overview import cells
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.recording.replay import Player
 from foundation_lab.scenario.alerts import notifications
 from foundation_lab.scenario.alerts.alert_rules import recorded_rules, sample_interval
@@ -83,17 +88,24 @@ class Reproduction(msgspec.Struct, frozen=True):
 
 
 @explains_keywords
-def reproduce(recording: Recording | str | Path) -> Reproduction:
+def reproduce(
+    recording: Recording | str | Path, model: ModelFunction | None = None
+) -> Reproduction:
     """Run the model of a recording, or of its folder, again and compare the recordings.
 
     In-memory notifiers with the same names replace the original ones, so a notification that a
     notifier refused in the original run is now accepted. See `first_difference` for what is
     compared.
 
+    Args:
+        recording: The recording, or its folder.
+        model: The function that made a saved recording, or its place such as ``"model.py:shop"``.
+            It gets the recorded arguments, seed and end.
+
     Raises:
         InvalidRecording: The recording holds a scenario that this version cannot use, or its model
             is not known: it was imported from files, made from a `Simulation`, or made by a
-            function and then saved.
+            function and then saved, and `model` is missing.
 
     Examples:
         >>> from foundation_lab import lab
@@ -101,9 +113,12 @@ def reproduce(recording: Recording | str | Path) -> Reproduction:
         True
     """
     recording = _loaded(recording)
-    model = repeatable(recording)
-    warn_of_edits(model)
-    fresh = model.repeat()
+    if model is None:
+        known = repeatable(recording)
+        warn_of_edits(known)
+        fresh = known.repeat()
+    else:
+        fresh = source_of_run(recording.facts, function_of(model), {}).repeat()
     difference = first_difference(recording, fresh)
     if recording.facts.status != "complete" and difference is not None and difference.left is None:
         difference = None  # the new run went further
@@ -170,8 +185,7 @@ replay = feed_events
 
 
 def _loaded(recording: Recording | str | Path) -> Recording:
-    if isinstance(recording, str | PathLike):
-        return Recording.load(recording)
+    recording = opened(recording)
     if not isinstance(recording, Recording):
         message = f"give a recording or its folder, not a {type(recording).__name__}"
         raise TypeError(f"{message}; lab.run returns a recording")

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from datetime import timedelta
 
     from foundation_lab.alerting import Notifier, Recipients
-    from foundation_lab.experiments.models.source import Runnable
+    from foundation_lab.experiments.models.source import ModelFunction, Runnable
     from foundation_lab.experiments.settings import Overrides
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 @explains_keywords
 def run(
     scenario: Runnable | Simulation,
+    model: ModelFunction | None = None,
     *,
     variant: str | None = None,
     overrides: Overrides = (),
@@ -50,7 +51,7 @@ def run(
 
     A recording stands for the function or scenario that made it, with the same seed, values and
     length. Without changes, the run repeats; the changes of successive replays add up. A saved
-    recording notes only the name and the arguments of a function, and cannot run it. A replay warns
+    recording holds only the name and the arguments of a function, and needs `model`. A replay warns
     if a variable or a helper that the function uses has been edited since its run.
 
     At the end, the alerts of the model's watches are sent. Tasks that died of a bug, violated
@@ -65,9 +66,10 @@ def run(
     it gets more load although its traces look like those of users who wait for responses.
 
     Args:
-        scenario: A model function; a `Simulation`; a scenario, the path of its YAML file or the
-            name of a bundled one; a recording, or its folder; the result of `learn`; or the path of
-            a script that ends in ``.py``.
+        scenario: A model function, or its place such as ``"model.py:shop"``; a `Simulation`; a
+            scenario, the path of its YAML file or the name of a bundled one; a recording, or its
+            folder; the result of `learn`; or the path of a script that ends in ``.py``.
+        model: The function that made a saved recording, as for `load`.
         variant: The name of a variant in the file. Without it, the baseline runs.
         overrides: Arguments of the function or changes to the scenario, such as
             ``{"services.db.concurrency": 8}``, or as one or more texts such as
@@ -107,11 +109,16 @@ def run(
         >>> lab.run(first).digest == first.digest
         True
     """
+    if model is not None:
+        from foundation_lab.experiments.models.source import with_function
+
+        scenario = with_function(scenario, model, overrides)
     if isinstance(scenario, str | Path) and str(scenario).endswith(".py"):
         from foundation_lab.lab.models import script_recording
 
         _refuse_options(
-            "a scenario; a script sets this itself",
+            "a scenario; a script sets this itself. To run a model function, name it, as in "
+            f"{scenario}:shop",
             variant=variant,
             overrides=overrides or None,
             until=until,

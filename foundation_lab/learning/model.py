@@ -48,11 +48,11 @@ from foundation_lab.learning.readable.correlation import CALIBRATED, apply_corre
 from foundation_lab.learning.readable.steps import Own
 from foundation_lab.learning.scenario_text import HEADER, INDENT, scenario_text
 from foundation_lab.learning.system import USERS, System
-from foundation_lab.output.ownership import MANIFEST, Kind
+from foundation_lab.output.ownership import Kind, is_saved
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.quantities import many
 from foundation_lab.recording.calls import imported_calls
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.recording.traces.requests import MAX_SPANS, requests_in, table_of, valid_name
 from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.documents.yaml_text import MAX_DEPTH
@@ -257,8 +257,7 @@ class Model:
         if users is not None:
             users = many("users", users, 1)
         if not isinstance(recording, Recording):
-            is_saved = (expanded(recording) / MANIFEST).exists()
-            recording = Recording.load(recording) if is_saved else read(recording)
+            recording = opened(recording) if is_saved(expanded(recording)) else read(recording)
         if sample_rate is None:
             sample_rate = recording.facts.sample_rate or 1.0
         self.name = valid_name(recording.facts.name, set())

@@ -14,6 +14,8 @@ import msgspec
 
 from foundation_lab.telemetry import catalogue
 
+RUNS: Final = "runs.jsonl"
+EXPERIMENT_MARK: Final = "foundation-lab experiment"
 MANIFEST: Final = "manifest.json"
 REPORT_NAME: Final = "report.html"
 EXPORT_SUFFIXES: Final = (".parquet", ".csv", ".ndjson", ".json", ".jsonl", ".xlsx")
@@ -43,6 +45,19 @@ class Kind(NamedTuple):
     noun: str
     objection: Callable[[Path], str | None]
     by_force: bool = True
+
+
+def is_saved(folder: Path) -> bool:
+    """Return whether a folder holds a recording or an experiment."""
+    return (folder / MANIFEST).is_file() or is_experiment(folder)
+
+
+def is_experiment(folder: Path) -> bool:
+    """Return whether a sweep or another experiment has written to a folder."""
+    if not (folder / RUNS).is_file():
+        return False
+    with (folder / RUNS).open("rb") as file:
+        return EXPERIMENT_MARK.encode() in file.readline(SEARCHED_BYTES)
 
 
 def files_to_keep(folder: Path) -> list[Path]:

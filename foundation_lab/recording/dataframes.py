@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import sys
 from datetime import datetime, timedelta
+from os import PathLike
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
@@ -96,7 +97,10 @@ def to_polars(frame: Any) -> pl.DataFrame:
     if isinstance(frame, pl.Series):
         return frame.to_frame(series_name(frame))
     if not is_pandas(frame):
-        raise TypeError(f"{type(frame).__name__} is not a frame; give one of polars or pandas")
+        hint = ", or open a path with lab.read" if isinstance(frame, str | PathLike) else ""
+        raise TypeError(
+            f"{type(frame).__name__} is not a frame; give one of polars or pandas{hint}"
+        )
     table = _as_table(frame)
     columns = {name: table.index.get_level_values(level) for level, name in _levels(table)}
     for label, values in table.items():

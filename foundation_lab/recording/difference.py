@@ -101,6 +101,14 @@ def _first_difference(left: Recording, right: Recording, tolerance: float) -> Di
     return Difference((a or b)["sequence"], first, second, tuple(differing))
 
 
+def is_repeat(recorded: Recording, fresh: Recording) -> bool:
+    """Return whether a new run has all events of a recorded one, apart from rounding."""
+    if recorded.digest == fresh.digest:
+        return True
+    difference = _first_difference(recorded, fresh, _ROUNDING)
+    return difference is None or (difference.left is None and recorded.facts.status != "complete")
+
+
 def note_on(recorded: Recording, fresh: Recording, difference: Difference | None) -> str | None:
     """Return what rounding and versions mean for the comparison of a run with its repetition."""
     of_versions = version_note(recorded, fresh, difference)

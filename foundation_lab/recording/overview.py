@@ -56,13 +56,14 @@ def warn_of_sample(rate: float | None) -> None:
 
 
 def understood(facts: Facts, most: int = 10) -> list[str]:
-    """Return the first parts of imported files that were not read, then the notes on the rest."""
+    """Return the call that made a run, the first parts of files that were not read, and notes."""
     unread = facts.unread
     if len(unread) > most:
         unread = (*unread[: most - 2], "... (facts.unread and the report list more)", unread[-1])
+    call = [] if facts.function is None else [f"made by {facts.function}"]
     return [
         "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)
-        for text in (*(f"not read: {part}" for part in unread), *facts.notes)
+        for text in (*call, *(f"not read: {part}" for part in unread), *facts.notes)
     ]
 
 

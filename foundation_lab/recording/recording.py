@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import math
 from functools import cached_property, lru_cache
-from typing import TYPE_CHECKING, Any, overload
+from os import PathLike, fspath
+from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 import polars as pl
 
-from foundation_lab._guesses import unknown_attribute
+from foundation_lab import _saved_sweeps
+from foundation_lab._guesses import explains_keywords, unknown_attribute
 from foundation_lab.clock import Clock
 from foundation_lab.errors import InvalidRecording, UnknownName
-from foundation_lab.output.ownership import RECORDING
+from foundation_lab.output.ownership import RECORDING, is_experiment
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording import dataframes, overview
 from foundation_lab.recording.absent_events import NoRows, absent_columns, warn_if_misnamed
@@ -60,6 +62,8 @@ if TYPE_CHECKING:
 
     Stored = Mapping[str | None, Iterator[pl.DataFrame]]
     """The batches of each table by event name, and those of the spine under ``None``."""
+
+_Subject = TypeVar("_Subject")
 
 
 class Recording:
@@ -612,6 +616,16 @@ class Recording:
         return Clock.of(self.facts.start, self.horizon[1])
 
     @property
+    def parameters(self) -> dict[str, Any]:
+        """The values that made the run, defaults included, by the names that `overrides` takes.
+
+        They are the arguments of a model function without its seed, or the values of a scenario by
+        their paths. A secret or an object among the arguments appears as a text, such as ``***``.
+        An import, and a simulation that was built by hand, have none.
+        """
+        return self.facts.parameters
+
+    @property
     def versions(self) -> dict[str, str]:
         """The versions of Python and of the packages that the run used."""
         return versions() if self._versions is None else self._versions
@@ -641,6 +655,7 @@ class Recording:
             return write_folder(self, output)
 
     @staticmethod
+    @explains_keywords
     def load(folder: str | Path) -> Recording:
         """Return the recording in a folder that `save` wrote; rows are read on demand.
 
@@ -659,7 +674,7 @@ class Recording:
     # -- Display -------------------------------------------------------------------------------
 
     def describe(self) -> str:
-        """Return what was understood of imported files, and what was left out; `print` shows it."""
+        """Return a run's arguments, or what was understood of imported files; `print` shows it."""
         return "\n".join((repr(self), *overview.understood(self.facts)))
 
     if not TYPE_CHECKING:  # a type checker would then accept any attribute
@@ -783,6 +798,18 @@ class _Holder:
 @lru_cache
 def _without_rows(*columns: tuple[str, pl.DataType]) -> pl.DataFrame:
     return pl.Schema(columns).to_frame()
+
+
+def opened(given: _Subject | str | PathLike[str]) -> _Subject | Recording:
+    """Return the recording in a folder, and anything but a path unchanged."""
+    return Recording.load(fspath(given)) if isinstance(given, str | PathLike) else given
+
+
+def opened_result(given: Any) -> Any:
+    """Return the recording or the sweep in a folder, and anything but a path unchanged."""
+    if isinstance(given, str | PathLike) and is_experiment(expanded(fspath(given))):
+        return _saved_sweeps.load(given)
+    return opened(given)
 
 
 def _one(frames: list[pl.LazyFrame]) -> pl.LazyFrame:

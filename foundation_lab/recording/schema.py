@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import ast
+from contextlib import suppress
+from copy import deepcopy
 from typing import Any, Final
 
 import msgspec
@@ -62,21 +65,60 @@ class SentNotification(msgspec.Struct, frozen=True):
     error: str | None = None
 
 
+LONGEST_LITERAL: Final = 10_000
+"""The most characters of a stored argument: enough for a load profile, and safe to parse."""
+
+
 class FunctionCall(msgspec.Struct, frozen=True):
     """The call of a model function that made a run. It is a note, and is never executed.
 
     Attributes:
         name: The name of the function.
-        arguments: The arguments that it was given, as Python text without secrets. An object
-            appears as its type, such as ``<Config>``.
+        arguments: All its arguments but the seed, as Python text without secrets. Most objects
+            appear as their type, such as ``<Client>``. Version 0.4.0 left out the defaults.
         seed: The seed that was asked for, if any.
         until: The end that was asked for, if any.
+        defaults: The names of the arguments that had their default values.
+        literals: The arguments that can be restored, as Python literals; ``None`` in recordings
+            of version 0.4.0.
+        default_seed: The seed that the function had, if none was asked for.
     """
 
     name: str
     arguments: dict[str, str] = {}
     seed: int | None = None
     until: float | None = None
+    defaults: tuple[str, ...] = ()
+    literals: dict[str, str] | None = None
+    default_seed: int | None = None
+
+    @property
+    def values(self) -> dict[str, Any]:
+        """The arguments that can be restored. They are parsed as data, which runs no code."""
+        literals = self.literals
+        if literals is None:
+            literals = {name: text for name, text in self.arguments.items() if "***" not in text}
+        values = {}
+        for name, text in literals.items():
+            with suppress(ValueError, TypeError, SyntaxError, RecursionError, MemoryError):
+                if len(text) <= LONGEST_LITERAL:
+                    values[name] = ast.literal_eval(text)
+        return values
+
+    @property
+    def parameters(self) -> dict[str, Any]:
+        """All arguments: their `values` where these are known, and otherwise their texts."""
+        return {name: text.strip("'") for name, text in self.arguments.items()} | self.values
+
+    @property
+    def identifier(self) -> str:
+        """The name of the function for a line of code; a lambda has none of its own."""
+        return self.name if self.name.isidentifier() else "your_function"
+
+    def __str__(self) -> str:
+        arguments = [f"{name}={text}" for name, text in self.arguments.items()]
+        note = "; its defaults were not recorded" if self.literals is None else ""
+        return f"{self.name}({', '.join(arguments)}){note}"
 
 
 class Defect(msgspec.Struct, frozen=True):
@@ -157,6 +199,11 @@ class Facts(msgspec.Struct, frozen=True):
     capacities: dict[str, dict[str, int]] = {}
 
     @property
+    def parameters(self) -> dict[str, Any]:
+        """The values that made the run; see `Recording.parameters`."""
+        return _by_path(self.scenario or {}) if self.function is None else self.function.parameters
+
+    @property
     def doubts(self) -> tuple[str, ...]:
         """The `notes` on imported calls that contradict each other."""
         return tuple(note for note in self.notes if note.startswith(DOES_NOT_FIT))
@@ -170,6 +217,17 @@ class Facts(msgspec.Struct, frozen=True):
     def events_revision(self) -> int:
         """The `REVISION` of the events, also of recordings that do not state it."""
         return max(self.revision, int(self.exact_parents))
+
+
+def _by_path(section: dict[str, Any], prefix: str = "") -> dict[str, Any]:
+    """Return the values that a scenario sets, by paths such as ``services.db.concurrency``."""
+    values = {}
+    for key, value in section.items():
+        if isinstance(value, dict):
+            values |= _by_path(value, f"{prefix}{key}.")
+        elif value not in (None, []):
+            values[prefix + key] = deepcopy(value)
+    return values
 
 
 class TableFacts(msgspec.Struct, frozen=True):

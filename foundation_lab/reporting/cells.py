@@ -165,7 +165,8 @@ def summary_cell(summary: Summary) -> str:
     shown = with_known_outcomes(tables(summary), summary)
     folded = [_folded(_safe(table.title), _table(table, None)) for table in shown]
     figures = _figures(summary.requests, has_outcomes=has_outcomes(summary))
-    parts = [_paragraph(f"Summary of {summary.run.name}"), figures, *folded]
+    made_by = f", made by {summary.run.call}" if summary.run.call else ""
+    parts = [_paragraph(f"Summary of {summary.run.name}{made_by}"), figures, *folded]
     return f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
 
 
@@ -180,6 +181,7 @@ def _headline(recording: Recording) -> str:
         is_model = is_simpy_model(recording.counts)
         length = length_text(facts.until - facts.since, is_simpy_model=is_model)
         about = [f"seed {facts.seed}", length, facts.status]
+        about += [] if facts.function is None else [str(facts.function)]
     return f"<div><b>{_safe(facts.name)}</b> · {' · '.join(map(_safe, about))}</div>"
 
 

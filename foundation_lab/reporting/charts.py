@@ -22,6 +22,7 @@ from functools import wraps
 from typing import Any
 
 from foundation_lab._guesses import refuse_unknown_keywords
+from foundation_lab.recording.recording import opened_result
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.figures.figure import as_figure
 from foundation_lab.reporting.of_recordings import (
@@ -61,6 +62,7 @@ __all__ = [
 @wraps(plots.plot)
 def _any_plot(result: Any, *arguments: Any, **options: Any) -> Chart:
     """Let the results of a sweep, which this package cannot import, draw themselves."""
+    result = opened_result(result)
     if hasattr(type(result), "shortfall"):
         chart: Chart = result._chart(*arguments, **options)
         return chart

@@ -28,7 +28,7 @@ import polars as pl
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.output.ownership import export_of, mark_unchanged
 from foundation_lab.output.reservation import reserved
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.recording.storage.batches import written
 from foundation_lab.reporting.tables import Table, tables
 from foundation_lab.reporting.workbook import workbook
@@ -47,7 +47,7 @@ Source: OWASP, "CSV Injection"."""
 
 @explains_keywords
 def export(
-    recording: Recording,
+    recording: Recording | str | Path,
     folder: str | Path,
     format: Format,  # noqa: A002  (the name that users expect)
     *,
@@ -85,6 +85,7 @@ def export(
         ...     (written / "events.csv").is_file()
         True
     """
+    recording = opened(recording)
     if format not in FORMATS:
         raise ValueError(f"format={format!r} is unknown; choose one of {', '.join(FORMATS)}")
     if start is not None and format != "otlp":

@@ -1,7 +1,7 @@
 """The report: a recording as one self-contained HTML page.
 
 The same recording always gives the same bytes, also after saving and loading, except that a stored
-run of a model function cannot be repeated to measure its faults. The first screen has the answer,
+run of a model function needs that function to measure its faults. The first screen has the answer,
 the key figures and one picture. Findings, tables and views follow, and an appendix is folded. The
 page embeds the summary as JSON.
 """
@@ -26,7 +26,7 @@ from foundation_lab.output.pages import write_page
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.overview import sample_text
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording, opened_result
 from foundation_lab.recording.texts.shown import HIDDEN
 from foundation_lab.recording.work.kinds import (
     MESSAGES,
@@ -100,7 +100,7 @@ class Sweep(Protocol):
 
 @explains_keywords
 def write_report(
-    recording: Recording | Sweep | Changes | View,
+    recording: Recording | Sweep | Changes | View | str | Path,
     path: str | Path,
     *,
     sections: object = (),
@@ -154,7 +154,8 @@ def write_report(
     significant and at least 0.5, unless one of the two services calls the other.
 
     Args:
-        recording: The subject: a recording, the results of a sweep, a comparison or a view.
+        recording: The subject: a recording, the results of a sweep, a comparison or a view; or
+            the folder of a recording or a sweep.
         path: The file to write, such as ``report.html``; ``~`` is the home folder.
         sections: Your own content, which follows the first screen and the findings: a list of
             whatever a notebook shows, or a dict of such content by heading. Text is Markdown, in
@@ -194,6 +195,7 @@ def write_report(
     from foundation_lab.reporting.documents.sections import Sections
     from foundation_lab.reporting.views.view import workbook_of
 
+    recording = opened_result(recording)
     own = Sections(sections)
     options: dict[str, Any] = {"title": title, "summary": summary, "evidence": evidence}
     for_page: dict[str, Any] = {"command": command, "wall_clock": wall_clock, "metrics": metrics}
@@ -278,6 +280,7 @@ def render(
         most_rows=MAX_ROWS,
         first_rows=_FIRST_ROWS,
         command="foundation-lab reproduce RECORDING" if command is None else command,
+        function=facts.function,
         placeholder=command is None,
         files=facts.files,
         unread=_unquoted(facts.unread),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import cache
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, get_args
 
 import msgspec
@@ -12,6 +13,7 @@ import polars as pl
 from foundation_lab.formatting import length_text
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.overview import cells, understood
+from foundation_lab.recording.recording import opened
 from foundation_lab.recording.sessions.table import (
     NO_PROTOCOL,
     TOO_LATE,
@@ -183,7 +185,7 @@ class Summary(msgspec.Struct, frozen=True):
         return str(cells().summary_cell(self))
 
 
-def summarise(recording: Recording) -> Summary:
+def summarise(recording: Recording | str | Path) -> Summary:
     """Return the summary of a complete, partial or empty recording.
 
     It consists of frozen msgspec structs, which ``msgspec.json.encode`` converts to JSON. Times and
@@ -196,6 +198,7 @@ def summarise(recording: Recording) -> Summary:
         >>> summary.requests.started, summary.breakers[0].name
         (57, 'payments')
     """
+    recording = opened(recording)
     tally = Tally(recording)
     kinds: dict[str, Any] = {
         name: summaries(cls, recording, tally) for name, cls in service_kinds().items()
@@ -252,6 +255,7 @@ def run_of(source: Recording | Aggregates, begin: float, end: float) -> Run:
         is_simpy_model=events.simpy.is_simpy_model(source.counts),
         warm_up=facts.warm_up,
         defects=tuple(each.text for each in facts.defects),
+        call=None if facts.function is None else str(facts.function),
     )
 
 
@@ -304,6 +308,7 @@ class Run(msgspec.Struct, frozen=True):
         is_simpy_model: Whether times are in the unknown unit of a SimPy model, and not seconds.
         warm_up: The time from which the figures of a SimPy model count, if one was set.
         defects: The bugs and violated rules that were found at its end, as sentences.
+        call: The model function with all its arguments, such as ``shop(tills=3)``, if one made it.
     """
 
     name: str
@@ -319,6 +324,7 @@ class Run(msgspec.Struct, frozen=True):
     is_simpy_model: bool = False
     warm_up: float | None = None
     defects: tuple[str, ...] = ()
+    call: str | None = None
 
     @property
     def length(self) -> str:

@@ -11,8 +11,8 @@ import simpy
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
 from foundation_lab.errors import EventsNotKept, InvalidRecording, SimulationFailed
+from foundation_lab.experiments.arguments import noted
 from foundation_lab.experiments.experiment import SameRuns
-from foundation_lab.experiments.settings import noted
 from foundation_lab.recording.origin import model_of
 from tests.experiments.models import sweep_here
 
@@ -246,13 +246,13 @@ def test_saved_recording_notes_the_call_without_secrets_and_never_runs_it(tmp_pa
     folder = run.save(tmp_path / "run")
     assert "hunter2" not in (folder / "manifest.json").read_text()
     for verb in (lab.run, lab.reproduce, sweep_here):
-        with pytest.raises(InvalidRecording, match=r"lab.run\(shop, until=3.0, .*'concurrency': 2"):
+        with pytest.raises(InvalidRecording, match="model=shop"):
             verb(folder)
 
 
 def test_pickled_recording_leaves_its_function_behind():
     run = pickle.loads(pickle.dumps(lab.run(lambda: library(), until=1)))  # noqa: PLW0108
-    with pytest.raises(InvalidRecording, match=r"lab\.run\(your_function"):
+    with pytest.raises(InvalidRecording, match="model=your_function"):
         lab.run(run)
 
 
@@ -392,15 +392,6 @@ def test_prepared_repeat_does_not_claim_to_be_its_model(model, until):
     assert model_of(made.repeat(lambda sim: None)) is None
 
 
-def test_stored_call_names_only_the_options_that_it_had():
-    def advice(**options):
-        with pytest.raises(InvalidRecording) as raised:
-            lab.run(pickle.loads(pickle.dumps(lab.run(finished, **options))))
-        return str(raised.value).partition(" call ")[2].partition(";")[0]
-
-    assert (advice(), advice(seed=2)) == ("lab.run(finished)", "lab.run(finished, seed=2)")
-
-
 @pytest.mark.parametrize(
     ("value", "text"),
     [
@@ -410,7 +401,7 @@ def test_stored_call_names_only_the_options_that_it_had():
         ("a" * 201, "<str>"),
         ([[[1, [2]]]], "[[[1, <list>]]]"),
         ({"a": {"b": {"c": {}}}}, "{'a': {'b': {'c': <dict>}}}"),
-        ({(((1,),),): None}, "{[[<tuple>]]: None}"),
+        ({(((1,),),): None}, "{((<tuple>,),): None}"),
         (library, "library"),
         (Simulation, "Simulation"),
     ],

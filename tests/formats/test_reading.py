@@ -49,7 +49,7 @@ def test_folder_is_refused_with_what_to_give_instead(tmp_path):
         formats.read(tmp_path)
     saved = Simulation().recording.save(tmp_path / "run")
     with pytest.raises(IsADirectoryError, match=r"is a recording; open it with Recording\.load"):
-        formats.read(saved)
+        formats.read(saved, saved)
 
 
 @pytest.mark.parametrize(

@@ -21,7 +21,7 @@ from foundation_lab.analytics.changes.settings import replay_of
 from foundation_lab.analytics.changes.sides import AFTER, BEFORE, NAMES, Sides, sides_of
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.formatting import share_text
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording, opened
 
 MEASURES: Final[tuple[Measure, ...]] = get_args(Measure)
 
@@ -100,6 +100,7 @@ def what_changed(
         >>> print(what_changed(before, after).findings[0])
         route = /pay: latency ×3 (3 to 3), median 300 ms instead of 100 ms in 100 requests.
     """
+    before, after = opened(before), opened(after)
     wanted = _measures(measures)
     confidence = require_confidence(confidence)
     if _is_whole_run(before) and _is_whole_run(after):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 from itertools import zip_longest
+from pathlib import Path
 from typing import Final
 
 import polars as pl
@@ -46,7 +47,7 @@ from foundation_lab.analytics.series.windows import red_metrics
 from foundation_lab.clock import Clock, Moment
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.overview import sample_text
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.recording.strays import strays_of
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.traces.attributes import with_routes
@@ -89,7 +90,7 @@ _EVENTS: Final = {
 
 @explains_keywords
 def investigate(
-    recording: Calls,
+    recording: Calls | str | Path,
     *,
     at: Moment | None = None,
     start: Moment | None = None,
@@ -170,7 +171,7 @@ def investigate(
         >>> found.status, found.service, found.evidence
         ('changed', 'search', 'strong')
     """
-    recording = as_recording(recording)
+    recording = as_recording(opened(recording))
     strays = strays_of(recording) if start is None and end is None else None
     usual = recording
     if strays and not is_large(recording):  # the `Survey` leaves them out itself

@@ -76,6 +76,8 @@ def _headline(summary: Summary | AggregateSummary) -> Text:
         f" · seed {run.seed} · {run.length} · {run.events:,} events · ",
         (run.status, "green" if run.status == "complete" else "yellow"),
     )
+    if run.call is not None:
+        text.append(f"\nmade by {run.call}")
     if run.error is not None:
         text.append(f"\n{run.error}", "red")
     if not isinstance(summary, Summary):  # a run with events says this in its answer

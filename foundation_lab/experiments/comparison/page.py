@@ -124,6 +124,9 @@ def comparison(
         parts.append(_rows(results, columns, headings, charts))
         height += _SENTENCE_HEIGHT * len(columns) + _ROW_HEIGHT * len(results.runs)
     parts.append(f'<p class="soft">{_method(results, has_rows=has_rows)}</p>')
+    if fixed := _fixed_arguments(results):
+        parts.append(f'<p class="soft">All runs have {safe(fixed, len(fixed))}.</p>')
+        height += _SENTENCE_HEIGHT
 
     summary = results.summary(*(tabulated or names))
     tables = [table_of(summary, "settings"), table_of(results.frame, "runs")]
@@ -163,6 +166,15 @@ def _rows(results: Results, columns: list[Judged], headings: list[str], charts: 
 
 
 # -- Text ------------------------------------------------------------------------------------------
+
+
+def _fixed_arguments(results: Results) -> str:
+    """Return the arguments of a model function that no setting changes."""
+    call = results.runs[0].call
+    if call is None:
+        return ""
+    names = {name for runs in results.runs for name in runs.setting}
+    return ", ".join(f"{name}={text}" for name, text in call.arguments.items() if name not in names)
 
 
 def _heading(column: Judged, client: str | None, horizons: set[float], consumers: list[str]) -> str:
@@ -276,7 +288,7 @@ def _trust_cell(trust: Trust) -> str:
 
 
 def _scenario(runs: Runs) -> Any:
-    return json.loads(getattr(runs.model, "json", "{}"))
+    return json.loads(getattr(runs.model, "json", None) or "{}")
 
 
 def _changes(old: Row, new: Row) -> Iterator[str]:

@@ -11,25 +11,25 @@ import math
 from contextlib import suppress
 from copy import copy, deepcopy
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, NoReturn
 
 import msgspec
 import simpy
 
 from foundation_lab.errors import EventsNotKept, SimulationFailed
+from foundation_lab.experiments.arguments import literal, noted, redacted, scalar
 from foundation_lab.experiments.failures import UnusableModel, WithDefects
 from foundation_lab.experiments.layout import Layout
 from foundation_lab.experiments.models import dates, parameters
 from foundation_lab.experiments.models.edits import Definition, has_recordings
 from foundation_lab.experiments.reuse.fingerprint import package_of
 from foundation_lab.experiments.running.seeding import seeded
-from foundation_lab.experiments.settings import noted, scalar
 from foundation_lab.instants import after, passed, reached
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.origin import made_by
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import FunctionCall
+from foundation_lab.recording.schema import Facts, FunctionCall
 from foundation_lab.simulation.completion import complete
 from foundation_lab.simulation.ending.ending import as_defects
 from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling
@@ -58,6 +58,7 @@ class FunctionSource:
         obstacle: Why that run's simulation could not have been changed before it ran.
         cut_short_at: The time at which that run failed or was interrupted.
         definition: The code and the values that the function had in that run.
+        earlier_edits: What had changed already when a stored run got its function back.
     """
 
     function: Callable[..., Any]
@@ -68,6 +69,7 @@ class FunctionSource:
     obstacle: str | None = None
     cut_short_at: float | None = None
     definition: Definition | None = None
+    earlier_edits: tuple[str, ...] = ()
 
     sweep = None
 
@@ -75,6 +77,31 @@ class FunctionSource:
     def name(self) -> str:
         """The name of the function."""
         return parameters.name_of(self.function)
+
+    @cached_property
+    def call(self) -> FunctionCall:
+        """The note that a recording keeps. It is taken before a run, which may change a default."""
+        bound = self.function.keywords if isinstance(self.function, partial) else {}
+        given = {**bound, **self.arguments}
+        values = parameters.defaults_of(self.function) | given
+        if seed := parameters.seed_parameter(self.function, self.passing):
+            values.pop(seed.name, None)
+        if self.until is not None and self._takes_until:
+            values.pop("until", None)
+        has_default_seed = self.seed is None and seed is not None and type(seed.default) is int
+        return FunctionCall(
+            self.name,
+            {name: noted(name, value) for name, value in values.items()},
+            self.seed,
+            self.until,
+            defaults=tuple(name for name in values if name not in given),
+            literals={name: text for name in values if (text := literal(name, values[name]))},
+            default_seed=self.effective_seed if has_default_seed else None,
+        )
+
+    def redacted(self, message: str) -> str:
+        """Return the message of an error without the secrets among the arguments."""
+        return redacted(message, {**parameters.defaults_of(self.function), **self.arguments})
 
     def changed(
         self, overrides: Overrides, until: float | None, seed: int | None, keep: Keep | None
@@ -90,6 +117,7 @@ class FunctionSource:
             seed=overridden_seed if seed is None else scalar(seed),
             until=self.until if until is None else until,
             definition=None,
+            earlier_edits=(),
         )
 
     def variants(self) -> NoReturn:
@@ -110,7 +138,7 @@ class FunctionSource:
             TypeError: It does not accept them.
         """
         is_bare = self.until is None and self.seed is None and not self.arguments
-        checked = replace(self, arguments={**self.arguments, **setting})._checked(guesses=is_bare)
+        checked = replace(self, arguments={**self.arguments, **setting}).checked(guesses=is_bare)
         return FunctionModel(checked, first_seed=0 if self.seed is None else self.seed)
 
     def is_unchanged(self, model: object) -> bool:  # noqa: ARG002  (part of `Source`)
@@ -131,28 +159,18 @@ class FunctionSource:
             if value:
                 message = f"{name}={value!r} is an option for a scenario; set this in {self.name}"
                 raise ValueError(message)
-        source = self._checked(guesses=False)._as_defined_now()
+        source = self.checked()._as_defined_now()
         result, obstacle = source._result("run", source._require_seed, progress=progress, live=live)
-        if isinstance(result, WithDefects):
-            result = result.result
-        if not isinstance(result, Recording | Aggregates):
-            returned = "nothing" if result is None else f"a {type(result).__name__}"
-            raise TypeError(
-                f"{self.name} returned {returned}, so there is no recording; return the "
-                "simulation. To collect numbers from many runs, call lab.sweep"
-            )
+        self._require_run(result, keep)
         if keep == "aggregates":
-            return result if isinstance(result, Aggregates) else Aggregates.of(result)
-        if isinstance(result, Aggregates):
-            raise EventsNotKept(
-                f"the simulation of {self.name} keeps aggregates only, so a run has no recording; "
-                "call lab.aggregate, or create it with keep='events'"
-            )
+            counted = copy(result) if isinstance(result, Aggregates) else Aggregates.of(result)
+            counted.facts = source._with_call(counted.facts)
+            return counted
         return source._with_origin(result, obstacle)
 
     def edits(self) -> tuple[str, ...]:
         """Return what has changed in the model since its run; see `Repeatable`."""
-        return () if self.definition is None else self.definition.edits()
+        return self.earlier_edits + (() if self.definition is None else self.definition.edits())
 
     def repeat(
         self, prepare: Callable[[Any], object] | None = None, *, is_muted: bool = False
@@ -173,12 +191,13 @@ class FunctionSource:
             if end is None or error.recording is None:
                 raise
             result, obstacle = error.recording, self.obstacle
+        self._require_run(result, "events")
         recording: Recording = result
         return source._with_origin(recording, obstacle) if prepare is None else recording
 
     # -- Calling the function ------------------------------------------------------------------
 
-    def _checked(self, *, guesses: bool) -> FunctionSource:
+    def checked(self, *, guesses: bool = False) -> FunctionSource:
         """Return the model with its way of passing the seed, if the function accepts the call."""
         given = self._given()
         passing = self.passing or parameters.seed_passing(self.function, given, guesses=guesses)
@@ -190,7 +209,10 @@ class FunctionSource:
         return replace(self, passing=passing, seed=0 if needs_seed else self.seed)
 
     def _as_defined_now(self) -> FunctionSource:
-        return replace(self, definition=Definition(self.function, dict(self.arguments)))
+        definition = Definition(self.function, dict(self.arguments))
+        source = replace(self, definition=definition, earlier_edits=())
+        _ = source.call
+        return source
 
     @property
     def _takes_until(self) -> bool:
@@ -202,11 +224,13 @@ class FunctionSource:
             return {**self.arguments, "until": self.until}
         return self.arguments
 
-    def _call(self) -> Any:
+    def build(self) -> Any:
+        """Call the function, and return its result as it is."""
         return parameters.call(self.function, self.seed, self.passing, _copied(self._given()))
 
-    def _seed_of_generators(self) -> int:
-        """Return the seed for `random` and numpy, which is the one that the function has."""
+    @property
+    def effective_seed(self) -> int:
+        """The seed that the function has; `random` and numpy get it, too."""
         if self.seed is not None:
             return self.seed
         parameter = parameters.seed_parameter(self.function, self.passing)
@@ -253,9 +277,9 @@ class FunctionSource:
         obstacle: str | None = f"{self.name} runs its simulation itself, instead of returning it"
         with (
             dates.at_a_fixed_time_of_day(self.function, *self.arguments.values()),
-            seeded(self._seed_of_generators()),
+            seeded(self.effective_seed),
         ):
-            returned = self._call()
+            returned = self.build()
             if isinstance(returned, Simulation):
                 if not returned._runs:
                     obstacle = None
@@ -264,6 +288,9 @@ class FunctionSource:
                 try:
                     self._finish(returned, end, **watching)
                 except SimulationFailed as error:
+                    error.args = (self.redacted(str(error)), *error.args[1:])
+                    if error.aggregates is not None:
+                        error.aggregates.facts = self._with_call(error.aggregates.facts)
                     if error.recording is not None:
                         error.recording = self._with_origin(error.recording, obstacle)
                     raise
@@ -292,9 +319,9 @@ class FunctionSource:
 
     def _of_plain_environment(self, end: float) -> Recording:
         """Call the function again, because a SimPy model is recorded only from its construction."""
-        seed = self._seed_of_generators()
+        seed = self.effective_seed
         with seeded(seed), recorded(self.name, seed, None) as recordings:
-            env = self._call()
+            env = self.build()
             if reached(end, env.now):
                 self._require_end_at(env.now)
             else:
@@ -330,6 +357,21 @@ class FunctionSource:
         recording: Recording = recordings[0]
         return recording
 
+    def _require_run(self, result: object, keep: Keep) -> None:
+        if isinstance(result, WithDefects):
+            result = result.result
+        if not isinstance(result, Recording | Aggregates):
+            returned = "nothing" if result is None else f"a {type(result).__name__}"
+            raise TypeError(
+                f"{self.name} returned {returned}, so there is no recording; return the "
+                "simulation. To collect numbers from many runs, call lab.sweep"
+            )
+        if keep == "events" and isinstance(result, Aggregates):
+            raise EventsNotKept(
+                f"the simulation of {self.name} keeps aggregates only, so a run has no recording; "
+                "call lab.aggregate or give --keep aggregates, or create it with keep='events'"
+            )
+
     def _require_end_at(self, time: float) -> None:
         if self.until is not None and (passed(time, self.until) or passed(self.until, time)):
             raise UnusableModel(
@@ -340,21 +382,17 @@ class FunctionSource:
     def _refuse_unrun(self) -> NoReturn:
         raise UnusableModel(
             f"the simulation of {self.name} has not run, so it has no result; return the "
-            "simulation itself and say when it ends, as in until='5m'"
+            "simulation itself and say when it ends, as in until='5m' or --until 5m"
         )
+
+    def _with_call(self, facts: Facts) -> Facts:
+        error = facts.error and self.redacted(facts.error)
+        return msgspec.structs.replace(facts, function=self.call, error=error)
 
     def _with_origin(self, recording: Recording, obstacle: str | None) -> Recording:
         """Return a copy of a recording that names this call as its origin, and can be run again."""
-        bound = self.function.keywords if isinstance(self.function, partial) else {}
-        arguments = {**bound, **self.arguments}
-        call = FunctionCall(
-            self.name,
-            {name: noted(name, value) for name, value in arguments.items()},
-            self.seed,
-            self.until,
-        )
         annotated = copy(recording)  # the function may keep the original
-        annotated.facts = facts = msgspec.structs.replace(recording.facts, function=call)
+        annotated.facts = facts = self._with_call(recording.facts)
         is_cut_short = facts.status != "complete" and self.until is not None
         cut_short_at = facts.until if is_cut_short else None
         return made_by(replace(self, obstacle=obstacle, cut_short_at=cut_short_at), annotated)
@@ -369,6 +407,11 @@ class FunctionModel:
     volume: float = math.inf
     layout: Layout = field(default_factory=Layout)
     basis: Basis | None = None
+
+    @property
+    def call(self) -> FunctionCall:
+        """The function's name and arguments."""
+        return self.source.call
 
     @property
     def takes_seed(self) -> bool:

@@ -9,7 +9,8 @@ from inspect import Parameter
 from typing import Any, Final, Literal, TypeAlias
 
 from foundation_lab.errors import UnknownName, warn
-from foundation_lab.experiments.settings import Overrides, Setting, noted, scalar
+from foundation_lab.experiments.arguments import noted, scalar
+from foundation_lab.experiments.settings import Overrides, Setting
 
 Passing: TypeAlias = Literal["keyword", "position"] | None
 """How a function gets its seed; ``None`` if it takes none."""
@@ -31,6 +32,12 @@ class UnknownParameter(UnknownName, TypeError):
 def name_of(function: Callable[..., Any]) -> str:
     """Return the name of a function, also within a `functools.partial`."""
     return str(getattr(getattr(function, "func", function), "__name__", "model"))
+
+
+def defaults_of(function: Callable[..., Any]) -> dict[str, Any]:
+    """Return the defaults of a function's parameters, in their order."""
+    parameters = inspect.signature(function).parameters.values()
+    return {each.name: each.default for each in parameters if each.default is not each.empty}
 
 
 def arguments_in(overrides: Overrides) -> dict[str, Any]:
@@ -101,7 +108,7 @@ def require_fit(function: Callable[..., Any], arguments: Setting, passing: Passi
     except TypeError as error:
         raise TypeError(
             f"{owner} cannot be called: {error}. Give each parameter a default or a value, as in "
-            "overrides={'size': 8}, and name the one for the seed `seed`"
+            "overrides={'size': 8} or --set size=8, and name the one for the seed `seed`"
         ) from None
 
 

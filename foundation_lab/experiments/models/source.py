@@ -14,14 +14,17 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 import simpy
 
-from foundation_lab.errors import InvalidRecording, SimulationFailed, warn
+from foundation_lab.errors import SimulationFailed, warn
+from foundation_lab.experiments.models import stored
 from foundation_lab.experiments.models.dates import may_depend_on_the_date
+from foundation_lab.experiments.models.files import function_at, reference_in
 from foundation_lab.experiments.models.function import FunctionSource
-from foundation_lab.experiments.settings import printable
-from foundation_lab.output.ownership import MANIFEST
+from foundation_lab.experiments.models.parameters import arguments_in
+from foundation_lab.output.ownership import is_saved
+from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.origin import model_of
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:
@@ -35,13 +38,15 @@ if TYPE_CHECKING:
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.origin import Repeatable
     from foundation_lab.recording.retention import Keep
-    from foundation_lab.recording.schema import Facts, FunctionCall
     from foundation_lab.scenario.model import Scenario
     from foundation_lab.scenario.run import RecordedScenario
     from foundation_lab.scenario.sections.sweep import SweepSpec
 
 Runnable: TypeAlias = "str | Path | Scenario | LearnedModel | Callable[..., Any] | Recording"
 """A scenario, its file or name, a learned model, a model function, or a recording of any."""
+
+ModelFunction: TypeAlias = "Callable[..., Any] | str | Path"
+"""A model function, or its place, such as ``model.py:shop``."""
 
 
 class Source(Protocol):
@@ -92,8 +97,7 @@ def source_of(
         TypeError: `given` is not a model.
     """
     end = None if until is None else seconds(until, "until")
-    if isinstance(given, str | PathLike):
-        given = _at_path(given)
+    given = resolved(given)
     if callable(given):
         return FunctionSource(given).changed(overrides, end, seed, keep)
     recorded = _recorded_model(given) if isinstance(given, Recording) else None
@@ -110,6 +114,49 @@ def source_of(
     if not (is_learned or isinstance(given, str | PathLike | Scenario)):
         raise TypeError(f"a {type(given).__name__} cannot be run here; {_remedy(given)}")
     return ScenarioSource(given, overrides, end, keep, seed)  # type: ignore[arg-type]
+
+
+def resolved(given: Runnable) -> Runnable:
+    """Return the function at ``file.py:name``, the recording in a folder, or else the argument."""
+    if not isinstance(given, str | PathLike):
+        return given
+    if reference := reference_in(given):
+        return function_at(reference)
+    if str(given).endswith(".py"):
+        raise ValueError(
+            f"{given} is a script; name the model function in it, as in {given}:shop. In Python, a "
+            f"function can also run it: lab.sweep(lambda seed: lab.run({str(given)!r}, seed=seed))"
+        )
+    module, colon, name = str(given).rpartition(":")
+    if colon and expanded(f"{module}.py").is_file():
+        raise ValueError(f"{given}: name the file with its ending, as in {module}.py:{name}")
+    from foundation_lab.scenario.shipped import scenario_file
+
+    return Recording.load(given) if is_saved(scenario_file(given)) else given
+
+
+def function_of(model: ModelFunction) -> Callable[..., Any]:
+    """Return the function that the user supplies for a stored run or sweep."""
+    if reference := reference_in(model):
+        return function_at(reference)
+    if not callable(model):
+        given = model if isinstance(model, str | PathLike) else f"a {type(model).__name__}"
+        raise TypeError(
+            f"the model is {given}; give a function without calling it, or its file and its name, "
+            "as in model.py:shop"
+        )
+    return model
+
+
+def with_function(run: Any, model: ModelFunction, overrides: Overrides = ()) -> Recording:
+    """Return a recording, or the one in a folder, that stands for a function; see `lab.load`."""
+    is_model = reference_in(run) or not isinstance(run, str | PathLike | Recording)
+    if is_model:
+        raise TypeError(
+            "the second argument, model, supplies the function of a saved run. Give the end as "
+            "until=..., and parameters as in overrides={'model': value}"
+        )
+    return stored.joined(opened(run), function_of(model), arguments_in(overrides))
 
 
 def repeatable(recording: Recording) -> Repeatable:
@@ -142,40 +189,12 @@ def _recorded_model(recording: Recording) -> FunctionSource | RecordedScenario:
     if isinstance(model, FunctionSource):
         return model
     if facts.function is not None:
-        raise InvalidRecording(printable(_without_function(facts, facts.function)))
+        raise stored.lacks_function(facts, facts.function)
 
     from foundation_lab.scenario.run import RecordedScenario, require_scenario
 
     require_scenario(facts)
     return RecordedScenario(facts)
-
-
-def _without_function(facts: Facts, call: FunctionCall) -> str:
-    options = [call.name if call.name.isidentifier() else "your_function"]
-    if call.until is not None:
-        options.append(f"until={call.until!r}")
-    if call.seed is not None:
-        options.append(f"seed={call.seed}")
-    if call.arguments:
-        values = ", ".join(f"{name!r}: {text}" for name, text in call.arguments.items())
-        options.append(f"overrides={{{values}}}")
-    return (
-        f"recording {facts.name!r} was made by the function {call.name}, but holds only its name "
-        "and arguments, because a recording never runs code. In Python, define or import the "
-        f"function and call lab.run({', '.join(options)}); the same run has the same digest"
-    )
-
-
-def _at_path(path: str | Path) -> str | Path | Recording:
-    """Return the recording in a folder, and the path of a scenario unchanged."""
-    from foundation_lab.scenario.shipped import scenario_file
-
-    if str(path).endswith(".py"):
-        raise ValueError(
-            f"{path} is a script; in Python, give a function that runs it: "
-            f"lab.sweep(lambda seed: lab.run({str(path)!r}, seed=seed))"
-        )
-    return Recording.load(path) if (scenario_file(path) / MANIFEST).is_file() else path
 
 
 def _remedy(given: object) -> str:

@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.errors import warn
+from foundation_lab.experiments.models.source import ModelFunction, with_function
 from foundation_lab.experiments.replays.twins import model_for_twins, twin_without
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.reporting.impact.result import Impact
 from foundation_lab.summary.faults import FaultEffects, Twin
 
 
 @explains_keywords
-def impact(run: Recording, *, work: str | None = None) -> Impact:
+def impact(
+    run: Recording | str | Path, model: ModelFunction | None = None, *, work: str | None = None
+) -> Impact:
     """Measure what the faults of a run did, together and each one, by repeating it without them.
 
     A repeat, or *twin*, has the same model, values and seed. The twin without any fault shows the
@@ -24,7 +29,8 @@ def impact(run: Recording, *, work: str | None = None) -> Impact:
     no larger than this noise, its sentence says so; a sweep over seeds then tells more.
 
     Args:
-        run: A result of `run` for a scenario or a model function, or a stored run of a scenario.
+        run: A result of `run` for a scenario or a model function, or its folder.
+        model: The function that made a saved recording, as for `lab.load`.
         work: The kind of work to measure, as in `Recording.work`; by default all kinds.
 
     Raises:
@@ -48,6 +54,7 @@ def impact(run: Recording, *, work: str | None = None) -> Impact:
         >>> effects.frame.select("kind", "service", "recovered", "extra_failures").row(0)
         ('outage', 'db', 30.0, 20)
     """
+    run = opened(run) if model is None else with_function(run, model)
     if not isinstance(run, Recording):
         raise TypeError(
             f"impact measures the faults of a run, not of a {type(run).__name__}; "

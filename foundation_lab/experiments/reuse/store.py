@@ -2,7 +2,7 @@
 
 ``runs.jsonl`` has a header, then one line for each run, which is appended and flushed to the disk
 when the run ends. Lines are never removed; of several valid lines for one run, the last one counts.
-``results.parquet`` is derived from it.
+``results.parquet`` and ``last_results.json`` (see `saved`) describe the last experiment.
 
 Each line has a format of its own, so that a folder stays usable for every version:
 
@@ -30,13 +30,13 @@ import polars as pl
 from foundation_lab.errors import InvalidFile
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.reuse.inputs import Input
-from foundation_lab.output.ownership import Kind
+from foundation_lab.output.ownership import EXPERIMENT_MARK, RUNS, Kind
 from foundation_lab.output.reservation import Output, reserved
 from foundation_lab.output.scratch import disk_named
 
-RUNS: Final = "runs.jsonl"
+RESULTS: Final = "last_results.json"
 TABLE: Final = "results.parquet"
-MARK: Final = "foundation-lab experiment"
+MARK: Final = EXPERIMENT_MARK
 FOLDER_FORMAT: Final = 1
 LINE_FORMAT: Final = 2
 HEADER: Final = json.dumps({"format": MARK, "format_version": FOLDER_FORMAT}).encode() + b"\n"
@@ -86,9 +86,9 @@ class Store:
         damaged: The number of lines that could not be read.
     """
 
-    def __init__(self, file: BinaryIO, table: Output) -> None:
+    def __init__(self, file: BinaryIO, table: Output, results: Output) -> None:
         self.damaged = 0
-        self._file, self._table = file, table
+        self._file, self._table, self._results = file, table, results
         self._runs: defaultdict[tuple[Origin, int], list[StoredRun]] = defaultdict(list)
         self._last_origins: dict[tuple[str, int], Origin | None] = {}
         self._input_now = cache(Input.now)
@@ -119,6 +119,11 @@ class Store:
         """Replace the table of results."""
         with self._table.written() as file:
             frame.write_parquet(file, metadata={"format": MARK})
+
+    def write_results(self, content: bytes) -> None:
+        """Replace the file from which the results are loaded."""
+        with self._results.written() as file:
+            file.write_bytes(content)
 
     # -- Private -------------------------------------------------------------------------------
 
@@ -172,13 +177,21 @@ def opened(folder: Path) -> Iterator[Store]:
     with (
         reserved(folder / RUNS, folder_of(_objection_to_runs)) as runs,
         reserved(folder / TABLE, folder_of(_objection_to_table)) as table,
+        reserved(folder / RESULTS, folder_of(_objection_to_results)) as results,
     ):
         if not runs.path.exists() or not runs.path.stat().st_size:
             with runs.written() as new:
                 new.write_bytes(HEADER)
         # With a buffer, closing the file on a full disk would raise a second, unexplained error.
         with runs.path.open("ab", buffering=0) as file:
-            yield Store(file, table)
+            yield Store(file, table, results)
+
+
+def runs_in(folder: Path) -> Iterator[StoredRun]:
+    """Yield the intact runs in a folder, without reserving it."""
+    with (folder / RUNS).open("rb") as lines:
+        _require_known_format(lines.readline(), folder / RUNS)
+        yield from filter(None, map(_parsed, lines))
 
 
 def _change(stored: Origin | None, current: Origin) -> str:
@@ -222,6 +235,15 @@ def _objection_to_runs(path: Path) -> str | None:
     with suppress(OSError), path.open("rb") as file:
         header = file.readline(len(HEADER))
         if not header or MARK.encode() in header or any(map(_parsed, file)):
+            return None
+    return _FOREIGN
+
+
+def _objection_to_results(path: Path) -> str | None:
+    """Accept a file that begins with the mark, or that a crash has left empty."""
+    with suppress(OSError), path.open("rb") as file:
+        start = file.read(len(HEADER)).rstrip(b"\0")
+        if not start or MARK.encode() in start:
             return None
     return _FOREIGN
 

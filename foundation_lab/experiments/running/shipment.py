@@ -16,9 +16,10 @@ import sys
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
 from functools import lru_cache
-from types import CodeType
+from types import CodeType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from foundation_lab._own_code import is_own_module
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
 from foundation_lab.experiments.reuse.fingerprint import (
     MISSING,
@@ -154,6 +155,11 @@ def pickled(value: object) -> bytes:
                 return _imported, tuple(variable)
             if isinstance(each, CACHED_FUNCTION) and not _is_importable(each):
                 return _with_cache, (each.__wrapped__, each.cache_parameters())
+            if type(each) is ModuleType and _is_displaced(each):
+                # cloudpickle makes this dict the globals of the module's functions.
+                shared = self.globals_ref.setdefault(id(vars(each)), {})
+                state = {key: value for key, value in vars(each).items() if key != "__builtins__"}
+                return _CopiedModule, (shared,), state
             if isinstance(each, CodeType):
                 _, arguments = self.dispatch_table[CodeType](each)
                 return _code_in_file, (each.co_filename, arguments)
@@ -174,6 +180,11 @@ def pickled_values(variables: Iterable[Variable]) -> bytes:
     return pickled(values)  # together, so that two names of one object remain so
 
 
+def _is_displaced(module: ModuleType) -> bool:
+    """Return whether importing the name of a user's module would give another one, or none."""
+    return sys.modules.get(module.__name__) is not module and is_own_module(module.__name__)
+
+
 def _is_importable(function: Any) -> bool:
     home = Variable(str(function.__module__), getattr(function, "__qualname__", ""))
     return home.module != "__main__" and home.value() is function
@@ -183,6 +194,13 @@ def _is_importable(function: Any) -> bool:
 
 _copied_caches: dict[Variable, Any] = {}
 """The cached functions of a script or notebook in the current run; no module has them here."""
+
+
+class _CopiedModule:
+    """Stands for a module that a worker cannot import; a real one cannot be given its dict."""
+
+    def __init__(self, variables: dict[str, Any]) -> None:
+        self.__dict__ = variables
 
 
 class _Visit:

@@ -25,7 +25,7 @@ import msgspec
 import polars as pl
 
 from foundation_lab.errors import InvalidRecording, too_deep
-from foundation_lab.output.ownership import MANIFEST
+from foundation_lab.output.ownership import MANIFEST, is_experiment
 from foundation_lab.output.scratch import remove_abandoned
 from foundation_lab.recording.schema import FORMAT_VERSION, SPINE, Manifest
 from foundation_lab.recording.storage.batches import written
@@ -105,6 +105,11 @@ def read_manifest(folder: Path) -> Manifest:
         remove_abandoned(folder.parent)  # restores a folder that a killed process was replacing
     if not folder.is_dir():
         raise InvalidRecording(f"{folder}: no such recording; give the folder that a run wrote")
+    if not path.is_file() and is_experiment(folder):
+        raise InvalidRecording(
+            f"{folder} holds a sweep, and this needs the events of one run; lab.load opens the "
+            "sweep, and foundation-lab report writes its page"
+        )
     if not path.is_file():
         message = f"{folder}: no {MANIFEST}; this is not a recording, or it was cut short"
         raise InvalidRecording(message)

@@ -50,6 +50,11 @@ def is_private(key: str) -> bool:
     return bool(_ADDRESS.search(words)) and not OF_SERVER.search(words)
 
 
+def is_credential(key: str) -> bool:
+    """Return whether a field's name says that it holds cookies or credentials."""
+    return bool(_CREDENTIAL.search(words_of(key)))
+
+
 def words_of(key: str) -> str:
     """Return a name such as ``http.clientIP`` as ``http client ip``."""
     separated = re.sub(r"(?<=[a-z0-9])(?=[A-Z])", " ", key)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import groupby
 from numbers import Integral
+from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
@@ -14,7 +15,7 @@ from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.overview import sample_text
-from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.reporting.drawing.scales import Scale, Tick
 from foundation_lab.reporting.views.drawing import (
     Numbers,
@@ -91,7 +92,7 @@ _EXPLORE_HEIGHT: Final = 360  # without the list
 _NO_FILTERS: Final = Filters()
 
 
-def explore(recording: Calls, requests: int = EXAMPLES) -> View:
+def explore(recording: Calls | str | Path, requests: int = EXAMPLES) -> View:
     """Return latencies and failures over time, and the slowest requests of a selected period.
 
     The incidents of `analytics.investigate` stand at the top, if there are any. Click one, or drag,
@@ -125,7 +126,7 @@ def explore(recording: Calls, requests: int = EXAMPLES) -> View:
         Requests of slow_payments
     """
     is_given_as_frame = is_frame(recording)
-    recording = as_recording(recording)
+    recording = as_recording(opened(recording))
     if not isinstance(requests, Integral) or requests < 1:
         raise ValueError(f"requests={requests!r}: give a whole number from 1 on, such as 100")
     rows = analytics.requests(recording.calls)

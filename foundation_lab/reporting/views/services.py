@@ -7,12 +7,14 @@ A change must keep both alike: `_load` and `_box` have their counterparts there.
 from __future__ import annotations
 
 import math
+from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
 from foundation_lab.formatting import duration_text
 from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.recording import opened
 from foundation_lab.reporting.drawing.layout import Layout, Room, layers
 from foundation_lab.reporting.views.activity import activity, add_states
 from foundation_lab.reporting.views.drawing import (
@@ -115,7 +117,7 @@ _OUTLINE: Final = 2
 _NO_DURATIONS: Final = " The calls have no durations, so the number in progress is unknown."
 
 
-def playback(recording: Recording, at: Moment | None = None) -> View:
+def playback(recording: Recording | str | Path, at: Moment | None = None) -> View:
     """Return the services over time: busy workers, queues, failed calls and faults.
 
     Each service also shows its rate and the service that it mostly waits for. The map shows the 12
@@ -138,6 +140,7 @@ def playback(recording: Recording, at: Moment | None = None) -> View:
         >>> views.playback(lab.run("slow_payments", until=2), at=1)  # a notebook draws it
         Services of slow_payments over time
     """
+    recording = opened(recording)
     require_recording(recording)
     if at is None:
         return playback_of(recording, recording.calls)

@@ -63,7 +63,7 @@ def run_script(
     if recording is None:
         raise EventsNotKept(
             f"{path} ran no SimPy environment in this process; call the model at the end of the "
-            "file, and without worker processes"
+            f"file, and without worker processes, or name a model function, as in {path}:shop"
         )
     return recording
 

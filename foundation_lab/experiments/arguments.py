@@ -1,0 +1,258 @@
+"""How the arguments of a model are shown and stored: without secrets, but with numbers and flags.
+
+Recordings, summaries, reports and the settings of experiments all get their values from here.
+`_masked` alone decides what is a secret, by the name of a value and by its form.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import inspect
+import re
+from collections import deque
+from collections.abc import Mapping
+from datetime import date, timedelta
+from decimal import Decimal
+from enum import Enum
+from fractions import Fraction
+from functools import lru_cache, partial
+from itertools import islice
+from pathlib import PurePath
+from typing import Any, Final
+
+import msgspec
+import numpy as np
+
+from foundation_lab.recording.schema import LONGEST_LITERAL
+from foundation_lab.recording.texts.field_names import is_credential, is_private, words_of
+from foundation_lab.recording.texts.secrets import without_secrets
+
+MASK: Final = "***"
+
+_MOST_ITEMS: Final = 20
+_MOST_LEVELS: Final = 3
+_MOST_CHARACTERS: Final = 200
+"""Only the type of a larger argument is shown, since it is data rather than a setting."""
+
+_MOST_SEARCHED: Final = 10_000
+"""The members of an argument that are searched for secrets; objects may refer to each other."""
+
+_SHORTEST_QUOTED: Final = 6
+"""A shorter secret, such as ``test``, may occur in the words of an error by chance."""
+
+# These patterns match names in lower case, with a space between their words.
+_OF_KEYS: Final = re.compile(r"( keys?|\b(tokens|pin|pat|salt)|\b(key|token) ?\d+)$")
+_OF_CHOICES: Final = re.compile(
+    r"(^|\b(sort|partition|shard|sharding|cache|hash|group|lookup|hot|by|per) )keys?$"
+    r"| (mode|policy|kind|type|method|scheme|strategy|algorithm|provider|backend|store)$"
+)
+"""Names such as ``partition_key`` and ``cookie_policy``, whose values are mostly plain words."""
+_OF_SECRET_NUMBERS: Final = re.compile(
+    r"(?<!per )(?<!max )\b(passw(or)?d|pwd|pin|otp|cvv|ssn|card number|secret|token|api key)$"
+)
+_LEAST_SECRET_NUMBER: Final = 100
+"""The shortest secret numbers, the security codes of cards, have three digits."""
+
+_KNOWN_KEY: Final = re.compile(
+    r"\b(?:sk-|[sr]k_(?:live|test)_|whsec_|gh[pousr]_|github_pat_|glpat-|xox[a-z]-|hf_|gsk_|xai-)"
+    r"(?=[\w-]*[A-Za-z0-9]{12})[\w-]{16,}"
+    r"|\b(?:AKIA|ASIA)[A-Z0-9]{16}\b|\bAIza[\w-]{30,}|-----BEGIN [A-Z ]*PRIVATE KEY(?s:.*)"
+)
+"""The keys of well-known providers, which are secret under any name."""
+_RANDOM: Final = re.compile(r"(?=[A-Za-z]{0,40}\d)[A-Za-z0-9]{12}")
+_DURATION: Final = re.compile(r"\d{1,4}(\.\d+)? ?([mµun]?s|m|min|h|d)")
+_PLAIN_WORD: Final = re.compile(r"(?!eyJ)[\w.-]*")
+
+_BRACKETS: Final = {list: "[]", tuple: "()", set: "{}"}
+_WITH_PLAIN_REPR: Final = (bool, int, float, timedelta, date, Decimal, Fraction, range)
+
+
+def noted(name: object, value: Any, level: int = 0) -> str:
+    """Return an argument as Python text, without secrets.
+
+    A record, such as a dataclass, shows its fields. Other objects show only their type.
+
+    >>> noted("login", {"user": "ann", "password": "s3cret", "retry": [1, 2.5, object()]})
+    "{'user': 'ann', 'password': '***', 'retry': [1, 2.5, <object>]}"
+    >>> noted("openai_key", "4711"), noted("email_workers", 8), noted("auth", False)
+    ("'***'", '8', 'False')
+    """
+    value = _masked(name, scalar(value))
+    kind = type(value)
+    if isinstance(value, Enum):
+        return f"{kind.__name__}.{value.name}"
+    if value is None or isinstance(value, _WITH_PLAIN_REPR):
+        return repr(value)
+    if kind is str and len(value) <= _MOST_CHARACTERS:
+        return repr(value)
+    if isinstance(value, PurePath):
+        return f"Path({noted(name, value.as_posix())})"
+    if inspect.isclass(value) or inspect.isroutine(value):
+        return str(getattr(value, "__name__", "function"))
+    text = _with_members(name, value, level + 1) if level < _MOST_LEVELS else None
+    return f"<{kind.__name__}>" if text is None else text
+
+
+def literal(name: str, value: Any) -> str | None:
+    """Return the Python literal from which an argument can be restored, if one may be stored.
+
+    Of the arguments that are too large to be shown, only those without texts are stored.
+
+    >>> literal("sizes", (1, float("inf"))), literal("password", "s3cret"), literal("order", max)
+    ('(1, 1e999)', None, None)
+    """
+    text = _literal(name, value, 0, allows_texts=True)
+    return text if text is not None and len(text) <= LONGEST_LITERAL else None
+
+
+def secrets_in(name: object, value: Any) -> dict[str, str]:
+    """Return the texts within an argument that hold secrets, each with its replacement."""
+    found = {}
+    pending, room = deque([(name, value)]), _MOST_SEARCHED
+    while pending:
+        own_name, member = pending.popleft()
+        if isinstance(member, bytes):
+            member = member.decode("latin-1")
+        if (shown := _masked(own_name, member)) is not member:
+            found[str(member)] = shown
+        inner = _members(own_name, member, room)
+        pending += inner
+        room -= len(inner)
+    return found
+
+
+def redacted(message: str, arguments: Mapping[str, Any]) -> str:
+    """Return the message of an error without the secret arguments that it quotes."""
+    secrets = secrets_in(None, arguments)
+    for secret in sorted(secrets, key=len, reverse=True):
+        if len(secret) >= _SHORTEST_QUOTED:
+            message = message.replace(secret, secrets[secret])
+    return message
+
+
+def scalar(value: Any) -> Any:
+    """Return a scalar of numpy as one of Python, and any other value unchanged."""
+    return value.item() if isinstance(value, np.generic) else value
+
+
+# -- What is secret --------------------------------------------------------------------------------
+
+
+def _masked(name: object, value: Any) -> Any:
+    """Return the replacement of a text or a number that holds a secret, or else the same object."""
+    if type(value) is int:
+        is_secret = value >= _LEAST_SECRET_NUMBER and _OF_SECRET_NUMBERS.search(_words(name))
+        return MASK if is_secret else value
+    if not isinstance(value, str) or isinstance(value, Enum):
+        return value
+    shown = _masked_text(_words(name), value)
+    return value if shown == value else shown
+
+
+@lru_cache(maxsize=1024)  # each run of a sweep notes the same texts
+def _masked_text(words: str, text: str) -> str:
+    if not text or _DURATION.fullmatch(text):
+        return text
+    if _names_secrets(words):
+        return MASK
+    may_be_key = is_credential(words) or words.endswith(("key", "keys"))
+    if may_be_key and _RANDOM.search(text):
+        return MASK
+    if not may_be_key and is_private(words) and re.search(r"[@\d]", text):  # a personal address
+        return MASK
+    return _KNOWN_KEY.sub(MASK, text if _PLAIN_WORD.fullmatch(text) else without_secrets(text))
+
+
+def _names_secrets(words: str) -> bool:
+    return bool(is_credential(words) or _OF_KEYS.search(words)) and not _OF_CHOICES.search(words)
+
+
+def _words(name: object) -> str:
+    """Return the words of a name. In a scenario's path, the earlier keys only name a service."""
+    if not isinstance(name, str):
+        return ""
+    return words_of(name.rpartition(".")[2])
+
+
+# -- Collections and records -----------------------------------------------------------------------
+
+
+def _members(name: object, value: Any, most: int) -> list[tuple[object, Any]]:
+    """Return the first members of a collection or an object, with the names that judge them."""
+    if isinstance(value, partial):
+        value = value.keywords
+    fields = value if isinstance(value, Mapping) else _fields(value)
+    if fields is None and isinstance(value, list | tuple | set | frozenset):
+        match value:
+            case (str(header), str(text)) if most > 1 and _RANDOM.search(text):
+                return [(name, header), (_inner_name(name, header), text)]
+        return [(name, each) for each in islice(value, most)]
+    if fields is None:
+        is_code = callable(value) or inspect.ismodule(value)
+        fields = {} if is_code else getattr(value, "__dict__", {})
+    return [(_inner_name(name, key), each) for key, each in islice(fields.items(), most)]
+
+
+def _inner_name(outer: object, inner: object) -> object:
+    """Return the name that judges a member; all texts within ``api_keys`` are secret."""
+    return outer if _names_secrets(_words(outer)) else inner
+
+
+def _fields(value: Any) -> dict[str, Any] | None:
+    """Return the fields of a dataclass, a structure or a named tuple."""
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        names = [each.name for each in dataclasses.fields(value) if each.repr]
+    elif isinstance(value, msgspec.Struct):
+        names = list(value.__struct_fields__)
+    elif isinstance(value, tuple) and hasattr(value, "_fields"):
+        names = list(value._fields)
+    else:
+        return None
+    return {name: getattr(value, name, None) for name in names}
+
+
+def _with_members(name: object, value: Any, level: int) -> str | None:
+    """Return the text of a small collection or record."""
+    kind, fields = type(value), _fields(value)
+    if fields is None and kind is not dict and kind not in _BRACKETS:
+        return None
+    members = _members(name, value, _MOST_ITEMS + 1)
+    if len(members) > _MOST_ITEMS:
+        return None
+    texts = [noted(*member, level) for member in members]
+    if fields is not None:
+        return f"{kind.__name__}({', '.join(map('{}={}'.format, fields, texts))})"
+    keys = [noted(None, key, level) for key in value] if kind is dict else []
+    return _collection_text(kind, keys, texts)
+
+
+def _literal(name: object, value: Any, level: int, *, allows_texts: bool) -> str | None:
+    value = scalar(value)
+    kind = type(value)
+    if kind is str:
+        return repr(value) if allows_texts and noted(name, value) == repr(value) else None
+    if value is None or kind in {bool, int, float}:
+        is_exact = _masked(name, value) is value and repr(value) != "nan"
+        return repr(value).replace("inf", "1e999") if is_exact else None
+    is_collection = kind is dict or kind in _BRACKETS
+    if not is_collection or level == _MOST_LEVELS or len(value) > LONGEST_LITERAL // len("0, "):
+        return None
+    allows_texts = allows_texts and len(value) <= _MOST_ITEMS
+    keys = [(None, key) for key in value] if kind is dict else []
+    texts, length = [], 0
+    for member in (*keys, *_members(name, value, len(value))):
+        text = _literal(*member, level + 1, allows_texts=allows_texts)
+        if text is None or (length := length + len(text)) > LONGEST_LITERAL:
+            return None
+        texts.append(text)
+    return _collection_text(kind, texts[: len(keys)], texts[len(keys) :])
+
+
+def _collection_text(kind: type, keys: list[str], members: list[str]) -> str:
+    if kind is dict:
+        return f"{{{', '.join(map('{}: {}'.format, keys, members))}}}"
+    if kind is set and not members:
+        return "set()"
+    opening, closing = _BRACKETS[kind]
+    comma = "," if kind is tuple and len(members) == 1 else ""
+    return f"{opening}{', '.join(sorted(members) if kind is set else members)}{comma}{closing}"

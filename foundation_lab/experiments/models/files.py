@@ -1,0 +1,196 @@
+"""Imports the model function that a text such as ``model.py:shop`` names.
+
+The file is imported like a module, and finds the modules beside it. Workers then import it, too.
+But one process may meet two files ``model.py``, or two versions of one. If a name is taken, the new
+modules stay out of `sys.modules`, and workers get copies of them, as of a notebook's functions.
+
+Only a user's own argument may lead here, and never a text from a stored file.
+"""
+
+from __future__ import annotations
+
+import ast
+import importlib
+import inspect
+import re
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from importlib.machinery import PathFinder
+from importlib.util import module_from_spec, spec_from_file_location
+from operator import attrgetter
+from os import PathLike
+from pathlib import Path
+from types import ModuleType
+from typing import Any, Final, NamedTuple
+
+from foundation_lab._own_code import is_own_module
+from foundation_lab.errors import InvalidFile, UnknownName, warn
+from foundation_lab.experiments.failures import error_text
+from foundation_lab.output.reservation import expanded
+from foundation_lab.simulation.streams import replaced
+
+_REFERENCE: Final = re.compile(r"(.+\.py)::?([^:/\\]*)", re.IGNORECASE)
+"""Two colons are accepted because pytest writes them."""
+
+_EXITS: Final = 'it calls sys.exit; put its main program below `if __name__ == "__main__":`'
+
+
+class Reference(NamedTuple):
+    """A Python file, and the name of a function in it."""
+
+    file: str
+    name: str
+
+
+class _Import(NamedTuple):
+    """A model's module, and the contents of the user's files that were imported with it."""
+
+    module: ModuleType
+    sources: dict[Path, bytes]
+
+    def is_current(self) -> bool:
+        sources = self.sources.items()
+        return all(file.is_file() and file.read_bytes() == content for file, content in sources)
+
+
+_IMPORTS: Final[dict[Path, _Import]] = {}
+
+
+def reference_in(given: object) -> Reference | None:
+    """Return the file and the function that a text or a path names, if it has that form.
+
+    >>> reference_in("C:/work/model.py:shop"), reference_in("C:/work/model.py")
+    (Reference(file='C:/work/model.py', name='shop'), None)
+    """
+    match = _REFERENCE.fullmatch(str(given)) if isinstance(given, str | PathLike) else None
+    return None if match is None else Reference(*match.groups())
+
+
+def function_at(reference: Reference) -> Callable[..., Any]:
+    """Return a function as its file defines it now.
+
+    Raises:
+        InvalidFile: The file is missing, cannot be imported, or has no such function.
+    """
+    file = expanded(reference.file).resolve()
+    if not file.is_file():
+        raise InvalidFile(f"{reference.file}: no such file; give its path, as in dir/model.py:shop")
+    if file not in _IMPORTS or not _IMPORTS[file].is_current():
+        try:
+            _IMPORTS[file] = _imported(file)
+        except (Exception, SystemExit) as error:  # the user's file may raise anything
+            reason = _EXITS if isinstance(error, SystemExit) else error_text(error)
+            raise InvalidFile(f"{reference.file} cannot be imported: {reason}") from error
+    module = _IMPORTS[file].module
+    try:
+        function: Callable[..., Any] = attrgetter(reference.name)(module)
+    except AttributeError:
+        functions = inspect.getmembers(module, inspect.isfunction)
+        own = [name for name, each in functions if each.__module__ == module.__name__]
+        unknown = UnknownName.among("function", reference.name, own)
+        raise InvalidFile(f"{reference.file}: {unknown}") from None
+    if not callable(function):
+        raise InvalidFile(
+            f"{reference.file}: {reference.name} is of type {type(function).__name__}; name the "
+            "function that builds the simulation"
+        )
+    return function
+
+
+def _imported(file: Path) -> _Import:
+    root = next((each for each in file.parents if not _is_package(each)), file.parent)
+    name = ".".join(file.relative_to(root).with_suffix("").parts)
+    if "." in file.stem or name == "__main__" or not is_own_module(name):  # such as queue.py
+        name = "__model__"
+    folders = list(dict.fromkeys([root, file.parent]))
+    neighbours = {each.name.removesuffix(".py") for folder in folders for each in folder.iterdir()}
+    packages = (neighbours | {_package(name)}) - {"__main__"}
+
+    # Workers, and imports within functions, need the folders later. At the end, they hide nothing.
+    sys.path.extend([str(each) for each in folders if str(each) not in sys.path])
+    importlib.invalidate_caches()
+    with (
+        _without_modules(packages),
+        replaced(sys, "path", [*map(str, folders), *sys.path]),
+        replaced(sys, "dont_write_bytecode", True),  # noqa: FBT003  (it misses quick edits)
+    ):
+        module = _executed(name, file)
+        modules, search_path = _own_modules(packages), list(sys.path)
+    sys.path.extend([each for each in search_path if each not in sys.path])  # the file added them
+
+    files = [Path(path) for each in modules.values() if (path := vars(each).get("__file__"))]
+    sources = {each: each.read_bytes() for each in files}
+    taken = {each for each in packages if _is_taken(each, folders)}
+    if name != "__model__" and taken.isdisjoint(map(_package, modules)):
+        sys.modules.update(modules)
+    _warn_of_late_imports(sources, taken)
+    return _Import(module, sources)
+
+
+def _executed(name: str, file: Path) -> ModuleType:
+    if package := name.rpartition(".")[0]:
+        importlib.import_module(package)
+        return importlib.import_module(name)
+    spec = spec_from_file_location(name, file)
+    module = sys.modules[name] = ModuleType(name) if spec is None else module_from_spec(spec)
+    code = compile(file.read_bytes(), str(file), "exec", dont_inherit=True)
+    exec(code, vars(module))  # noqa: S102  (the user has asked for this file to run)
+    return module
+
+
+@contextmanager
+def _without_modules(packages: set[str]) -> Iterator[None]:
+    """Let the block import the user's packages anew, and restore the earlier ones afterwards."""
+    earlier = {name: sys.modules.pop(name) for name in _own_modules(packages)}
+    try:
+        yield
+    finally:
+        for name in _own_modules(packages):
+            del sys.modules[name]
+        sys.modules.update(earlier)
+
+
+def _own_modules(packages: set[str]) -> dict[str, ModuleType]:
+    names = [name for name in list(sys.modules) if _package(name) in packages]
+    return {name: sys.modules[name] for name in names if is_own_module(name)}
+
+
+def _is_taken(package: str, folders: list[Path]) -> bool:
+    """Return whether `import` would give something else than the present file in the folders."""
+    if package in sys.modules:
+        return is_own_module(package)
+    spec = None if "." in package else PathFinder.find_spec(package)
+    if spec is None or spec.origin is None:
+        return False
+    file = Path(spec.origin).resolve()
+    return (file.parent if spec.submodule_search_locations else file).parent not in folders
+
+
+def _warn_of_late_imports(sources: dict[Path, bytes], taken: set[str]) -> None:
+    """Warn if a function imports a neighbour whose name belongs to another module by then."""
+    for file, source in sources.items():
+        if taken and file.suffix == ".py":
+            for name in sorted(taken.intersection(_late_imports(source))):
+                warn(
+                    f"{file.name} imports {name} inside a function, and may get an earlier or "
+                    "another module of that name; move the import to the top, or restart Python"
+                )
+
+
+def _late_imports(source: bytes) -> Iterator[str]:
+    for function in ast.walk(ast.parse(source)):
+        if isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
+            for node in ast.walk(function):
+                if isinstance(node, ast.Import):
+                    yield from (_package(each.name) for each in node.names)
+                elif isinstance(node, ast.ImportFrom) and node.module:
+                    yield _package(node.module)
+
+
+def _is_package(folder: Path) -> bool:
+    return folder.name.isidentifier() and (folder / "__init__.py").is_file()
+
+
+def _package(module: str) -> str:
+    return module.partition(".")[0]

@@ -1,0 +1,110 @@
+"""Joins a stored run with the function that the user supplies for it.
+
+A stored run holds only the values of its arguments. Whether the function is still its model is
+therefore found out by evidence: the run is made again, and the events are compared.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from copy import copy
+from dataclasses import replace
+from functools import partial
+from typing import Any, cast
+
+from foundation_lab.errors import InvalidRecording
+from foundation_lab.experiments.arguments import literal
+from foundation_lab.experiments.models import parameters
+from foundation_lab.experiments.models.function import FunctionSource
+from foundation_lab.experiments.settings import Setting, printable
+from foundation_lab.recording.difference import is_repeat
+from foundation_lab.recording.origin import made_by, model_of
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import Facts, FunctionCall
+
+
+def joined(recording: Recording, function: Callable[..., Any], supplied: Setting) -> Recording:
+    """Return a copy of a recording that stands for a function, at the cost of one run.
+
+    If the function gives other events, it counts as edited. `supplied` may have values for the
+    arguments that the recording could not store.
+    """
+    source = source_of_run(recording.facts, function, supplied)
+    again = source.repeat(is_muted=True)
+    model = cast("FunctionSource", model_of(again))
+    if not is_repeat(recording, again):
+        stored = _call_of(recording.facts).values
+        suspects = [source.name, *(name for name in source.arguments if name not in stored)]
+        model = replace(model, earlier_edits=(" or its argument ".join(suspects),))
+    return made_by(model, copy(recording))
+
+
+def source_of_run(facts: Facts, function: Callable[..., Any], supplied: Setting) -> FunctionSource:
+    """Return a function with the arguments, the seed and the end of a recorded run."""
+    source = source_of_call(_call_of(facts), function, supplied)
+    is_cut_short = facts.status != "complete" and source.until is not None
+    return replace(source, cut_short_at=facts.until) if is_cut_short else source
+
+
+def source_of_call(
+    call: FunctionCall, function: Callable[..., Any], supplied: Setting
+) -> FunctionSource:
+    """Return a function with the arguments of a stored call, also if its defaults have changed.
+
+    Raises:
+        InvalidRecording: An argument was neither stored nor supplied.
+        TypeError: The function does not accept the arguments.
+    """
+    stored, defaults = call.values, parameters.defaults_of(function)
+    bound = function.keywords if isinstance(function, partial) else {}
+    needed = [name for name in call.arguments if name not in {*stored, *call.defaults, *bound}]
+    if missing := [name for name in needed if name not in supplied]:
+        raise InvalidRecording(printable(_lacks_arguments(call, missing)))
+
+    def is_default(name: str) -> bool:
+        return name in defaults and literal(name, defaults[name]) == literal(name, stored[name])
+
+    arguments = {
+        name: value
+        for name, value in stored.items()
+        if not (name in call.defaults and is_default(name))
+    }
+    arguments |= {name: supplied[name] for name in needed}
+    source = FunctionSource(function, arguments, call.seed, call.until).checked()
+    if call.default_seed not in {None, source.effective_seed}:
+        return replace(source, seed=call.default_seed)
+    return source
+
+
+def lacks_function(facts: Facts, call: FunctionCall) -> InvalidRecording:
+    """Return the error for a stored run that is to be repeated without its function."""
+    name = call.identifier
+    message = (
+        f"recording {facts.name!r} was made by the function {call.name}, but holds only its name "
+        "and arguments, because a recording never runs code. Supply the function: "
+        f"lab.load(folder, model={name}) returns a run for all verbs, and lab.run, lab.reproduce "
+        f"and lab.impact take model={name} themselves. On the command line, add "
+        f"--model FILE.py:{name}"
+    )
+    return InvalidRecording(printable(message))
+
+
+def _call_of(facts: Facts) -> FunctionCall:
+    if facts.function is not None:
+        return facts.function
+    if facts.files or facts.scenario is not None:
+        origin = "was imported from files" if facts.files else "holds its scenario"
+        raise InvalidRecording(
+            f"recording {facts.name!r} {origin}, and no function made it; leave the model out"
+        )
+    return FunctionCall(facts.name, seed=facts.seed, until=facts.until)  # it was run by hand
+
+
+def _lacks_arguments(call: FunctionCall, names: list[str]) -> str:
+    shown = ", ".join(f"{name}={call.arguments[name]}" for name in names)
+    keywords = ", ".join(f"{name}=..." for name in names)
+    return (
+        f"the run was made with {shown}, but secrets, objects and large values are not stored. "
+        f"Supply what is missing, as in model=functools.partial({call.identifier}, {keywords}), or "
+        f"with --set {names[0]}=VALUE on the command line"
+    )

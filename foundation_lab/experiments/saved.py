@@ -1,0 +1,210 @@
+"""The results of an experiment in its folder, from which they open without the model.
+
+``last_results.json`` has the settings, the limits and the outcomes of the last experiment. A folder
+of version 0.4.0 or earlier lacks it; its results are rebuilt from its table and its stored runs.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+from collections import defaultdict
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from datetime import timedelta
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+import polars as pl
+
+from foundation_lab.errors import InvalidFile, InvalidRecording
+from foundation_lab.experiments.forecasts.basis import Basis
+from foundation_lab.experiments.layout import Layout
+from foundation_lab.experiments.metrics import MET, Limit
+from foundation_lab.experiments.models.stored import source_of_call
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.experiments.reuse import store
+from foundation_lab.experiments.settings import Masks, as_text, as_yaml
+from foundation_lab.output.ownership import RUNS, is_experiment
+from foundation_lab.recording.schema import FunctionCall
+
+if TYPE_CHECKING:
+    from foundation_lab.experiments.results import Results
+
+FORMAT_VERSION: Final = 1
+
+_MOST_SCENARIO_BYTES: Final = 20_000_000
+"""Each setting's scenario includes its tables. A page needs them only for units and for the changes
+of variants, which is not worth a larger file."""
+
+_OF_EARLIER_VERSION: Final = "an earlier version saved them, without limits and ranges of forecasts"
+
+
+class SavedSetting(msgspec.Struct, omit_defaults=True):
+    """The `Runs` of a setting.
+
+    `outcomes` has one entry for each of the `seeds`. `durations` has the seconds of those `values`
+    that were a `timedelta`.
+    """
+
+    values: dict[str, Any]
+    seeds: list[int]
+    outcomes: list[Outcome | None]
+    basis: Basis | None = None
+    is_unchanged: bool = False
+    takes_seed: bool = True
+    call: FunctionCall | None = None
+    scenario: str | None = None
+    durations: dict[str, float] = {}
+
+    @property
+    def setting(self) -> dict[str, Any]:
+        """The values, with the durations restored."""
+        durations = self.durations.items()
+        return self.values | {name: timedelta(seconds=length) for name, length in durations}
+
+    @property
+    def finished(self) -> dict[int, Outcome]:
+        """The outcomes by seed."""
+        pairs = zip(self.seeds, self.outcomes, strict=False)
+        return {seed: outcome for seed, outcome in pairs if outcome is not None}
+
+
+class SavedResults(msgspec.Struct):
+    """The content of ``last_results.json``; see `Results`."""
+
+    format: str
+    format_version: int
+    name: str
+    settings: list[SavedSetting]
+    limits: list[Limit] = []
+    chosen: list[str] = []
+    interrupted: bool = False
+    precise: bool | None = None
+    notes: list[str] = []
+
+
+@dataclass
+class SavedModel:
+    """What is known of the `Model` of a saved setting. It runs only with the user's function."""
+
+    takes_seed: bool = True
+    call: FunctionCall | None = None
+    json: str | None = None
+    function: Callable[..., Any] | None = None
+    first_seed: int = 0
+    volume: float = math.inf
+    layout: Layout = field(default_factory=Layout)
+    basis: Basis | None = None
+    values: object = None
+
+    def run(self, seed: int, *, events: bool = False) -> Any:
+        """Repeat a run, or raise `InvalidRecording` with a remedy."""
+        if self.call is None:
+            remedy = "give lab.run the model, with the seed and the values of this row"
+        elif self.function is None:
+            remedy = f"open them with lab.load(folder, model={self.call.identifier})"
+        else:
+            return source_of_call(self.call, self.function, {}).model({}).run(seed, events=events)
+        raise InvalidRecording(f"saved results hold no events and never run code; {remedy}")
+
+
+def encoded(results: Results) -> bytes:
+    """Return the content of ``last_results.json``."""
+    scenarios = [getattr(runs.model, "json", None) for runs in results.runs]
+    is_large = sum(len(each or "") for each in scenarios) > _MOST_SCENARIO_BYTES
+    keeps_scenarios = not (is_large or any(runs.secrets for runs in results.runs))
+    settings = [
+        SavedSetting(
+            values={name: _plain(value) for name, value in runs.setting.items()},
+            durations={
+                name: value.total_seconds()
+                for name, value in runs.setting.items()
+                if isinstance(value, timedelta)
+            },
+            seeds=runs.seeds,
+            outcomes=[runs.outcomes.get(seed) for seed in runs.seeds],
+            basis=runs.basis,
+            is_unchanged=runs.is_unchanged,
+            takes_seed=runs.model.takes_seed,
+            call=runs.call,
+            scenario=scenario if keeps_scenarios else None,
+        )
+        for runs, scenario in zip(results.runs, scenarios, strict=True)
+    ]
+    content = SavedResults(
+        format=store.MARK,
+        format_version=FORMAT_VERSION,
+        name=results.name,
+        settings=settings,
+        limits=list(results.limits),
+        chosen=list(results.chosen),
+        interrupted=results.interrupted,
+        precise=results.precise,
+    )
+    # msgspec would write infinity as null.
+    return json.dumps(msgspec.to_builtins(content), separators=(",", ":")).encode()
+
+
+def read(folder: Path) -> SavedResults:
+    """Return the last results in a folder, and write nothing; see `Results.load`."""
+    if not is_experiment(folder):
+        raise InvalidFile(f"{folder}: no saved sweep; give the folder that out= or save() wrote")
+    if not (folder / store.RESULTS).is_file():
+        return _rebuilt(folder)
+    return _decoded(folder / store.RESULTS)
+
+
+def _plain(value: Any) -> Any:
+    """Return a value as JSON data that tables show in the same way."""
+    is_data = value is None or type(value) in {bool, int, float, dict, list, tuple}
+    return json.loads(as_yaml(value)) if is_data else as_text(value)
+
+
+def _decoded(file: Path) -> SavedResults:
+    try:
+        match content := json.loads(file.read_bytes()):
+            case {"format_version": int(number)} if number > FORMAT_VERSION:
+                problem = f"format_version is {number}; upgrade foundation-lab to read it"
+            case _:
+                return msgspec.convert(content, SavedResults)
+    except (ValueError, RecursionError, msgspec.ValidationError) as error:
+        problem = f"not readable ({error}); copy it again, or repeat the sweep with this folder"
+    raise InvalidFile(f"{file}: {problem}")
+
+
+def _rebuilt(folder: Path) -> SavedResults:
+    """Return the stored runs that the table lists; the folder may have runs of other sweeps."""
+    try:
+        table = pl.read_parquet((folder / store.TABLE).read_bytes())
+        names = table.columns[: table.get_column_index("seed")]
+    except (OSError, pl.exceptions.PolarsError):
+        raise InvalidFile(
+            f"{folder}: no sweep has ended here; start it again with this folder, and it continues"
+        ) from None
+    candidates = defaultdict(list)
+    for run in store.runs_in(folder):
+        candidates[run.seed, run.outcome.digest, run.outcome.error].append(run.outcome)
+
+    masks, all_runs = Masks(), dict[str, SavedSetting]()
+    for row in table.iter_rows(named=True):
+        stored = reversed(candidates[row["seed"], row["digest"], row["error"]])
+        outcome = next((each for each in stored if _has_figures(row, each)), None)
+        if outcome is None:
+            raise InvalidFile(
+                f"{folder}: {RUNS} has no readable run for a row with seed {row['seed']}; "
+                f"polars.read_parquet gives the figures of all runs in {store.TABLE}"
+            )
+        setting = masks.shown({name.removeprefix("setting."): row[name] for name in names})
+        runs = all_runs.setdefault(repr(setting), SavedSetting(dict(setting), [], []))
+        runs.seeds.append(row["seed"])
+        runs.outcomes.append(outcome)
+    name, settings = folder.resolve().name, list(all_runs.values())
+    return SavedResults(store.MARK, FORMAT_VERSION, name, settings, notes=[_OF_EARLIER_VERSION])
+
+
+def _has_figures(row: dict[str, Any], outcome: Outcome) -> bool:
+    names = (row.keys() & outcome.figures.keys()) - {MET}  # that column includes the limits
+    pairs = ((row[name], outcome.figures[name]) for name in names)
+    return all(ours == theirs or as_text(ours) == as_text(theirs) for ours, theirs in pairs)

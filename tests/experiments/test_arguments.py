@@ -1,0 +1,99 @@
+"""Arguments are shown without secrets, in runs and in experiments alike. All keys are made up."""
+
+import math
+from dataclasses import dataclass
+from functools import partial
+from itertools import count
+from types import SimpleNamespace
+
+import pytest
+
+from foundation_lab import Simulation, exponential, lab
+from foundation_lab.experiments.settings import Masks, labels
+from tests.experiments.models import sweep_here
+from tests.handed_over import KEY
+
+
+@dataclass
+class Login:
+    openai_key: str
+
+
+def call_with(name, value):
+    run = lab.run(lambda seed, **_: Simulation(seed), until=1, overrides={name: value})
+    return run.facts.function
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        *((name, KEY) for name in ("key", "routing_key", "accessToken", "db_pass", "cache_key")),
+        ("provider", f"sk-proj-{KEY}"),
+        ("remote", f"token ghp_{KEY}"),
+        ("database", f"postgres://app:{KEY}@db/app"),
+        ("url", f"https://shop.test/pay?code={KEY}"),
+        ("api_keys", {"first": [KEY]}),
+        ("api_keys", [KEY] * 30),
+        ("password", KEY.encode()),
+        ("password", 47114711),
+        ("headers", [("X-Api-Key", KEY)]),
+        ("options", {"login": Login(KEY)}),
+        ("options", SimpleNamespace(signing_key=KEY)),
+        ("connect", partial(dict, signing_key=KEY)),
+    ],
+    ids=count(),
+)
+def test_secret_is_hidden(name, value):
+    call = call_with(name, value)
+    shown = repr([call, labels([Masks().shown({name: value})])])
+    assert KEY not in shown
+    assert "47114711" not in shown
+    assert call.values == {}
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("email_workers", 8),
+        ("pass_rate", 0.9),
+        ("auth", False),
+        ("api_key", None),
+        ("max_tokens", 4096),
+        ("calls_per_api_key", 100_000),
+        ("password_check", "50ms"),
+        ("partition_key", "tenant"),
+        ("email_provider", "local"),
+        ("services.secrets.discipline", "lifo"),
+        ("limits", {"auth": (1,), 2: [-math.inf, {"info"}]}),
+        ("hourly_rates", [0.5] * 168),
+    ],
+    ids=count(),
+)
+def test_other_value_is_kept_exactly(name, value):
+    assert call_with(name, value).values == {name: value}
+    assert Masks().shown({name: value}) == {name: value}
+
+
+def test_defaults_are_noted_as_they_were_before_the_run():
+    def model(seed=1, until=5, work=exponential(0.5), log=[]):  # noqa: B006, B008  (as users do)
+        log.append(seed)
+        return Simulation(seed)
+
+    assert lab.run(model, until=1).parameters == {"work": "Exponential(mean=0.5)", "log": []}
+
+
+def test_experiment_runs_with_its_keys_and_shows_none(tmp_path):
+    def model(seed, api_key):
+        return {"length": len(api_key) + seed / 1000}
+
+    keys = [KEY, KEY * 2]
+    results = sweep_here(model, {"api_key": keys}, seeds=1, out=tmp_path)
+    expected = [("***", len(KEY)), ("*** (2)", 2 * len(KEY))]
+    assert results.frame.select("api_key", "length").rows() == expected
+    assert results.summary(baseline={"api_key": keys[1]})["difference"][0] == -len(KEY)
+    lab.report(results, tmp_path / "page.html")
+    assert [each for each in tmp_path.iterdir() if KEY.encode() in each.read_bytes()] == []
+
+    found = lab.find(model, "api_key", keys, at_least={"length": 30}, workers=0)
+    assert found.value == keys[1]
+    assert KEY not in repr(found) + found._repr_html_() + repr(results.runs)

@@ -1,0 +1,217 @@
+"""A colleague opens a saved run or sweep, with or without its function."""
+
+import json
+import shutil
+from datetime import timedelta
+from functools import partial
+
+import pytest
+
+from foundation_lab import Simulation, analytics, lab, reporting
+from foundation_lab.errors import InvalidFile, InvalidRecording
+from foundation_lab.reporting import views
+from tests.experiments.models import sweep_here
+from tests.handed_over import KEY, MODEL, received, write_model
+
+HERE = {"workers": 0, "progress": False}
+
+OF_MODELS = {
+    "run": lambda model, **given: lab.run(model, **given).digest,
+    "aggregate": lambda model, **given: lab.aggregate(model, **given).digest,
+    "sweep": lambda model, **given: lab.sweep(model, seeds=2, **HERE, **given).digest,
+    "gate": lambda model, **given: str(
+        lab.gate(model, seeds=2, at_most={"p99": 1}, **HERE, **given)
+    ),
+    "find": lambda model, **given: lab.find(
+        model, "rate", [2], at_most={"mean": 1}, **HERE, **given
+    ).steps.rows(),
+    "sensitivity": lambda model, **given: lab.sensitivity(
+        model, {"rate": (2, 9)}, trajectories=2, **HERE, **given
+    ).rows(),
+}
+
+OF_RECORDINGS = {
+    "report": lambda run: lab.report(run, "page.html").read_bytes(),
+    "plot": lambda run: lab.plot(run).to_json(),
+    "investigate": lambda run: str(lab.investigate(run)),
+    "learn": lambda run: lab.learn(run).scenario(),
+    "backtest": lambda run: lab.backtest(run, []).until,
+    "feed_events": lambda run: lab.feed_events(run, handlers={"all": ("**", id)}).delivered,
+    "summarise": reporting.summarise,
+    "export": lambda run: sorted(reporting.export(run, "out", "csv", force=True).iterdir()),
+    "what_changed": lambda run: str(analytics.what_changed(run, run)),
+    "explore": views.explore,
+    "playback": views.playback,
+}
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    with received(tmp_path_factory.mktemp("received")) as filled:
+        yield filled
+
+
+@pytest.fixture
+def shop(folder):
+    return f"{folder / 'shop_file.py'}:shop"
+
+
+@pytest.mark.parametrize("verb", OF_MODELS.values(), ids=OF_MODELS)
+def test_loaded_run_stands_for_its_function_only_if_that_is_supplied(folder, shop, verb):
+    run = lab.load(folder / "monday", model=shop)
+    assert verb(run) == verb(shop, until=6, overrides={"tills": 3})
+    with pytest.raises(InvalidRecording, match=r"lab.load\(folder, model=shop\)"):
+        verb(folder / "monday")
+
+
+@pytest.mark.parametrize("verb", OF_RECORDINGS.values(), ids=OF_RECORDINGS)
+def test_verb_takes_a_folder_and_runs_no_code(folder, verb, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    assert verb(str(folder / "monday")) == verb(lab.read(folder / "monday"))
+    assert "building" not in capsys.readouterr().out
+
+
+def test_verbs_that_repeat_a_run_take_its_function(folder, shop):
+    saved, original = folder / "monday", lab.run(shop, until=6, overrides={"tills": 3})
+    assert lab.reproduce(saved, shop).identical
+    assert lab.impact(saved, shop).frame.equals(lab.impact(original).frame)
+    replay = lab.run(saved, model=shop, overrides={"rate": 30})
+    assert replay.digest == lab.run(original, overrides={"rate": 30}).digest
+
+
+def test_run_shows_its_parameters_everywhere(folder, tmp_path):
+    run = lab.load(folder / "monday")
+    assert run.parameters == {"tills": 3, "rate": 7, "api_key": ""}
+    header = lab.report(run, tmp_path / "page.html").read_text("utf-8").partition("</header>")[0]
+    for shown in (str(run), run._repr_html_(), reporting.summarise(run)._repr_html_(), header):
+        assert "shop(tills=3, rate=7, " in shown
+    for guess in ("params", "arguments", "overrides", "config", "metadata"):
+        with pytest.raises(AttributeError, match=r"use run\.parameters"):
+            getattr(run, guess)
+    changes = {"services.db.concurrency": 9}
+    assert changes.items() <= lab.run("first_run", until=1, overrides=changes).parameters.items()
+
+
+def test_recorded_values_replace_edited_defaults(folder, tmp_path):
+    edited = write_model(
+        tmp_path, MODEL.replace("seed=1, tills=2, rate=7", "seed=2, tills=1, rate=9")
+    )
+    assert lab.reproduce(folder / "monday", edited).identical
+
+
+def test_function_that_gives_other_events_is_named(folder, tmp_path):
+    saved, edited = folder / "monday", write_model(tmp_path, seconds=0.2)
+    assert not lab.reproduce(saved, edited).identical
+    with pytest.warns(UserWarning, match="shop gives other events"):
+        lab.load(saved, edited)
+    with pytest.warns(UserWarning, match="the model has changed since .*: shop"):
+        lab.run(saved, model=edited, overrides={"rate": 3})
+    with pytest.warns(UserWarning, match="shop changed after the run"):
+        lab.impact(saved, edited)
+
+
+@pytest.mark.parametrize("value", [object(), f"postgres://app:{KEY}@db/app", "long " * 50])
+def test_argument_that_was_not_stored_is_asked_for(tmp_path, value):
+    def model(seed=1, target=None):
+        return Simulation(seed)
+
+    saved = lab.run(model, until=1, overrides={"target": value}).save(tmp_path / "run")
+    with pytest.raises(InvalidRecording, match=r"partial\(model, target=\.\.\.\)"):
+        lab.reproduce(saved, model)
+    assert lab.reproduce(saved, partial(model, target=value)).identical
+    assert lab.run(saved, model=model, overrides={"target": value}).facts.until == 1
+
+
+def test_expression_in_a_manifest_is_not_evaluated(folder, shop, tmp_path):
+    manifest = shutil.copytree(folder / "monday", tmp_path / "run") / "manifest.json"
+    content = json.loads(manifest.read_bytes())
+    content["facts"]["function"]["literals"]["tills"] = "len('abc')"
+    manifest.write_text(json.dumps(content), encoding="utf-8")
+    with pytest.raises(InvalidRecording, match="Supply what is missing"):
+        lab.reproduce(manifest.parent, shop)
+
+
+def test_options_that_cannot_act_are_refused(folder, shop):
+    with pytest.raises(InvalidFile, match=r"Recording\.between"):
+        lab.read(folder / "monday", start=2)
+    for verb in (lab.read, lab.Recording.load):
+        with pytest.raises(TypeError, match=r"lab\.load\(folder, model="):
+            verb(folder / "monday", model=shop)
+    with pytest.raises(InvalidRecording, match="holds its scenario"):
+        lab.reproduce(lab.run("first_run", until=1), shop)
+    with pytest.raises(TypeError, match=r"overrides=\{'model'"):
+        lab.run(shop, model="large")
+
+
+# -- Sweeps ----------------------------------------------------------------------------------------
+
+
+def waits(seed, size):
+    return {"wait": [seed, 2.5], "ratio": seed / 3}
+
+
+SWEEPS = {
+    "function": lambda shop: {
+        "model": shop,
+        "vary": {"tills": [1, 2], "api_key": ["a", "b"]},
+        "until": 4,
+        "at_most": {"p99": 0.2},
+    },
+    "variants": lambda _: {
+        "model": "retry_storm",
+        "variants": ["two_attempts"],
+        "until": 2,
+        "keep": "events",
+    },
+    "objects": lambda _: {"model": waits, "vary": {"size": [(1, 2), max, None]}},
+    "times": lambda _: {
+        "model": waits,
+        "vary": {"size": [timedelta(seconds=1), timedelta(seconds=9)]},
+        "precision": 0.01,
+        "max_seeds": 3,
+    },
+    "learned": lambda _: {"model": lab.learn(lab.run("first_run", until=2))},
+}
+
+
+@pytest.mark.parametrize("options", SWEEPS.values(), ids=SWEEPS)
+def test_saved_sweep_has_the_same_tables_and_page(shop, options, tmp_path):
+    results = lab.sweep(**options(shop), seeds=2, out=tmp_path / "out", **HERE)
+    loaded = lab.load(lab.read(tmp_path / "out").save(tmp_path / "copy"))
+    assert (loaded.digest, repr(loaded)) == (results.digest, repr(results))
+    assert loaded.summary().equals(results.summary())
+    page = lab.report(results, tmp_path / "page.html").read_bytes()
+    assert lab.report(tmp_path / "copy", tmp_path / "page.html").read_bytes() == page
+
+
+def test_saved_sweep_repeats_a_run_only_with_its_function(folder, shop, tmp_path):
+    results = lab.load(folder / "tills")
+    assert results.parameters == {"tills": [1, 2], "rate": 7, "api_key": ""}
+    assert "All runs have rate=7" in lab.report(results, tmp_path / "page.html").read_text("utf-8")
+    assert lab.plot(folder / "tills").to_json() == results.plot().to_json()
+    with pytest.raises(InvalidRecording, match="model=shop"):
+        results.recording(1)
+    assert lab.load(folder / "tills", shop).recording(1).digest == results.frame["digest"][1]
+    with pytest.raises(FileExistsError, match="force=True"):
+        results.save(folder / "tills")
+
+
+def test_folder_of_an_earlier_version_gives_its_last_sweep(tmp_path):
+    sweep_here(lambda seed, size: seed * size, {"size": [1, 2, 3]}, seeds=3, out=tmp_path)
+    last = sweep_here(lambda seed, size: seed + size, {"size": [1, 2]}, seeds=2, out=tmp_path)
+    (tmp_path / "last_results.json").unlink()
+    assert lab.load(tmp_path).frame.equals(last.frame)
+    (tmp_path / "results.parquet").unlink()
+    with pytest.raises(InvalidFile, match="no sweep has ended here"):
+        lab.load(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [('{"format_version": 2}', "upgrade"), ('{"form', "not readable"), ("[]", "not readable")],
+)
+def test_unreadable_results_are_refused(folder, tmp_path, text, reason):
+    copy = shutil.copytree(folder / "tills", tmp_path / "copy")
+    (copy / "last_results.json").write_text(text, encoding="utf-8")
+    with pytest.raises(InvalidFile, match=reason):
+        lab.load(copy)
