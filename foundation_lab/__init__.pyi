@@ -116,6 +116,7 @@ from foundation_lab.services import (
     Consumer as Consumer,
     CountWindow as CountWindow,
     Cpu as Cpu,
+    CustomService as CustomService,
     CycleLimit as CycleLimit,
     EventLoop as EventLoop,
     Fallback as Fallback,

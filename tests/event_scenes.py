@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import simpy
 
+from foundation_lab import CustomService
 from foundation_lab.errors import RateLimited, ServiceDown, ServiceError
 from foundation_lab.faults import Latency, Outage, inject
 from foundation_lab.services import (
@@ -188,6 +189,18 @@ def backend(sim: Simulation) -> None:
 def server(sim: Simulation) -> None:
     get = Server(sim, "api", cores=1).endpoint(lambda call: call.work(1), "get")
     sim.run(sim.process(get()))
+
+
+def custom_service(sim: Simulation) -> None:
+    for base in (CustomService, Service):
+
+        class Printer(base):
+            def request(self):
+                yield 1
+
+        printer = Printer(sim, "hall")
+        inject(sim, printer, Latency(delay=1))
+        client(sim, printer.request)
 
 
 def event_loop(sim: Simulation) -> None:
@@ -387,6 +400,7 @@ SCENES: dict[ModuleType, Callable[[Simulation], None]] = {
     events.circuit_breaker: circuit_breaker,
     events.client_rate: client_rate,
     events.connection: connection,
+    events.custom_service: custom_service,
     events.event_loop: event_loop,
     events.server: server,
     events.fallback: fallback,

@@ -40,7 +40,21 @@ if TYPE_CHECKING:
 _MAX_SLOWDOWN: Final = 1e100
 """Keeps the product of many overlapping slow-downs finite and above 0: services divide by it."""
 
-BASIC: Final[tuple[type[Fault], ...]] = (ErrorRate, Outage, SlowDown, SlowNode, CpuStress)
+SLOWING: Final[tuple[type[Fault], ...]] = (SlowDown, SlowNode, CpuStress)
+"""Faults that make work take longer."""
+
+OF_WHOLE_CALLS: Final[tuple[type[Fault], ...]] = (
+    ErrorRate,
+    Outage,
+    Latency,
+    Hang,
+    LostRequest,
+    LostResponse,
+    Partition,
+)
+"""Faults that can be applied to a call without knowing what the service does in it."""
+
+BASIC: Final[tuple[type[Fault], ...]] = (ErrorRate, Outage, *SLOWING)
 """Faults that a service supports with `down`, `slowdown` and `draws_error` alone."""
 
 EVERY: Final[tuple[type[Fault], ...]] = (
@@ -122,17 +136,9 @@ class Impairments:
             ConnectionReset: The connection was reset.
         """
         yield from self.wait_for_pauses()
-        hanging = self.draw_struck(Hang)
-        for each in hanging:
-            released = each.fault.release  # type: ignore[attr-defined]
-            if not released:
-                yield each.sim.wait(f"an answer from {each.subject}, where the request hangs")
-            elif not each.ended:
-                yield each.over
+        yield from self.hang()
         yield from self.wait_for_pauses()
-        for each in self._active_faults(Slowing):
-            each.strike()
-        seconds *= self.slowdown
+        seconds *= self.strike_slowdowns()
         resets = self.resets(seconds)
         instant, reset = min(resets, key=itemgetter(0), default=(seconds, None))
         if reset is not None and not reached(seconds, instant):
@@ -141,6 +147,21 @@ class Impairments:
                 raise broken(reset)
             seconds -= instant
         yield seconds
+
+    def hang(self) -> Generator[Any, Any, None]:
+        """Wait for as long as a fault makes this request hang (``yield from``)."""
+        for each in self.draw_struck(Hang):
+            released = each.fault.release  # type: ignore[attr-defined]
+            if not released:
+                yield each.sim.wait(f"an answer from {each.subject}, where the request hangs")
+            elif not each.ended:
+                yield each.over
+
+    def strike_slowdowns(self) -> float:
+        """Emit the events of the slow-downs for work that begins now, and return their factor."""
+        for each in self._active_faults(Slowing):
+            each.strike()
+        return self.slowdown
 
     def wait_for_pauses(self) -> Generator[Any, Any, None]:
         """Wait until no pause is on (``yield from``)."""

@@ -266,7 +266,8 @@ def _misfit(fault: Fault, target: Any) -> str | None:
         possible.append(Crash.kind)
     if not possible:
         return f"{one} cannot have faults of this kind; give a service"
-    return f"{one} can have {', '.join(possible)}; give one of these"
+    advice = target._how_to_support(fault) if hasattr(target, "_how_to_support") else ""
+    return f"{one} can have {', '.join(possible)}; give one of these{advice}"
 
 
 def _error(fault: Fault, target: Any, wrong: Wrong) -> ValueError:

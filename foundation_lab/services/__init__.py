@@ -28,6 +28,7 @@ from foundation_lab.services.concurrency.windowed_limit import WindowedLimit
 from foundation_lab.services.connection_pool import presets as pool_presets
 from foundation_lab.services.connection_pool.connection import Connection
 from foundation_lab.services.connection_pool.connection_manager import ConnectionManager
+from foundation_lab.services.custom.custom_service import CustomService
 from foundation_lab.services.fallback import Fallback
 from foundation_lab.services.health_check import HealthCheck
 from foundation_lab.services.health_monitor import HealthMonitor
@@ -113,6 +114,7 @@ __all__ = [
     "CountWindow",
     "Cpu",
     "CubicRate",
+    "CustomService",
     "CycleLimit",
     "Delivery",
     "EventLoop",

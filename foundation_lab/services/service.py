@@ -5,11 +5,23 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from enum import StrEnum
+from inspect import isgeneratorfunction
 from itertools import count
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, cast
 
 from foundation_lab.errors import ServiceDown
+from foundation_lab.faults.impairments import OF_WHOLE_CALLS, SLOWING
+from foundation_lab.instants import passed
 from foundation_lab.quantities import PositiveSeconds, converts_arguments
+from foundation_lab.services.custom.methods import (
+    USUAL_CALLS,
+    Method,
+    guarded,
+    is_built_in,
+    mentions,
+    methods_of,
+)
+from foundation_lab.services.custom.open_calls import OpenCalls
 from foundation_lab.simulation.invocation import error_name
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.callbacks import start_work
@@ -55,6 +67,10 @@ class Service:
     The functions given to `when_it_exits` are called after ``service.stopped``. `restart_count` is
     the number of restarts so far.
 
+    Derive your own services from `CustomService`. Derive from this class only if the service takes
+    no calls, or records them with event classes of its own. Crashes and the faults of whole calls
+    then act on its generators `request` and `call`, and on the public ones that use `ending_with`.
+
     Args:
         sim: The simulation.
         name: Name of the service, unique among services of its kind.
@@ -87,6 +103,21 @@ class Service:
     possible_faults: ClassVar[tuple[type[Fault], ...]] = ()
     """Faults that the service supports as `impairments`; in addition, any service can crash."""
 
+    _transit_event: ClassVar[Finished] = events.custom_service.HeldUp
+    _has_guarded_calls: ClassVar[bool] = False
+    _call_guard: OpenCalls | None = None
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        """Make crashes and faults act on the calls of a user's class."""
+        super().__init_subclass__(**options)
+        if is_built_in(cls):
+            return
+        cls._has_guarded_calls = False
+        for name, method in methods_of(cls).items():
+            if not name.startswith("_") and cls._is_call(name, method):
+                setattr(cls, name, guarded(name, method))
+                cls._has_guarded_calls = True
+
     @converts_arguments
     def __init__(
         self, sim: Simulation, name: str, *, health_interval: PositiveSeconds | None = None
@@ -103,6 +134,7 @@ class Service:
         self.supervisor: str | None = None
         self._on_exit: list[Callable[[str], object]] = []
         self._winding_down: Process | None = None
+        self._guard_calls()
         sim.add(self)
         self._emit = sim.telemetry.emit
         self._emit(events.service.Started(name, self.kind, self.pid))
@@ -119,7 +151,7 @@ class Service:
     @property
     def status(self) -> str:
         """Current state, in a word."""
-        return "up" if self.up else "down"
+        return "up" if self._takes_calls else "down"
 
     @property
     def stopping(self) -> bool:
@@ -167,6 +199,7 @@ class Service:
         except self.sim.failures:
             self.up = False
             raise
+        self._follow_availability()
         self._emit(events.service.Restarted(self.name, self.kind, self.pid, self.restart_count))
 
     def when_it_exits(self, call: Callable[[str], object]) -> None:
@@ -177,7 +210,7 @@ class Service:
 
     def health(self) -> Health:
         """Return the current health."""
-        return Health.HEALTHY if self.up else Health.UNHEALTHY
+        return Health.HEALTHY if self._takes_calls else Health.UNHEALTHY
 
     def metrics(self) -> dict[str, float]:
         """Return the metrics that a health check reports."""
@@ -227,7 +260,7 @@ class Service:
         Raises:
             ServiceDown: The service is down.
         """
-        if not self.up:
+        if not self._takes_calls:
             raise ServiceDown(f"{self.kind} {self.name!r} is down")
 
     def ending_with(self, finished: Finished, *, only_failure: bool = False) -> CallEnd:
@@ -244,7 +277,68 @@ class Service:
         """Return the class, name and state on one line."""
         return f"<{type(self).__name__} {self.name!r} {self.status}>"
 
+    # -- the calls of a user's class -----------------------------------------------------------
+
+    @classmethod
+    def _is_call(cls, name: str, method: Method) -> bool:
+        """Return whether a public method takes calls that no built-in service looks after."""
+        if not {Service, CountingService}.issuperset(filter(is_built_in, cls.__mro__)):
+            return False
+        if not isgeneratorfunction(method) or hasattr(Service, name):
+            return False
+        return name in USUAL_CALLS or mentions(method, "ending_with")
+
+    def _guard_calls(self) -> None:
+        if not self._has_guarded_calls:
+            return
+        calls = self._call_guard = OpenCalls(self, OF_WHOLE_CALLS, drops_last=True)
+        if not hasattr(self, "fault_changed"):  # otherwise the class applies faults itself
+            vars(self).update(impairments=calls.impairments, fault_changed=calls.fault_changed)
+
+    def _take_call(
+        self, _operation: str, work: Callable[[], Any], /, *, checks_up: bool
+    ) -> Generator[Any, Any, Any]:
+        """Return the generator of one call.
+
+        The method runs even while the service is down, because it records the refusal. If it reads
+        `up` (`checks_up`), it may also answer then, as a cache does that passes calls on.
+        """
+        calls = cast("OpenCalls", self._call_guard)
+
+        def serve() -> Generator[Any, Any, Any]:
+            return calls.run(work, refused=calls.impairments.down or not (self.up or checks_up))
+
+        return calls.round_trip(serve)
+
+    @property
+    def _takes_calls(self) -> bool:
+        return self.up and (self._call_guard is None or not self._call_guard.impairments.down)
+
+    def _follow_availability(self) -> None:
+        """React after the service went down or came up; users override `on_exit` instead."""
+
+    def _how_to_support(self, fault: Fault) -> str:
+        """Return the end of a sentence that tells the author of a class how to support a fault."""
+        if is_built_in(type(self)) or (self.possible_faults and not self._has_guarded_calls):
+            return ""
+        if isinstance(fault, OF_WHOLE_CALLS):
+            return f", or derive {type(self).__name__} from CustomService"
+        if isinstance(fault, SLOWING):
+            return (
+                f". To be slowed down, {type(self).__name__} must derive from CustomService, and "
+                "spend its time in 'yield from self.work(seconds)'"
+            )
+        return ", or let a Backend do the service's work, and give the fault to that"
+
     # -- private -------------------------------------------------------------------------------
+
+    def _record_transit(self, way: Generator[Any, Any, None]) -> Generator[Any, Any, None]:
+        """Take the way to the service or back, and emit an event if a fault holds it up."""
+        began, held_up = self.sim.now, type(self)._transit_event
+        with self.ending_with(held_up, only_failure=True):
+            yield from way
+        if passed(began, self.sim.now):
+            self._emit(held_up(self.name, "ok", None, self.sim.now - began))
 
     def _go_down(self, reason: str, *, durable: bool = False) -> None:
         if not self.up:
@@ -253,6 +347,9 @@ class Service:
         self.keeps_state = durable
         work, self._winding_down = self._winding_down, None
         self._end_process(work)
+        if self._call_guard is not None:
+            self._call_guard.drop_all(f"went down ({reason})")
+        self._follow_availability()
         start_work(self.sim, self.on_exit(reason))
         self._emit(events.service.Stopped(self.name, self.kind, reason))
         for call in list(self._on_exit):
@@ -320,9 +417,13 @@ class CallEnd:
         if error is None and self._only_failure:
             return
         service, sim = self._service, self._service.sim
+        failure = None if service._call_guard is None else service._call_guard.failure(error)
+        error = error if failure is None else failure
         name = None if error is None else error_name(error)
         duration = sim.now - self._began
         sim.telemetry.emit(self._finished(service.name, sim.outcome_of(error), name, duration))
+        if failure is not None:
+            raise failure from None
 
 
 # -- Outbox ----------------------------------------------------------------------------------------

@@ -10,7 +10,7 @@ from typing import Any, Literal
 import msgspec
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.telemetry.event import catalogue, fields_of
+from foundation_lab.telemetry.event import RESERVED_FIELDS, catalogue, fields_of
 from foundation_lab.telemetry.pattern import EventName, dotted
 from foundation_lab.telemetry.record import Record
 
@@ -47,14 +47,13 @@ def predicate(
     missing = object()
     event = catalogue.get(dotted(pattern))
     if event is not None:
-        known = [field.name for field in fields_of(event)]
+        known = [*(field.name for field in fields_of(event)), *RESERVED_FIELDS]
         for name in wanted:
             if name not in known:
                 raise UnknownName.among(f"field of {event.event_name}", name, known)
 
     def holds(record: Record) -> bool:
-        fields = record.fields
-        return all(fields.get(key, missing) == value for key, value in wanted.items())
+        return all(record.get(key, missing) == value for key, value in wanted.items())
 
     return holds
 

@@ -19,7 +19,7 @@ from foundation_lab.telemetry.event import (
 )
 from foundation_lab.telemetry.pattern import EventName, resolve
 
-_COMMON_ATTRIBUTES: Final = {name: name for name in sorted(RESERVED_FIELDS)} | {"event": "name"}
+_COMMON_ATTRIBUTES: Final = {name: name for name in RESERVED_FIELDS} | {"event": "name"}
 """The attribute of `Record` for each column that the event bus fills."""
 
 _MISSING: Final = object()

@@ -74,6 +74,7 @@ def _derived_sections() -> list[type[ServiceSection]]:
         if isinstance(each, type) and issubclass(each, classes.Service)
         if hasattr(each, "call") or hasattr(each, "request")
         if each.kind not in written
+        if each is not classes.CustomService  # only its subclasses do anything
         if each is not classes.OutlierDetector  # in a file, it is a key of its load balancer
     ]
 

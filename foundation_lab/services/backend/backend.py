@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.errors import BackendError, ConnectionReset, LoadShed, ServiceDown
 from foundation_lab.faults import EVERY, Impairments
-from foundation_lab.instants import passed
 from foundation_lab.quantities import (
     Duration,
     PositiveSeconds,
@@ -90,6 +89,7 @@ class Backend(QueueingResponder):
     Abandoned = events.backend.Abandoned
     HeldUp = events.backend.HeldUp
     possible_faults: ClassVar[tuple[type[Fault], ...]] = EVERY
+    _transit_event = events.backend.HeldUp
 
     @converts_arguments
     def __init__(
@@ -154,7 +154,7 @@ class Backend(QueueingResponder):
         if size is not None:
             size = positive("size", size, zero=True)
         if impairments.active:
-            yield from self._in_transit(impairments.arrive())
+            yield from self._record_transit(impairments.arrive())
         if not self.up or impairments.down or self.queue_limit is not None:
             self._admit()
         process = sim._active_proc
@@ -193,7 +193,7 @@ class Backend(QueueingResponder):
             else:
                 self._served(self.name, outcome, began - arrived, now - began, now - arrived)
         if impairments.active:
-            yield from self._in_transit(impairments.answer())
+            yield from self._record_transit(impairments.answer())
         if outcome == "error":
             raise BackendError(f"backend {self.name!r} answered with an error")
 
@@ -226,14 +226,6 @@ class Backend(QueueingResponder):
 
     def _stated_capacity(self) -> Capacity:
         return Capacity("backend", self.name, self._capacity)
-
-    def _in_transit(self, way: Generator[Any, Any, None]) -> Generator[Any, Any, None]:
-        """Take the way to the backend or back, and emit an event if a fault holds it up."""
-        began = self.sim.now
-        with self.ending_with(events.backend.HeldUp, only_failure=True):
-            yield from way
-        if passed(began, self.sim.now):
-            self._emit(events.backend.HeldUp(self.name, "ok", None, self.sim.now - began))
 
     def _request_until_served(
         self, *, priority: int = 0, deadline: float | None = None, size: float | None = None

@@ -75,7 +75,8 @@ class Host:
         A target without this information, such as a plain function, always passes.
         """
         service = getattr(self.target, "__self__", self.target)
-        return bool(getattr(service, "available", getattr(service, "up", True)))
+        is_up = getattr(service, "_takes_calls", getattr(service, "up", True))
+        return bool(getattr(service, "available", is_up))
 
     def __repr__(self) -> str:
         """Return the name, the weight and the number of active requests."""

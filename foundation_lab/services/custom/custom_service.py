@@ -1,0 +1,206 @@
+"""The base class of services that users write."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Callable, Generator
+from contextlib import suppress
+from inspect import isfunction
+from typing import Any, ClassVar
+
+from foundation_lab.faults import Fault
+from foundation_lab.faults.impairments import OF_WHOLE_CALLS, SLOWING
+from foundation_lab.instants import reached
+from foundation_lab.quantities import PositiveSeconds, Seconds, Whole, converts_arguments, positive
+from foundation_lab.services.custom.jobs import Job, Jobs
+from foundation_lab.services.custom.methods import USUAL_CALLS, Method, mentions, waits
+from foundation_lab.services.custom.open_calls import Dropped, OpenCalls
+from foundation_lab.services.service import Service
+from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.telemetry import events
+
+
+class CustomService(Service):
+    """Base class of your own services, which records their calls and applies faults to them.
+
+    Write either the methods that callers use, or the loop `main`, which serves what `request`
+    receives. `request`, `call`, and every other public generator or coroutine take calls. Begin
+    the names of helpers with an underscore.
+
+    - Each call emits ``custom_service.started`` and ``custom_service.finished``.
+    - At a crash, a stop or an outage, open calls fail with `ServiceDown`, and so do new ones. Their
+      code ends where it waits, so release what it holds with ``with`` or ``finally``.
+    - `Latency`, `ErrorRate`, `Outage`, `Hang`, `LostRequest`, `LostResponse` and `Partition` act
+      before or after your method. Slow-downs act on `work`, and need a class that uses it.
+    - `kind` is the name of the class in snake_case, unless you set it.
+
+    Args:
+        sim: The simulation.
+        name: Name of the service; `service_id` in its events.
+        health_interval: Seconds between health checks; by default there are none.
+
+    Examples:
+        >>> from foundation_lab import Crash, CustomService, Simulation, Workload, inject
+        >>> from foundation_lab import timestamps
+        >>> class Printer(CustomService):
+        ...     def request(self):
+        ...         yield from self.work(2)
+        >>> sim = Simulation(seed=1)
+        >>> printer = Printer(sim, "hall")
+        >>> staff = Workload(sim, "staff", timestamps([0, 4]), printer.request)
+        >>> ids = inject(sim, printer, Crash(start=5))
+        >>> sim.run()
+        >>> sim.recording.calls.filter(service="hall").select("duration", "error").rows()
+        [(2.0, None), (1.0, 'ServiceDown')]
+    """
+
+    kind: ClassVar[str] = "custom_service"
+    CallStarted = events.custom_service.Started
+    Finished = events.custom_service.Finished
+    HeldUp = events.custom_service.HeldUp
+    possible_faults: ClassVar[tuple[type[Fault], ...]] = OF_WHOLE_CALLS
+
+    _call_guard: OpenCalls
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        if cls.kind == CustomService.kind:
+            cls.kind = re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", cls.__name__).lower()
+        if _uses_work(cls):
+            cls.possible_faults = tuple(dict.fromkeys((*cls.possible_faults, *SLOWING)))
+        super().__init_subclass__(**options)
+
+    @converts_arguments
+    def __init__(
+        self, sim: Simulation, name: str, *, health_interval: PositiveSeconds | None = None
+    ) -> None:
+        # The double underscores leave the plain names to subclasses.
+        self.__jobs = Jobs(sim, f"{self.kind} {name!r}")
+        self.__has_main = type(self).main is not CustomService.main
+        self.__main: object = None
+        self.__starts = sim.telemetry.emitting(events.custom_service.Started)
+        self.__finishes = sim.telemetry.emitting(events.custom_service.Finished)
+        super().__init__(sim, name, health_interval=health_interval)
+        self._follow_availability()
+
+    def request(self, size: float = 1.0, body: Any = None) -> Generator[Any, Any, Any]:
+        """Hand a job to `main`, and return its result (``yield from``), unless overridden.
+
+        Args:
+            size: The size of the job, such as its work in seconds.
+            body: Anything else that `main` needs to know.
+
+        Raises:
+            ServiceDown: The service is down, or went down.
+            TypeError: The class has no `main`.
+        """
+        if not self.__has_main:
+            raise TypeError(
+                f"{type(self).__name__} cannot serve a request; give it a method request(self), "
+                "or a loop main(self) that finishes the jobs of self.wait_for_jobs()"
+            )
+        return (yield from self.__jobs.submit(positive("size", size, zero=True), body))
+
+    # -- for subclasses ------------------------------------------------------------------------
+
+    def main(self) -> Any:
+        """Override this with a generator that runs in the background while the service is up.
+
+        A crash or an outage ends it. Afterwards it begins again, with new local variables.
+        """
+
+    @converts_arguments
+    def wait_for_jobs(
+        self, at_least: Whole = 1, *, timeout: Seconds | None = None
+    ) -> Generator[Any, Any, list[Job]]:
+        """Wait until enough jobs are open, and return all of them, oldest first (``yield from``).
+
+        A job has `size`, `body` and `arrived`. It is open until you call its ``finish(result)`` or
+        ``fail(error)``, or until its caller gives up.
+
+        Args:
+            at_least: The number of jobs to wait for.
+            timeout: Seconds after which fewer jobs are returned, perhaps none.
+        """
+        end = math.inf if timeout is None else self.sim.now + timeout
+        while len(self.__jobs.open) < at_least and not reached(end, self.sim.now):
+            yield from self.__jobs.wait_for_change(end)
+        return list(self.__jobs.open)
+
+    @converts_arguments
+    def work(self, seconds: Seconds, *, preemptible: bool = False) -> Generator[Any, Any, float]:
+        """Work for some time, or for longer if the service is slowed down (``yield from``).
+
+        Args:
+            seconds: The length of the work at full speed.
+            preemptible: Whether to stop as soon as a job arrives or leaves.
+
+        Returns:
+            The seconds of work that are left; exactly 0 if it is done.
+        """
+        slowdown = self._call_guard.impairments.strike_slowdowns()
+        if not preemptible:
+            yield seconds * slowdown
+            return 0.0
+        end = self.sim.now + seconds * slowdown
+        yield from self.__jobs.wait_for_change(end)
+        return 0.0 if reached(end, self.sim.now) else (end - self.sim.now) / slowdown
+
+    def fault_changed(self) -> None:
+        """End the calls and `main` when an outage begins, and start `main` again after it."""
+        self._call_guard.fault_changed()
+        self._follow_availability()
+
+    # -- private -------------------------------------------------------------------------------
+
+    @classmethod
+    def _is_call(cls, name: str, method: Method) -> bool:
+        return name in USUAL_CALLS or (waits(method) and not hasattr(CustomService, name))
+
+    def _guard_calls(self) -> None:
+        self._call_guard = OpenCalls(self, self.possible_faults, drops_last=False)
+        self.impairments = self._call_guard.impairments
+
+    def _take_call(
+        self, operation: str, work: Callable[[], Any], **_: bool
+    ) -> Generator[Any, Any, Any]:
+
+        def admitted() -> Generator[Any, Any, Any]:
+            self.require_up()
+            return self._call_guard.run(work)
+
+        began, error = self.sim.now, None
+        try:
+            self.__starts(self.name, operation)
+            return (yield from self._call_guard.round_trip(admitted))
+        except BaseException as raised:
+            error = raised
+            raise
+        finally:
+            outcome, name = self.sim.outcome_of(error), None if error is None else error_name(error)
+            self.__finishes(self.name, operation, outcome, name, self.sim.now - began)
+
+    def _record_transit(self, way: Generator[Any, Any, None]) -> Generator[Any, Any, None]:
+        return way  # the events of the call include this time
+
+    def _follow_availability(self) -> None:
+        if not self._takes_calls:
+            self.__main = None
+        elif self.__has_main and self.__main is None:
+            with self.sim.telemetry.context(node=self.node):
+                name = f"{self.name}.main"
+                self.__main = self.sim.process(self.__run_main(), name=name, daemon=True)
+
+    def __run_main(self) -> Generator[Any, Any, None]:
+        if self.__main is not self.sim.active_process:
+            return  # the service went down before this process started
+        with suppress(Dropped), self._call_guard.inside():
+            yield from invoke(self.main)
+
+
+def _uses_work(cls: type[CustomService]) -> bool:
+    """Return whether a slow-down would have an effect on the services of a class."""
+    members = (member for base in cls.__mro__ for member in vars(base).values())
+    is_named = any(isfunction(each) and mentions(each, "work") for each in members)
+    return is_named and cls.work is CustomService.work

@@ -1,0 +1,59 @@
+"""Finds the methods of a user's service that take calls, and wraps them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator
+from functools import partial, wraps
+from inspect import getattr_static, iscoroutinefunction, isfunction, isgeneratorfunction, unwrap
+from typing import Any, Final
+
+from foundation_lab._bytecode import with_inner_code
+from foundation_lab._own_code import PRODUCT
+from foundation_lab.simulation.invocation import invoke
+
+Method = Callable[..., Any]
+
+USUAL_CALLS: Final = ("request", "call")
+"""The names of the methods through which the built-in services are called."""
+
+
+def is_built_in(cls: type) -> bool:
+    """Return whether a class belongs to this package."""
+    return cls.__module__.startswith(f"{PRODUCT}.")
+
+
+def methods_of(cls: type) -> dict[str, Method]:
+    """Return the plain methods of a class by name, including the inherited ones."""
+    members = {name: getattr_static(cls, name, None) for name in dir(cls)}
+    return {name: member for name, member in members.items() if isfunction(member)}
+
+
+def waits(method: Method) -> bool:
+    """Return whether a method is a generator or a coroutine."""
+    return isgeneratorfunction(method) or iscoroutinefunction(method)
+
+
+def mentions(method: Method, attribute: str) -> bool:
+    """Return whether the code of a method names an attribute."""
+    code = getattr(unwrap(method), "__code__", method.__code__)
+    return any(attribute in each.co_names for each in with_inner_code(code))
+
+
+def guarded(name: str, method: Method) -> Method:
+    """Return a method whose calls pass through the `OpenCalls` of their service."""
+    if getattr(method, "is_guarded", False):
+        return method
+    checks_up = mentions(method, "up")
+
+    def call(self: Any, /, *args: Any, **kwargs: Any) -> Generator[Any, Any, Any]:
+        work = partial(method, self, *args, **kwargs)
+        if self._call_guard is None or not self._call_guard.is_new_caller():
+            return (yield from invoke(work))
+        return (yield from self._take_call(name, work, checks_up=checks_up))
+
+    async def awaited_call(self: Any, /, *args: Any, **kwargs: Any) -> Any:
+        return await self.sim.do(call(self, *args, **kwargs))
+
+    wrapper: Any = awaited_call if iscoroutinefunction(method) else call
+    wrapper.is_guarded = True
+    return wraps(method)(wrapper)
