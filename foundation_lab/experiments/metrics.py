@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
 from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
-from foundation_lab.errors import UnknownName
+from foundation_lab.errors import UnknownName, nearest
 from foundation_lab.experiments import intervals
 from foundation_lab.experiments.intervals import Interval
 from foundation_lab.experiments.outcome import BUILT_IN, LATENCY, RESULT, Outcome
@@ -201,8 +201,26 @@ def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
     else:
         metric = _percentile(name, outcomes) or _figure(name, outcomes) or _event(name, outcomes)
     if metric is None:
-        raise UnknownName.among("metric", name, _numeric_names(outcomes))
+        raise _unknown_metric(name, outcomes)
     return metric
+
+
+def _unknown_metric(name: str, outcomes: Sequence[Outcome]) -> UnknownName:
+    """Return the error for a name that is no metric, with the way to make it one."""
+    known = _numeric_names(outcomes)
+    error = UnknownName.among("metric", name, known)
+    event, _, field = name.rpartition(".")
+    while event and _event(event, outcomes) is None:  # as in EVENT.FIELD.p99
+        event, _, field = event.rpartition(".")
+    if event:
+        return UnknownName(
+            f"unknown metric {name!r}: the events {event!r} are only counted. To make a metric of "
+            f"a field, run the experiment with measure=lambda run: "
+            f"{{{field!r}: run.frame({event!r})[{field!r}].mean()}}"
+        )
+    if nearest(name, known) or not _are_simulations(outcomes):
+        return error
+    return UnknownName(f"{error}. In Python, measure= adds metrics of your own")
 
 
 def names_a_share(name: str) -> bool:

@@ -104,6 +104,7 @@ class Service:
     """Faults that the service supports as `impairments`; in addition, any service can crash."""
 
     _transit_event: ClassVar[Finished] = events.custom_service.HeldUp
+    _is_from_scratch: ClassVar[bool] = False  # a user's class that extends no built-in service
     _has_guarded_calls: ClassVar[bool] = False
     _call_guard: OpenCalls | None = None
 
@@ -112,6 +113,7 @@ class Service:
         super().__init_subclass__(**options)
         if is_built_in(cls):
             return
+        cls._is_from_scratch = set(filter(is_built_in, cls.__mro__)) <= {Service, CountingService}
         cls._has_guarded_calls = False
         for name, method in methods_of(cls).items():
             if not name.startswith("_") and cls._is_call(name, method):
@@ -271,7 +273,8 @@ class Service:
                 after a success) and `duration` (that of the block), in this order.
             only_failure: Whether to emit nothing if the block raises no exception.
         """
-        return CallEnd(self, finished, only_failure=only_failure)
+        end = _GuardedCallEnd if self._is_from_scratch and not only_failure else CallEnd
+        return end(self, finished, only_failure=only_failure)
 
     def __repr__(self) -> str:
         """Return the class, name and state on one line."""
@@ -282,9 +285,7 @@ class Service:
     @classmethod
     def _is_call(cls, name: str, method: Method) -> bool:
         """Return whether a public method takes calls that no built-in service looks after."""
-        if not {Service, CountingService}.issuperset(filter(is_built_in, cls.__mro__)):
-            return False
-        if not isgeneratorfunction(method) or hasattr(Service, name):
+        if not cls._is_from_scratch or not isgeneratorfunction(method) or hasattr(Service, name):
             return False
         return name in USUAL_CALLS or mentions(method, "ending_with")
 
@@ -417,13 +418,35 @@ class CallEnd:
         if error is None and self._only_failure:
             return
         service, sim = self._service, self._service.sim
-        failure = None if service._call_guard is None else service._call_guard.failure(error)
-        error = error if failure is None else failure
         name = None if error is None else error_name(error)
         duration = sim.now - self._began
         sim.telemetry.emit(self._finished(service.name, sim.outcome_of(error), name, duration))
+
+
+class _GuardedCallEnd(CallEnd):
+    """The end of a call at a user's service, which a crash or a fault may turn into a failure."""
+
+    __slots__ = ("_incarnation",)
+
+    def __enter__(self) -> None:
+        super().__enter__()
+        self._incarnation = self._service.restart_count if self._service.up else None
+
+    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        failure = self._failure(error)
+        super().__exit__(_type, error if failure is None else failure, _traceback)
         if failure is not None:
             raise failure from None
+
+    def _failure(self, error: BaseException | None) -> Exception | None:
+        service = self._service
+        if service._call_guard is not None and (failure := service._call_guard.failure(error)):
+            return failure
+        # A block in a coroutine or in a helper's process is not ended early, but must not succeed.
+        has_survived = service.up and service.restart_count == self._incarnation
+        if error is None and self._incarnation is not None and not has_survived:
+            return ServiceDown(f"{service.kind} {service.name!r} went down")
+        return None
 
 
 # -- Outbox ----------------------------------------------------------------------------------------

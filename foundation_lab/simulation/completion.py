@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import at_first_interrupt
+from foundation_lab.simulation.invocation import advice_on_uncaught
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -54,6 +55,8 @@ def complete(
     except Exception as error:  # any exception of a model; keep the recording
         sim.failure = f"{type(error).__name__}: {error}"
         message = f"the simulation failed at t={sim.now:g} s: {sim.failure}"
+        if isinstance(error, sim.failures):
+            message += f". {advice_on_uncaught(error)}"
         sim._ending.conclude()
         if sim.keep == "events":
             raise SimulationFailed(message, sim.recording) from error

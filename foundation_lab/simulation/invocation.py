@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Mapping
+from inspect import CO_GENERATOR
+from traceback import walk_tb
 from types import GeneratorType, MappingProxyType
 from typing import Any, Final
 
 import simpy
 
+from foundation_lab._own_code import is_installed_file
 from foundation_lab.errors import FAILURES, ServiceError, nearest
 from foundation_lab.simulation.arguments import a_function
 from foundation_lab.simulation.delegated_call import DelegatedCall
@@ -76,6 +79,23 @@ def ignore_failure(process: Any) -> None:
     """
     if not process.ok and isinstance(process.value, process.env.endings):
         process.defused = True
+
+
+def advice_on_uncaught(failure: BaseException) -> str:
+    """Return why a simulated failure has ended a run, and how to prevent that."""
+    codes = (frame.f_code for frame, _ in walk_tb(failure.__traceback__))
+    own = (
+        code.co_name
+        for code in codes
+        if code.co_flags & CO_GENERATOR and not is_installed_file(code.co_filename)
+    )
+    function = next(own, None)
+    place = "Nothing caught" if function is None else f"The process {function}() did not catch"
+    caught = "ServiceError" if isinstance(failure, ServiceError) else error_name(failure)
+    return (
+        f"{place} this simulated failure. A Workload catches the failures of its requests, but a "
+        f"background process must put its calls in 'try: ... except {caught}:'"
+    )
 
 
 def error_name(error: BaseException) -> str:

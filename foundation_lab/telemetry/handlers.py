@@ -58,6 +58,17 @@ def predicate(
     return holds
 
 
+def own_fields_in(
+    where: Callable[[Record], bool] | Mapping[str, Any] | None,
+) -> dict[str, Any] | None:
+    """Return the values of a filter that can be compared before the event has its record."""
+    if where is None or callable(where):
+        return None
+    return {
+        name: value for name, value in dict(where).items() if name not in RESERVED_FIELDS
+    } or None
+
+
 def warn_of_failure(attached: Attached, record: Record, error: Exception) -> None:
     """Warn that a handler is detached for its failure, at the user's line that failed."""
     places = [

@@ -23,6 +23,7 @@ from foundation_lab.recording.sessions.table import are_sessions, ended_sessions
 from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.recording.work import own_events, rows, traced_messages
 from foundation_lab.recording.work.overdue import Ended, OpenWork, judge
+from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.events import coordination, model, queue, request, simpy
 
 if TYPE_CHECKING:
@@ -209,6 +210,12 @@ def work_named(recording: Recording, name: str) -> Work:
         return found[name]
     if name in KINDS:
         return Work(KINDS[name], recording)
+    if name in recording.counts or f"{NAMESPACE}.{name}" in recording.counts:
+        raise UnknownName(
+            f"{name!r} is an event, but no kind of work: only spans and your own events with a "
+            f"field 'duration' are work. For its rows, use recording.frame({name!r}), which "
+            "analyses take together with the name of a column"
+        )
     raise UnknownName.among("kind of work", name, list(found or KINDS))
 
 

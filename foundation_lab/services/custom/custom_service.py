@@ -14,7 +14,7 @@ from foundation_lab.faults.impairments import OF_WHOLE_CALLS, SLOWING
 from foundation_lab.instants import reached
 from foundation_lab.quantities import PositiveSeconds, Seconds, Whole, converts_arguments, positive
 from foundation_lab.services.custom.jobs import Job, Jobs
-from foundation_lab.services.custom.methods import USUAL_CALLS, Method, mentions, waits
+from foundation_lab.services.custom.methods import USUAL_CALLS, Method, mentions, methods_of, waits
 from foundation_lab.services.custom.open_calls import Dropped, OpenCalls
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.engine import Simulation
@@ -69,6 +69,7 @@ class CustomService(Service):
             cls.kind = re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", cls.__name__).lower()
         if _uses_work(cls):
             cls.possible_faults = tuple(dict.fromkeys((*cls.possible_faults, *SLOWING)))
+        _refuse_background_calls(cls)
         super().__init_subclass__(**options)
 
     @converts_arguments
@@ -197,6 +198,21 @@ class CustomService(Service):
             return  # the service went down before this process started
         with suppress(Dropped), self._call_guard.inside():
             yield from invoke(self.main)
+
+
+def _refuse_background_calls(cls: type[CustomService]) -> None:
+    """Refuse SimPy's idiom ``env.process(self.run())``, which would be a call that never ends."""
+    if not mentions(cls.__init__, "process"):
+        return
+    for name, method in methods_of(cls).items():
+        is_public = not name.startswith("_") and name not in (*USUAL_CALLS, "process")
+        is_special = name == "main" or (is_public and cls._is_call(name, method))
+        if is_special and mentions(cls.__init__, name):
+            raise TypeError(
+                f"{cls.__name__}.__init__ starts a process for {name}(). Leave that out, and name "
+                "the method main, which runs while the service is up; or begin its name with an "
+                "underscore, since public generators take calls"
+            )
 
 
 def _uses_work(cls: type[CustomService]) -> bool:

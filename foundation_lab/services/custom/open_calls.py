@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import simpy
+from simpy.events import Condition
 
 from foundation_lab.errors import BackendError, ServiceDown
 from foundation_lab.faults import Crash, Fault, Impairments, Outage
@@ -170,7 +171,15 @@ class OpenCalls:
             return
         awaited = process._target
         process.deliver(dropped)
-        if isinstance(awaited, simpy.Event) and awaited.callbacks == []:
-            # Nothing waits for it now, so it must neither take an item nor end the run by failing.
+        if isinstance(awaited, simpy.Event) and _is_abandoned(awaited):
+            # It must neither take an item nor end the run by failing.
             withdraw(awaited)
             awaited.callbacks.append(ignore_failure)
+
+
+def _is_abandoned(event: simpy.Event) -> bool:
+    """Return whether an event is still to come, although no process waits for it."""
+    if event.processed:
+        return False
+    owners = (getattr(callback, "__self__", None) for callback in event.callbacks)
+    return not any(isinstance(owner, Process | Condition) for owner in owners)

@@ -1,0 +1,146 @@
+"""The calls and the main loop of a user's service, and the two models in the manual."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from foundation_lab import (
+    Backend,
+    CustomService,
+    Latency,
+    Rejected,
+    Simulation,
+    SlowDown,
+    Timeout,
+    Workload,
+    inject,
+    lab,
+    poisson,
+    request,
+    timestamps,
+)
+
+PAGE = Path(__file__).parents[3] / "docs" / "own_component.md"
+
+
+def example(function):
+    """Return the names that an example of the manual defines, and its lines without imports."""
+    blocks = re.findall(r"```python\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
+    (code,) = (block for block in blocks if f"def {function}(" in block)
+    names = {"__name__": __name__}
+    exec(code, names)
+    return names, [line for line in code.splitlines() if line and not line.startswith("from ")]
+
+
+def arrivals_and_ends(sim, until):
+    sim.run(until=until)
+    recording = sim.recording
+    return list(recording.frame("request.started")["time"]), list(recording.requests["time"])
+
+
+def test_srpt_is_short_and_agrees_with_a_direct_calculation():
+    names, lines = example("srpt")
+    arrivals, ends = arrivals_and_ends(names["srpt"](seed=1), 500)
+    sizes, left, expected = Simulation(seed=1).stream("sizes"), [], []
+    for arrival, following in zip(arrivals, [*arrivals[1:], 500], strict=True):
+        now, left = arrival, sorted([*left, sizes.expovariate(1)])
+        while left and now + left[0] < following:
+            now += left.pop(0)
+            expected.append(now)
+        if left:
+            left[0] -= following - now
+    assert len(ends) > 300
+    assert ends == pytest.approx(expected)
+    assert len(lines) <= 20  # as in plain SimPy
+
+
+def test_batching_is_short_and_agrees_with_a_direct_calculation():
+    names, lines = example("batching")
+    arrivals, ends = arrivals_and_ends(names["batching"](seed=1), 12)
+    now, expected = 0, []
+    while waiting := arrivals[len(expected) :]:
+        now = max(now, waiting[0])
+        size = sum(arrival <= now for arrival in waiting)
+        now += names["EACH"] * size + names["FIXED"]
+        expected += [now] * size
+    assert len(ends) > 300
+    assert ends == pytest.approx([end for end in expected if end < 12])
+    assert len(lines) <= 18  # as in plain SimPy
+
+
+def test_preempted_work_keeps_its_progress_and_stops_when_its_caller_gives_up():
+    sim = Simulation()
+    cpu, limit = example("srpt")[0]["Srpt"](sim, "cpu"), Timeout(sim, "limit", 1)
+    inject(sim, cpu, SlowDown(factor=2))
+    Workload(sim, "long", timestamps([1]), lambda: cpu.request(5))
+    Workload(sim, "short", timestamps([3]), lambda: limit.call(lambda: cpu.request(2)))
+    assert arrivals_and_ends(sim, 20)[1] == [4, 12]
+
+
+def test_loop_waits_for_a_full_batch_until_its_timeout():
+    class Oven(CustomService):
+        def main(self):
+            while True:
+                yield from self.wait_for_jobs()
+                for job in (yield from self.wait_for_jobs(2, timeout="5s")):
+                    job.finish()
+
+    sim = Simulation()
+    Workload(sim, "web", timestamps([1, 2, 3]), Oven(sim, "oven").request)
+    assert arrivals_and_ends(sim, 20)[1] == [2, 2, 8]
+
+
+def test_first_answer_to_a_job_reaches_its_caller():
+    class Echo(CustomService):
+        def main(self):
+            while True:
+                for job in (yield from self.wait_for_jobs()):
+                    if job.body is None:
+                        job.fail(Rejected("empty"))
+                    job.finish(job.body)
+
+    sim = Simulation()
+    echo = Echo(sim, "echo")
+    assert sim.run(sim.process(echo.request(body="hello"))) == "hello"
+    assert sim.run(sim.process(request(sim, "web", echo.request))) == "rejected"
+
+
+class Shelf(CustomService):
+    def get(self, db):
+        yield from self.work(0.01)
+        yield from db.request()
+
+    def swap(self, db):
+        yield from self.get(db)
+
+
+def test_each_public_generator_is_an_operation_unless_the_service_calls_it_itself():
+    sim = Simulation()
+    shelf, db = Shelf(sim, "shelf"), Backend(sim, "db", service_time=1)
+    sim.run(sim.process(shelf.get(db)) & sim.process(shelf.swap(db)))
+    assert list(sim.recording.calls.filter(service="shelf")["operation"]) == ["get", "swap"]
+    with pytest.raises(TypeError, match="Shelf cannot serve a request"):
+        sim.run(sim.process(shelf.request()))
+
+
+@pytest.mark.parametrize("culprit", ["shelf", "db"])
+def test_investigation_tells_the_service_from_what_it_calls(culprit):
+    sim = Simulation(seed=1)
+    shelf, db = Shelf(sim, "shelf"), Backend(sim, "db", service_time=0.01)
+    Workload(sim, "web", poisson(10), lambda: shelf.get(db))
+    inject(sim, shelf if culprit == "shelf" else db, Latency(delay=0.3, start=60, duration=20))
+    sim.run(until=120)
+    assert lab.investigate(sim.recording).service == culprit
+
+
+def test_loop_that_the_constructor_starts_is_refused():
+    with pytest.raises(TypeError, match=r"for run\(\).* name the method main"):
+
+        class Machine(CustomService):
+            def __init__(self, sim, name):
+                super().__init__(sim, name)
+                sim.process(self.run())
+
+            def run(self):
+                yield 1
