@@ -28,7 +28,7 @@ from foundation_lab.services.concurrency.windowed_limit import WindowedLimit
 from foundation_lab.services.connection_pool import presets as pool_presets
 from foundation_lab.services.connection_pool.connection import Connection
 from foundation_lab.services.connection_pool.connection_manager import ConnectionManager
-from foundation_lab.services.custom.custom_service import CustomService
+from foundation_lab.services.custom_service import CustomService
 from foundation_lab.services.fallback import Fallback
 from foundation_lab.services.health_check import HealthCheck
 from foundation_lab.services.health_monitor import HealthMonitor

@@ -103,7 +103,6 @@ class Service:
     possible_faults: ClassVar[tuple[type[Fault], ...]] = ()
     """Faults that the service supports as `impairments`; in addition, any service can crash."""
 
-    _transit_event: ClassVar[Finished] = events.custom_service.HeldUp
     _is_from_scratch: ClassVar[bool] = False  # a user's class that extends no built-in service
     _has_guarded_calls: ClassVar[bool] = False
     _call_guard: OpenCalls | None = None
@@ -333,9 +332,11 @@ class Service:
 
     # -- private -------------------------------------------------------------------------------
 
-    def _record_transit(self, way: Generator[Any, Any, None]) -> Generator[Any, Any, None]:
+    def _record_transit(
+        self, way: Generator[Any, Any, None], held_up: Finished = events.custom_service.HeldUp, /
+    ) -> Generator[Any, Any, None]:
         """Take the way to the service or back, and emit an event if a fault holds it up."""
-        began, held_up = self.sim.now, type(self)._transit_event
+        began = self.sim.now
         with self.ending_with(held_up, only_failure=True):
             yield from way
         if passed(began, self.sim.now):

@@ -89,7 +89,6 @@ class Backend(QueueingResponder):
     Abandoned = events.backend.Abandoned
     HeldUp = events.backend.HeldUp
     possible_faults: ClassVar[tuple[type[Fault], ...]] = EVERY
-    _transit_event = events.backend.HeldUp
 
     @converts_arguments
     def __init__(
@@ -154,7 +153,7 @@ class Backend(QueueingResponder):
         if size is not None:
             size = positive("size", size, zero=True)
         if impairments.active:
-            yield from self._record_transit(impairments.arrive())
+            yield from self._record_transit(impairments.arrive(), self.HeldUp)
         if not self.up or impairments.down or self.queue_limit is not None:
             self._admit()
         process = sim._active_proc
@@ -193,7 +192,7 @@ class Backend(QueueingResponder):
             else:
                 self._served(self.name, outcome, began - arrived, now - began, now - arrived)
         if impairments.active:
-            yield from self._record_transit(impairments.answer())
+            yield from self._record_transit(impairments.answer(), self.HeldUp)
         if outcome == "error":
             raise BackendError(f"backend {self.name!r} answered with an error")
 

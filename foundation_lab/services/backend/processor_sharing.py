@@ -128,7 +128,7 @@ class ProcessorSharing(Backend):
         if size is not None:
             size = positive("size", size, zero=True)
         if impairments.active:
-            yield from self._record_transit(impairments.arrive())
+            yield from self._record_transit(impairments.arrive(), self.HeldUp)
         if not self.up or impairments.down or self.queue_limit is not None:
             self._admit()
         process = sim.running_process(f"a request to backend {self.name!r}")
@@ -166,7 +166,7 @@ class ProcessorSharing(Backend):
             else:
                 self._served(self.name, outcome, began - arrived, now - began, now - arrived)
         if impairments.active:
-            yield from self._record_transit(impairments.answer())
+            yield from self._record_transit(impairments.answer(), self.HeldUp)
         if outcome == "error":
             raise BackendError(f"backend {self.name!r} answered with an error")
 

@@ -1,5 +1,5 @@
-"""Services that users write.
+"""The parts from which `CustomService` and `Service` make a service of a user's class.
 
-Start with `custom_service`, their base class. `methods` finds the methods that take calls, and
-sends them through `open_calls`, where crashes and faults act. `jobs` hands calls to a main loop.
+Start with `open_calls`, where crashes and faults act. `methods` sends the calls of the user's
+methods through it, and `jobs` hands calls to a main loop.
 """

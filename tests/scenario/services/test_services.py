@@ -76,14 +76,14 @@ def test_files_name_the_errors_of_services_but_not_those_of_sessions() -> None:
     assert all(issubclass(getattr(errors, name), ServiceError) for name in names)
 
 
-def test_every_service_but_the_outlier_detector_is_a_kind() -> None:
+def test_every_built_in_service_but_the_outlier_detector_is_a_kind() -> None:
     built = tuple(section.origins[0] for section in KINDS.values())
     without_kind = [cls for cls in SERVICES if not any(issubclass(each, cls) for each in built)]
     advice = (
         "give the class a `kind` of its own; if it takes no calls, write a section for it, and "
         "list that in foundation_lab/scenario/services/__init__.py"
     )
-    assert without_kind == [made.OutlierDetector], advice
+    assert without_kind == [made.CustomService, made.OutlierDetector], advice
 
 
 # Priorities and deadlines

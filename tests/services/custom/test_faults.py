@@ -172,7 +172,7 @@ def test_restarts_at_the_instant_of_a_crash_save_no_call(style):
 def test_outage_fails_health_checks(style):
     sim = Simulation()
     press = style(sim, "press")
-    (host,) = LoadBalancer(sim, "front", [press]).hosts.values()
+    host = LoadBalancer(sim, "front", [press]).host("press")
     inject(sim, press, Outage())
     sim.run(until=1)
     assert (press.status, press.health(), host.available) == ("down", Health.UNHEALTHY, False)

@@ -182,7 +182,9 @@ class CustomService(Service):
             outcome, name = self.sim.outcome_of(error), None if error is None else error_name(error)
             self.__finishes(self.name, operation, outcome, name, self.sim.now - began)
 
-    def _record_transit(self, way: Generator[Any, Any, None]) -> Generator[Any, Any, None]:
+    def _record_transit(
+        self, way: Generator[Any, Any, None], /, *_: object
+    ) -> Generator[Any, Any, None]:
         return way  # the events of the call include this time
 
     def _follow_availability(self) -> None:
