@@ -71,6 +71,7 @@ class CustomService(Service):
             cls.possible_faults = tuple(dict.fromkeys((*cls.possible_faults, *SLOWING)))
         _refuse_background_calls(cls)
         super().__init_subclass__(**options)
+        cls._guard_methods()  # `Service` skips the classes of this package
 
     @converts_arguments
     def __init__(

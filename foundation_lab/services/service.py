@@ -113,11 +113,7 @@ class Service:
         if is_built_in(cls):
             return
         cls._is_from_scratch = set(filter(is_built_in, cls.__mro__)) <= {Service, CountingService}
-        cls._has_guarded_calls = False
-        for name, method in methods_of(cls).items():
-            if not name.startswith("_") and cls._is_call(name, method):
-                setattr(cls, name, guarded(name, method))
-                cls._has_guarded_calls = True
+        cls._guard_methods()
 
     @converts_arguments
     def __init__(
@@ -280,6 +276,14 @@ class Service:
         return f"<{type(self).__name__} {self.name!r} {self.status}>"
 
     # -- the calls of a user's class -----------------------------------------------------------
+
+    @classmethod
+    def _guard_methods(cls) -> None:
+        cls._has_guarded_calls = False
+        for name, method in methods_of(cls).items():
+            if not name.startswith("_") and cls._is_call(name, method):
+                setattr(cls, name, guarded(name, method))
+                cls._has_guarded_calls = True
 
     @classmethod
     def _is_call(cls, name: str, method: Method) -> bool:

@@ -14,7 +14,6 @@ from foundation_lab import (
     Health,
     Label,
     Latency,
-    LoadBalancer,
     LostRequest,
     LostResponse,
     Outage,
@@ -33,6 +32,7 @@ from foundation_lab import (
     timestamps,
 )
 from foundation_lab.faults import Impairments
+from foundation_lab.services.load_balancer.hosts import Host
 from foundation_lab.telemetry import OptionalLabel
 
 
@@ -172,7 +172,7 @@ def test_restarts_at_the_instant_of_a_crash_save_no_call(style):
 def test_outage_fails_health_checks(style):
     sim = Simulation()
     press = style(sim, "press")
-    host = LoadBalancer(sim, "front", [press]).host("press")
+    host = Host("press", press)
     inject(sim, press, Outage())
     sim.run(until=1)
     assert (press.status, press.health(), host.available) == ("down", Health.UNHEALTHY, False)
