@@ -26,6 +26,9 @@ def look_up(db):
 def parse(db):
     yield json.loads("tea")
 
+def forget_from(db):
+    yield db.request()
+
 def nested(db):
     yield db.sim.process(look_up(db))
 
@@ -52,6 +55,7 @@ SLIPS = {
     "shop(look_up, concurrency=0)": ["concurrency=concurrency", "give a whole number"],
     "shop(nested).run(5)": ['{}["tea"]', "process(look_up(db))", "raised in a request of 'web'"],
     "shop(reworded).run(5)": ["KeyError: 'tea'", "KeyError: 'drinks'"],
+    "shop(forget_from).run(5)": ["yield db.request()", "call services with 'yield from'"],
     "shop(parse).run(5)": ['json.loads("tea")', "decoder.py"],
     "lab.run(lambda: shop(look_up), until=5)": ['{}["tea"]', "the simulation failed at t="],
     "lab.run(shop, duration=5)": ["did you mean until?"],

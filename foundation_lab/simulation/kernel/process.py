@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from numbers import Real
+from types import GeneratorType, TracebackType
 from typing import TYPE_CHECKING, Any, Final
 
 import simpy
@@ -303,9 +304,17 @@ class Process(Event, simpy.Process):
             raise RuntimeError(
                 f'Invalid yield value "{target}": process {self.name!r} may yield events of the '
                 "simulation and numbers of seconds only; call services with 'yield from'"
-            )
+            ).with_traceback(_traceback_of(self._generator))
         self._target = target
         return None
+
+
+def _traceback_of(generator: object) -> TracebackType | None:
+    """Return a traceback that leads to the ``yield`` at which a generator is suspended."""
+    if not isinstance(generator, GeneratorType) or (frame := generator.gi_frame) is None:
+        return None
+    inner = _traceback_of(generator.gi_yieldfrom)
+    return TracebackType(inner, frame, frame.f_lasti, frame.f_lineno)
 
 
 class _Begin:
