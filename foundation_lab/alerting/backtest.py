@@ -102,7 +102,7 @@ def backtest(
     gives a note, too, and is used as it is written.
 
     Args:
-        recording: The recorded run or its folder, or the URL of a server with the API of Prometheus.
+        recording: The run or its folder, or the URL of a server with the API of Prometheus.
         rules: The rules; their names must differ.
         routes: Routes for the alerts of rules without `notifiers`.
         notifiers: The names of all notifiers, for rules without `notifiers` and without routes.

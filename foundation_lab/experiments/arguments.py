@@ -63,7 +63,11 @@ _RANDOM: Final = re.compile(r"(?=[A-Za-z]{0,40}\d)[A-Za-z0-9]{12}")
 _DURATION: Final = re.compile(r"\d{1,4}(\.\d+)? ?([mµun]?s|m|min|h|d)")
 _PLAIN_WORD: Final = re.compile(r"(?!eyJ)[\w.-]*")
 
-_BRACKETS: Final = {list: "[]", tuple: "()", set: "{}"}
+_BRACKETS: Final[dict[type, tuple[str, str]]] = {
+    list: ("[", "]"),
+    tuple: ("(", ")"),
+    set: ("{", "}"),
+}
 _WITH_PLAIN_REPR: Final = (bool, int, float, timedelta, date, Decimal, Fraction, range)
 
 

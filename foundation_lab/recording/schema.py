@@ -221,7 +221,7 @@ class Facts(msgspec.Struct, frozen=True):
 
 def _by_path(section: dict[str, Any], prefix: str = "") -> dict[str, Any]:
     """Return the values that a scenario sets, by paths such as ``services.db.concurrency``."""
-    values = {}
+    values: dict[str, Any] = {}
     for key, value in section.items():
         if isinstance(value, dict):
             values |= _by_path(value, f"{prefix}{key}.")
