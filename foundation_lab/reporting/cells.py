@@ -28,7 +28,7 @@ from foundation_lab.reporting.answer import Answer, answer
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
 from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.palette import GREEN, GREY, RED
-from foundation_lab.reporting.tables import Table, tables
+from foundation_lab.reporting.tables import Table, chosen_tables, tables
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
 from foundation_lab.summary.description import Column, cell_text
@@ -262,10 +262,11 @@ def _tiles(figures: dict[str, str]) -> str:
 
 def _main_tables(summary: Summary) -> list[str]:
     """Return the objectives, and the routes and the clients if there are several."""
+    main = chosen_tables(summary, lambda name: name in _MAIN_COLUMNS)
     return [
         _table(table, _MAIN_COLUMNS[table.name])
-        for table in with_known_outcomes(tables(summary), summary)
-        if table.name in _MAIN_COLUMNS and (len(table.rows) > 1 or table.name == "objectives")
+        for table in with_known_outcomes(main, summary)
+        if len(table.rows) > 1 or table.name == "objectives"
     ]
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from foundation_lab.recording.dataframes import is_pandas
@@ -43,6 +44,11 @@ def tables(summary: Summary) -> tuple[Table, ...]:
         >>> first.title, [row[0] for row in first.rows[:2]]
         ('Requests by client', ['buyers', 'visitors'])
     """
+    return chosen_tables(summary, lambda _: True)
+
+
+def chosen_tables(summary: Summary, is_wanted: Callable[[str], bool]) -> tuple[Table, ...]:
+    """Return the `tables` whose names are wanted, without the cost of the others."""
     total = (summary.requests,) if len(summary.clients) > 1 else ()
     entries: dict[str, tuple[Any, ...]] = {
         "objectives": summary.objectives,
@@ -60,14 +66,14 @@ def tables(summary: Summary) -> tuple[Table, ...]:
         "notifiers": summary.notifiers,
         "sessions": summary.protocols,
     }
-    found = [_table(name, rows) for name, rows in entries.items() if rows]
+    found = [_table(name, rows) for name, rows in entries.items() if rows and is_wanted(name)]
     if summary.failures.other_groups:
         others = (f"{summary.failures.other_groups:,} other groups", None, None)
         last = (*others, summary.failures.other_count, None, None)
         found = [t._replace(rows=(*t.rows, last)) if t.name == "errors" else t for t in found]
     if summary.run.is_imported and not summary.requests.started:
         found = [_without_starts(t) if t.name == "clients" else t for t in found]
-    if summary.events:
+    if summary.events and is_wanted("events"):
         columns = (Column("event", "text"), Column("count", "count"))
         found.append(Table("events", "Events", columns, tuple(summary.events.items())))
     return tuple(found)

@@ -196,9 +196,11 @@ def shares(column: str, event: type[Event]) -> Any:
     counted: _Measure = counts(column, event).default_factory
 
     def compute(rows: _Rows, field: str) -> dict[str, dict[str, float]]:
+        by_name = counted.compute(rows, field)
+        totals = {name: sum(found.values()) for name, found in by_name.items()}
         return {
-            name: {value: number / sum(found.values()) for value, number in found.items()}
-            for name, found in counted.compute(rows, field).items()
+            name: {value: number / totals[name] for value, number in found.items()}
+            for name, found in by_name.items()
         }
 
     return _measure(compute, {}, counted.columns)

@@ -75,7 +75,7 @@ def chart_of(figure: Figure) -> Chart:
 def figure_of(chart: Chart) -> Figure:
     """Return a chart as a figure, whose panels can be selected with ``row``."""
     traces, layout = to_plotly(chart)
-    figure = Figure()
+    figure = Figure(layout={"template": {}})  # plotly would load its own, only to be replaced
     figure.set_subplots(rows=len(chart.panels), cols=1)
     figure.add_traces(traces)
     grid = figure.layout.to_plotly_json()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -113,11 +114,13 @@ def add_states(
     if "foundation.circuit_breaker.state_change" in recording.counts:
         states = breaker_spans(recording).filter(pl.col("state") != "closed")
         spans += [(each, each["state"], "open") for each in states.to_dicts()]
+    by_service = defaultdict(list)
+    for span, text, style in spans:
+        by_service[span["service"]].append((span, text, style))
     for service in services:
         active: dict[tuple[str, str], Numbers] = {}
-        for span, text, style in spans:
-            applies = style == "fault" or service.kind == "circuit_breaker"
-            if span["service"] == service.name and applies:
+        for span, text, style in by_service[service.name]:
+            if style == "fault" or service.kind == "circuit_breaker":
                 first, last = windows.of([span["start"], max(span["start"], span["end"] - 1e-9)])
                 on = active.setdefault((words(text), style), np.zeros(windows.count, dtype=bool))
                 on[first : last + 1] = True
@@ -241,10 +244,12 @@ def _workers(recording: Recording, windows: Windows) -> dict[str, Numbers]:
     """Return the workers of each server; a window without calls has those of its neighbours."""
     most: dict[str, Numbers] = {}
     for batch in recording.batches("server.finished", ["service_id", "time", "workers"]):
-        for (name,), own in batch.partition_by("service_id", as_dict=True).items():
-            found = most.setdefault(name, np.full(windows.count, -1))
-            np.maximum.at(found, windows.of(own["time"]), own["workers"].to_numpy())
-    return {
-        name: pl.Series(each).replace(-1, None).forward_fill().backward_fill().to_numpy()
-        for name, each in most.items()
-    }
+        names, codes = _coded(batch["service_id"])
+        found = np.full((len(names), windows.count), -1)
+        np.maximum.at(found, (codes, windows.of(batch["time"])), batch["workers"].to_numpy())
+        most |= {name: np.maximum(most.get(name, -1), found[n]) for n, name in enumerate(names)}
+    workers = np.array(list(most.values())).reshape(len(most), windows.count)
+    is_known = workers >= 0
+    sources = np.where(is_known, np.arange(windows.count), is_known.argmax(1, keepdims=True))
+    filled = np.take_along_axis(workers, np.maximum.accumulate(sources, axis=1), axis=1)
+    return dict(zip(most, filled, strict=True))

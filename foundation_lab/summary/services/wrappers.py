@@ -70,19 +70,13 @@ class Breaker(ServiceSummary, frozen=True):
     def others(cls, recording: Recording, names: list[str]) -> Others:  # noqa: ARG003
         """Return the states of all breakers, also of those without calls."""
         spans = breaker_spans(recording)
-        total = pl.col("duration").sum()
-        return {
-            name: {
-                "state": own["state"][-1],
-                "seconds": dict(
-                    own.filter(pl.col("duration") > 0)
-                    .group_by("state", maintain_order=True)
-                    .agg(total)
-                    .iter_rows()
-                ),
-            }
-            for (name,), own in spans.group_by("service", maintain_order=True)
-        }
+        last = spans.group_by("service", maintain_order=True).agg(pl.last("state"))
+        found: Others = {name: {"state": state, "seconds": {}} for name, state in last.iter_rows()}
+        lasting = spans.filter(pl.col("duration") > 0)
+        totals = lasting.group_by("service", "state", maintain_order=True).agg(pl.sum("duration"))
+        for name, state, seconds in totals.iter_rows():
+            found[name]["seconds"][state] = seconds
+        return found
 
 
 class Retry(ServiceSummary, frozen=True):
