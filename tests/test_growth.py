@@ -1,11 +1,39 @@
-"""No step is quadratic in the spans of one trace, or in the services. Work is counted in calls."""
+"""No step is quadratic in the spans of a trace, in the services or in the agents.
+
+Work is counted in calls, in lines of Python, which also show a loop that calls nothing, and in the
+queries of polars, each of which takes as long as a thousand lines.
+"""
 
 import cProfile
+import sys
+from functools import partial
+from pathlib import Path
 
+import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, lab
+import foundation_lab
+from foundation_lab import (
+    Backend,
+    Bulkhead,
+    CircuitBreaker,
+    ConnectionManager,
+    Crash,
+    LoadBalancer,
+    Outage,
+    Server,
+    Simulation,
+    Window,
+    Workload,
+    analytics,
+    exponential,
+    inject,
+    lab,
+    poisson,
+)
+from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab.agents.protocols import Gossip
 from foundation_lab.analytics.calls.recordings import as_recording
 from foundation_lab.analytics.relations import correlation_matrix
 from foundation_lab.reporting import views
@@ -86,3 +114,144 @@ def test_of_too_many_services_those_with_the_most_rows_are_correlated(monkeypatc
     with pytest.warns(UserWarning, match="has 3 values, .* of the 2 with the most rows"):
         pairs = analytics.correlations(rows, by="service", window=1)
     assert pairs.select("first", "second").rows() == [("b", "c")]
+
+
+# -- Width -----------------------------------------------------------------------------------------
+
+PACKAGE = str(Path(foundation_lab.__file__).parent)
+
+
+def lines_of(step, *arguments):
+    """Return how many lines of the package a step runs; each round of a loop counts."""
+    lines = 0
+
+    def count(frame, event, argument):
+        nonlocal lines
+        lines += event == "line"
+        return count
+
+    previous = sys.gettrace()
+    sys.settrace(lambda frame, *_: count if frame.f_code.co_filename.startswith(PACKAGE) else None)
+    try:
+        step(*arguments)
+    finally:
+        sys.settrace(previous)
+    assert lines
+    return lines
+
+
+def queries_of(step, *arguments):
+    """Return how many queries a step starts; most methods of a frame are one."""
+    queries, collect = 0, pl.LazyFrame.collect
+
+    def counted(*arguments, **options):
+        nonlocal queries
+        queries += 1
+        return collect(*arguments, **options)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(pl.LazyFrame, "collect", counted)
+        step(*arguments)
+    assert queries
+    return queries
+
+
+def fleet(count):
+    """Return a run of equally many requests on any number of servers, each with its services."""
+    sim = Simulation(seed=1)
+
+    def host(number):
+        db = Backend(sim, f"db{number}", service_time=exponential(0.05))
+        inject(sim, db, Outage(), when=Window(start=10, duration=2))
+        query = db.request
+        for wrapper in (
+            ConnectionManager(sim, f"pool{number}", size=2),
+            Bulkhead(sim, f"bulkhead{number}", max_concurrent=2),
+            CircuitBreaker(sim, f"breaker{number}"),
+        ):
+            query = partial(wrapper.call, query)
+
+        @Server(sim, f"web{number}", workers=2).endpoint
+        def page(call):
+            yield from query()
+
+        return page
+
+    front = LoadBalancer(sim, "front", {f"web{number}": host(number) for number in range(count)})
+    Workload(sim, "users", poisson(20), front.request)
+    return lab.run(sim, until=20)
+
+
+def team(count, behaviour=None):
+    sim = Simulation(seed=1)
+    agents = AgentRegistry(sim, network=Network(sim, latency=0.01))
+    members = [agents.register(f"a{number}", behaviour=behaviour) for number in range(count)]
+    return sim, agents, members
+
+
+def voters(count):
+    sim, agents, members = team(count)
+    inject(sim, members[99 % count], Crash(), when=Window(start=3, duration=4))
+    vote = MajorityVote("Go?", ["yes", "no"])
+    Coordinator(sim, agents).repeat([each.name for each in members], vote, interval=5, timeout=1)
+    return lab.run(sim, until=12)
+
+
+def cell(recording):
+    return recording._repr_html_()
+
+
+@pytest.mark.parametrize(
+    ("step", "model"),
+    [(cell, fleet), (render, fleet), (lab.investigate, fleet), (cell, voters), (render, voters)],
+)
+def test_no_query_runs_for_each_service_or_agent(step, model):
+    few, many = (queries_of(step, model(count)) for count in (50, 200))
+    assert many - few < (200 - 50) / 2
+
+
+@pytest.mark.parametrize("model", [fleet, voters])
+def test_the_lines_of_a_cell_are_proportional_to_the_services_and_agents(model):
+    cell(model(2))
+    small, middle, large = (lines_of(cell, model(count)) for count in (50, 150, 250))
+    # A loop over all pairs would add 20,000 lines more in the second step than in the first.
+    assert (large - middle) - (middle - small) < 10_000
+
+
+def test_the_report_of_many_agents_lists_first_the_one_that_was_down():
+    table = render(voters(300)).partition("s part<")[2]
+    assert table.index(">a99<") < table.index(">coordinator<") < table.index(">a0<")
+
+
+@pytest.mark.parametrize("power", [0.3, 2], ids=["normal", "skewed"])
+def test_correlations_run_no_line_for_each_pair(power):
+    random = np.random.default_rng(1)
+    values = (random.exponential(size=(40, 150)) + 3 * random.exponential(size=(40, 1))) ** power
+    frames = [pl.DataFrame(values[:, :count]).with_row_index("time") for count in (50, 100, 150)]
+    assert analytics.correlations(frames[0])["p_value"].median() < 0.05
+    small, middle, large = (lines_of(analytics.correlations, frame) for frame in frames)
+    # The second step adds 2,500 pairs more than the first.
+    assert (large - middle) - (middle - small) < 2_500
+
+
+@pytest.mark.parametrize("algorithm", ["weighted", "random"])
+def test_a_request_runs_no_line_for_each_weighted_host(algorithm):
+    def lines(count):
+        sim = Simulation(seed=1)
+        hosts = [Backend(sim, f"db{number}", service_time=0.001) for number in range(count)]
+        front = LoadBalancer(sim, "front", hosts, algorithm=algorithm, weights={"db0": 2.5})
+        Workload(sim, "users", poisson(100), front.request)
+        sim.run(until=1)
+        return lines_of(sim.run, 6)
+
+    assert lines(200) < 1.2 * lines(20)
+
+
+def test_a_message_of_gossip_runs_no_line_for_each_agent():
+    def lines_per_message(count):
+        gossip = Gossip(fanout=1, rounds=5)
+        sim, agents, members = team(count, gossip.handle)
+        gossip.tell(members[0], "news")
+        return lines_of(sim.run) / agents.network.sent
+
+    assert lines_per_message(300) < 1.2 * lines_per_message(30)

@@ -10,7 +10,6 @@ import math
 from typing import Final
 
 import numpy as np
-import polars as pl
 
 from foundation_lab.analytics.floats import Numbers
 
@@ -27,7 +26,9 @@ def ranked(values: Numbers) -> Numbers:
     >>> ranked(np.array([5.0, np.nan, 2.0, 5.0])).tolist()
     [2.5, nan, 1.0, 2.5]
     """
-    return pl.Series(values, nan_to_null=True).rank().to_numpy()
+    _, levels, ties = np.unique(values, return_inverse=True, return_counts=True)
+    mean_ranks = ties.cumsum() - (ties - 1) / 2
+    return np.where(np.isnan(values), np.nan, mean_ranks[levels])
 
 
 def kendall_test(first: Numbers, second: Numbers) -> tuple[float, float]:

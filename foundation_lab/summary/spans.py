@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+import numpy as np
 import polars as pl
 
 from foundation_lab.telemetry import events
@@ -312,9 +313,10 @@ def time_average(levels: pl.DataFrame, until: float) -> float | None:
     """
     if levels.is_empty():
         return None
-    lasting = levels["time"].shift(-1).fill_null(until) - levels["time"]
-    passed = until - levels["time"][0]
-    return float((lasting * levels["level"]).sum()) / passed if passed > 0 else None
+    times = levels["time"].to_numpy()
+    areas = pl.Series(np.diff(times, append=until) * levels["level"].to_numpy())
+    passed = until - float(times[0])
+    return float(areas.sum()) / passed if passed > 0 else None
 
 
 def _steps(frame: pl.DataFrame, step: int, *, resets: bool = False) -> pl.DataFrame:

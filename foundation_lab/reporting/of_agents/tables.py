@@ -11,7 +11,7 @@ from foundation_lab.analytics.calls.session_causes import absences
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of
 from foundation_lab.reporting.of_agents.models import token_tables
-from foundation_lab.reporting.tables import Table
+from foundation_lab.reporting.tables import MAX_ROWS, Table
 from foundation_lab.summary.description import Column, Kind, columns_of
 from foundation_lab.summary.summary import Protocol, Summary
 
@@ -82,7 +82,12 @@ def _agents(recording: Recording) -> list[Table]:
     counts = [name for name, kind in _OF_AGENTS.items() if kind == "count"]
     names = [name for name in _OF_AGENTS if len(ended) or name not in _OF_SESSIONS]
     rows = rows.with_columns(pl.col(counts).fill_null(0))
-    rows = rows.sort("sessions led", descending=True, maintain_order=True).select(names)
+    # A page shows only the first rows of a long table, so those must be the agents in trouble.
+    lost = pl.col("of them lost") + pl.col("lost on the way to it")
+    order = [pl.col("sessions led")]
+    if len(rows) > MAX_ROWS:
+        order = [pl.col("down for").fill_null(0), *order, lost]
+    rows = rows.sort(order, descending=True, maintain_order=True).select(names)
     columns = tuple(Column(name, _OF_AGENTS[name]) for name in names)
     note = "An answer is in time if it reached the leader of the session before the end."
     table = Table(

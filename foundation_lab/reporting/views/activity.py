@@ -49,14 +49,6 @@ class Service:
     capacity: Numbers
     states: list[tuple[int, int, str, str]] = field(default_factory=list)
 
-    @property
-    def trouble(self) -> Numbers:
-        """A score for each window: failures, and more calls in progress than usual."""
-        held = self.busy + self.waiting
-        excess = (held - np.quantile(held, 0.25)).clip(0) / (held.max() + 1)
-        failed = self.calls.errors * self.calls.rate / max(self.calls.rate.max(), 1e-9)
-        return np.asarray(excess + failed)
-
 
 class Activity(NamedTuple):
     """The services, the calls between them by their two indices, and the number of all services."""
@@ -64,6 +56,16 @@ class Activity(NamedTuple):
     services: list[Service]
     arrows: dict[tuple[int, int], Traffic]
     total: int
+
+    def trouble(self) -> Numbers:
+        """Return a score by service and window: failures, and more calls in progress than usual."""
+        held = np.array([each.busy + each.waiting for each in self.services])
+        rates = np.array([each.calls.rate for each in self.services])
+        errors = np.array([each.calls.errors for each in self.services])
+        usual = np.quantile(held, 0.25, axis=1, keepdims=True)
+        excess = (held - usual).clip(0) / (held.max(1, keepdims=True) + 1)
+        failed = errors * rates / rates.max(1, keepdims=True).clip(1e-9)
+        return np.asarray(excess + failed)
 
 
 def activity(

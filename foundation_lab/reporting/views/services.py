@@ -226,7 +226,7 @@ def _windows(recording: Recording, calls: pl.DataFrame) -> Windows:
 def _worst_window(found: Activity, windows: Windows, period: tuple[float, float]) -> int:
     first, last = windows.of(period).tolist()
     # With squares, one service in much trouble counts more than noise in many.
-    trouble = np.sum([each.trouble**2 for each in found.services], axis=0)
+    trouble = np.sum(found.trouble() ** 2, axis=0)
     in_period = settled(trouble[first : last + 1])
     return int(first + in_period.argmax())
 
@@ -247,10 +247,11 @@ def _by_importance(found: Activity, services: list[int], suspect: str | None) ->
     """Return the suspect, services with faults, then others by trouble; each with its callers."""
     busiest_last = sorted(found.arrows, key=lambda pair: found.arrows[pair].rate.sum())
     main_caller = {callee: caller for caller, callee in busiest_last}
+    trouble = found.trouble()
 
     def rank(number: int) -> tuple[bool, bool, float]:
         service = found.services[number]
-        return service.name != suspect, not service.states, -settled(service.trouble).max()
+        return service.name != suspect, not service.states, -settled(trouble[number]).max()
 
     order: list[int] = []
     for number in sorted(services, key=rank):

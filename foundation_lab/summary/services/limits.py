@@ -69,13 +69,11 @@ class Bulkhead(ServiceSummary, frozen=True):
             recording.frame(event, ["sequence", "service_id", "time"]).with_columns(step=step)
             for event, step in ((e.bulkhead.Permitted, 1), (e.bulkhead.Finished, -1))
         )
+        level = pl.col("step").cum_sum().over("service_id")
+        levels, until = steps.sort("sequence").with_columns(level=level), recording.horizon[1]
         return {
-            name: {
-                "mean_in_use": time_average(
-                    own.with_columns(level=pl.col("step").cum_sum()), recording.horizon[1]
-                )
-            }
-            for name, own in _by_service(steps, names)
+            name: {"mean_in_use": time_average(own, until)}
+            for name, own in _by_service(levels, names)
         }
 
 
@@ -121,10 +119,11 @@ class AdaptiveLimit(ServiceSummary, frozen=True):
             recording.frame(event, ["sequence", "service_id", "time", "limit"])
             for event in (e.adaptive_limit.Permitted, e.adaptive_limit.Changed)
         ).rename({"limit": "level"})
+        until = recording.horizon[1]
         return {
             name: {
                 "lowest": own["level"].min(),
-                "mean": time_average(own, recording.horizon[1]),
+                "mean": time_average(own, until),
                 "highest": own["level"].max(),
                 "last": own["level"].last(),
             }
@@ -202,7 +201,8 @@ class Resource(ServiceSummary, frozen=True):
 def _by_service(frame: pl.DataFrame, names: list[str]) -> Iterator[tuple[str, pl.DataFrame]]:
     """Yield the rows of each service, in order of `sequence`."""
     rows = frame.sort("sequence")
-    return ((name, rows.filter(pl.col("service_id") == name)) for name in names)
+    parts, empty = rows.partition_by("service_id", as_dict=True), rows.clear()
+    return ((name, parts.get((name,), empty)) for name in names)
 
 
 class Pool(ServiceSummary, frozen=True):
