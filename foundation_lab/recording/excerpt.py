@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
+from weakref import WeakKeyDictionary
 
 import msgspec
 import polars as pl
 
 from foundation_lab.recording.overview import sample_text
-from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.schema import SAMPLE, Facts
 from foundation_lab.recording.storage.parts import stamped
 
 if TYPE_CHECKING:
@@ -24,6 +25,8 @@ LONGEST_TRACE: Final = 300
 
 _GOLDEN: Final = 0.6180339887498949
 """Its multiples spread evenly, so a sample is in step with no periodic pattern of requests."""
+
+_WHOLE_RUNS: Final[WeakKeyDictionary[Recording, Recording]] = WeakKeyDictionary()
 
 
 def excerpt(
@@ -43,7 +46,7 @@ def excerpt(
         if sequences is not None:
             wanted |= pl.col("sequence").is_in(sequences.implode())
         spine = recording.lazy().filter(wanted).collect(engine="streaming").rechunk()
-    return type(recording)([_Excerpt(recording, spine)], recording.facts)
+    return type(recording)([_Excerpt(recording, spine)], _of_a_part(recording.facts))
 
 
 def is_in_sample(number: pl.Expr, share: float) -> pl.Expr:
@@ -70,7 +73,7 @@ def between(recording: Recording, start: float, end: float, share: float = 1) ->
     rate = (recording.facts.sample_rate or 1) * share
     only = f"only {recording.clock.period(start, end, date=True)}"
     facts = msgspec.structs.replace(
-        recording.facts,
+        _of_a_part(recording.facts),
         since=start,
         until=end,
         scenario=None,  # it would not give these events again
@@ -80,7 +83,20 @@ def between(recording: Recording, start: float, end: float, share: float = 1) ->
     facts = msgspec.structs.replace(
         facts, notes=(*facts.doubts, only + sample, *facts.unknown_outcomes)
     )
-    return type(recording)([_Excerpt(recording, spine)] if len(spine) else [], facts)
+    part = type(recording)([_Excerpt(recording, spine)] if len(spine) else [], facts)
+    if recording.facts.resources:
+        _WHOLE_RUNS[part] = whole_run(recording)
+    return part
+
+
+def whole_run(recording: Recording) -> Recording:
+    """Return the run of services of which a recording is a period; otherwise the recording."""
+    return _WHOLE_RUNS.get(recording, recording)
+
+
+def _of_a_part(facts: Facts) -> Facts:
+    resources = tuple(each.without_spans() for each in facts.resources)
+    return msgspec.structs.replace(facts, resources=resources)
 
 
 class _Excerpt:

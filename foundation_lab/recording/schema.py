@@ -10,6 +10,7 @@ from typing import Any, Final
 import msgspec
 import polars as pl
 
+from foundation_lab.recording.work.resources import ResourceFacts
 from foundation_lab.telemetry.call_parts import CallPart
 
 FORMAT_VERSION = 1
@@ -170,8 +171,9 @@ class Facts(msgspec.Struct, frozen=True):
         before_what_if: The sections of `scenario` that its what-ifs changed, as they were before.
         has_run: False for the snapshot of a simulation that was only built.
         defects: The mistakes in the model that make the figures of the run unreliable.
-        capacities: The calls that services can handle at once, by their kind and name. For a queue,
-            it is the number of messages that its consumers can hold.
+        resources: The capacities of services, and the use of their slots that no event states.
+        requesters: For each request to a SimPy resource, the number of the process on whose behalf
+            it was made, or 0; packed as integers of four bytes.
     """
 
     name: str = "simulation"
@@ -196,7 +198,8 @@ class Facts(msgspec.Struct, frozen=True):
     before_what_if: dict[str, Any] | None = None
     has_run: bool = True
     defects: tuple[Defect, ...] = ()
-    capacities: dict[str, dict[str, int]] = {}
+    resources: tuple[ResourceFacts, ...] = ()
+    requesters: bytes = b""
 
     @property
     def parameters(self) -> dict[str, Any]:

@@ -7,12 +7,14 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import ResourceExhausted, ServiceDown, TimedOut, UnknownName
 from foundation_lab.quantities import Seconds, converts_arguments, whole
+from foundation_lab.recording.work.resources import HOLDING, ResourceFacts
 from foundation_lab.services.lease import Lease
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.arguments import length, with_method
 from foundation_lab.simulation.component import Held
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -84,6 +86,10 @@ class ResourceManager(Service):
         self._limits = {
             resource: whole(f"resource manager {name!r}: limits[{resource!r}]", limit)
             for resource, limit in limits.items()
+        }
+        self._usage = {
+            resource: UsageLog(sim, "tokens", f"{name}.{resource}", limit)
+            for resource, limit in self._limits.items()
         }
         self._lent = 0
         self.sim = sim
@@ -194,7 +200,18 @@ class ResourceManager(Service):
 
     def on_restart(self) -> None:
         """Make all tokens available again; tokens from before the restart no longer count."""
+        for token in self._out:
+            self._usage[token.resource].add(HOLDING, token.since, self.sim.now)
         self._open()
+
+    def _resource_facts(self) -> list[ResourceFacts]:
+        holding: dict[str, list[float]] = {resource: [] for resource in self._limits}
+        for token in self._out:
+            holding[token.resource].append(token.since)
+        return [
+            usage.facts(waiting=self._slots[resource].arrivals(), holding=holding[resource])
+            for resource, usage in self._usage.items()
+        ]
 
     def _acquire(
         self, resource: str, *, wait: bool = True, timeout: float | None = None

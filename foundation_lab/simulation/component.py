@@ -9,7 +9,7 @@ task or waits for the process.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
 
 from simpy.events import Condition
@@ -46,25 +46,6 @@ class Component(Protocol):
 
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
-
-
-class Capacity(NamedTuple):
-    """The places that a component adds to a resource, which no event states."""
-
-    kind: str
-    name: str
-    places: int
-
-
-def capacities_of(components: Iterable[Component]) -> dict[str, dict[str, int]]:
-    """Return `Facts.capacities`, from the components that have a method `_stated_capacity`."""
-    found: dict[str, dict[str, int]] = {}
-    for component in components:
-        if state := getattr(type(component), "_stated_capacity", None):
-            kind, name, places = state(component)
-            of_kind = found.setdefault(kind, {})
-            of_kind[name] = of_kind.get(name, 0) + int(places)
-    return found
 
 
 class FaultLedger:

@@ -19,16 +19,17 @@ from foundation_lab.quantities import (
     positive,
     whole,
 )
+from foundation_lab.recording.work.resources import GRANTED, HOLDING, WITHDRAWN, ResourceFacts
 from foundation_lab.services.backend.responder import QueueingResponder
 from foundation_lab.services.backend.warm_up import Warming, WarmUp
 from foundation_lab.services.lease import evict
 from foundation_lab.services.timeout import AbandonedWork
 from foundation_lab.simulation.arguments import one_of, renamed
-from foundation_lab.simulation.component import Capacity
 from foundation_lab.simulation.invocation import error_name
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.queues.disciplines import ticket_for
 from foundation_lab.simulation.queues.slots import Slots, Waiter
+from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -121,9 +122,10 @@ class Backend(QueueingResponder):
             discipline=discipline,
         )
         self._capacity = concurrency
+        self._usage = UsageLog(sim, "backend", name, self._usable_slots())
         self._times = sim.stream(f"backend.{name}.service_time")
         self._errors = sim.stream(f"backend.{name}.errors")
-        self._serving: dict[Process, None] = {}
+        self._serving: dict[Process, tuple[float, float]] = {}  # arrival and start
         self._abandoned_work = AbandonedWork(sim)
         if abandoned == "served":
             self.request = self._request_until_served  # type: ignore[method-assign]
@@ -166,7 +168,7 @@ class Backend(QueueingResponder):
         if waiter is not None:
             yield from self._wait(waiter, arrived)
             began = sim.now
-        self._serving[process] = None
+        self._serving[process] = arrived, began
         outcome = None
         try:
             service_time = self.service_time.sample(self._times)
@@ -188,7 +190,7 @@ class Backend(QueueingResponder):
             slots.release()
             now = sim.now
             if outcome is None:
-                self._abandoned("serving", arrived)
+                self._abandoned(arrived, began)
             else:
                 self._served(self.name, outcome, began - arrived, now - began, now - arrived)
         if impairments.active:
@@ -203,12 +205,14 @@ class Backend(QueueingResponder):
     def fault_changed(self) -> None:
         """Adjust the slots to the active faults; a pause suspends all work, an outage fails it."""
         self._slots.resize(self.impairments.places(self._capacity))
+        self._note_capacity()
         self.impairments.hold(self._serving)
         if self.impairments.down:
             self._drop_work("is in an outage")
 
     def on_restart(self) -> None:
         """Start the warm-up again."""
+        super().on_restart()
         if isinstance(self.service_time, Warming):
             self.service_time.start()
 
@@ -223,8 +227,17 @@ class Backend(QueueingResponder):
 
     # -- private -------------------------------------------------------------------------------
 
-    def _stated_capacity(self) -> Capacity:
-        return Capacity("backend", self.name, self._capacity)
+    def _resource_facts(self) -> list[ResourceFacts]:
+        facts = self._usage.facts(
+            waiting=self._slots.arrivals(),
+            holding=[began for _, began in self._serving.values()],
+            others=[(GRANTED, arrived, began) for arrived, began in self._serving.values()],
+            work=self._shared_work(),
+        )
+        return [facts]
+
+    def _shared_work(self) -> float | None:
+        return None
 
     def _request_until_served(
         self, *, priority: int = 0, deadline: float | None = None, size: float | None = None
@@ -252,7 +265,7 @@ class Backend(QueueingResponder):
             yield from self._slots.wait(waiter)
         except LoadShed as shed:
             if waiter._ok:  # raised by another service, not by this queue
-                self._abandoned("waiting", arrived)
+                self._abandoned(arrived)
             else:
                 waited = self.sim.now - arrived
                 priority = waiter.ticket.priority
@@ -260,10 +273,11 @@ class Backend(QueueingResponder):
             raise
         except ServiceDown:
             waited = self.sim.now - arrived
+            self._usage.not_granted(waited)
             self._served(self.name, "error", waited, 0.0, waited)
             raise
         except BaseException:
-            self._abandoned("waiting", arrived)
+            self._abandoned(arrived)
             raise
 
     def _holders(self) -> Collection[Process]:
@@ -275,5 +289,13 @@ class Backend(QueueingResponder):
         for process in self._serving:
             evict(process, ServiceDown(message), partial(self._serving.__contains__, process))
 
-    def _abandoned(self, stage: str, arrived: float) -> None:
-        self._emit(events.backend.Abandoned(self.name, stage, self.sim.now - arrived))
+    def _abandoned(self, arrived: float, began: float | None = None) -> None:
+        """Emit that the caller gave up. The event does not say when the service `began`."""
+        now = self.sim.now
+        if began is None:
+            self._usage.add(WITHDRAWN, arrived, now)
+        else:
+            self._usage.add(GRANTED, arrived, began)
+            self._usage.add(HOLDING, began, now)
+        stage = "waiting" if began is None else "serving"
+        self._emit(events.backend.Abandoned(self.name, stage, now - arrived))

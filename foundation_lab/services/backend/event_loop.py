@@ -20,12 +20,14 @@ from foundation_lab.quantities import (
     convert_fields,
     converts_arguments,
 )
+from foundation_lab.recording.work.resources import GRANTED, HOLDING, WITHDRAWN, ResourceFacts
 from foundation_lab.services.backend.responder import Responder
 from foundation_lab.services.lease import evict
 from foundation_lab.services.service import Health
 from foundation_lab.simulation.invocation import error_name
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.queues.slots import Slots, Waiter
+from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -115,13 +117,15 @@ class EventLoop(Responder):
         self.max_in_flight = max_in_flight
         self.impairments = Impairments(self.possible_faults)
         self._slots = Slots(sim, workers, f"a worker of event loop {name!r}")
+        self._usage = UsageLog(sim, "event_loop", name, workers, has_events=False)
+        self._burst_starts: list[float] = []
         self._draws = {what: sim.stream(f"event_loop.{name}.{what}") for what in ("cpu", "io")}
         self._choices = sim.stream(f"event_loop.{name}.steps")
         self._errors = sim.stream(f"event_loop.{name}.errors")
         self._in_flight: dict[Process, None] = {}
         self._ready: dict[Waiter, float] = {}
         self._computing = 0
-        self._abandoned_bursts: dict[Timer, None] = {}
+        self._abandoned_bursts: dict[Timer, float] = {}  # with the start of each
         self._crashes = 0
         super().__init__(sim, name, health_interval=health_interval)
         self._served = sim.telemetry.emitting(events.event_loop.Served)
@@ -211,6 +215,9 @@ class EventLoop(Responder):
 
     # -- private -------------------------------------------------------------------------------
 
+    def _resource_facts(self) -> list[ResourceFacts]:
+        return [self._usage.facts(waiting=self._ready.values(), holding=self._burst_starts)]
+
     def _admit(self) -> None:
         refusal: ServiceError | None = None
         if not self.available:
@@ -220,6 +227,7 @@ class EventLoop(Responder):
                 f"event loop {self.name!r} has {self.max_in_flight} requests in flight"
             )
         if refusal is not None:
+            self._usage.add(WITHDRAWN, self.sim.now, self.sim.now)
             self._emit(events.event_loop.Rejected(self.name, error_name(refusal), self.in_flight))
             raise refusal
 
@@ -253,39 +261,49 @@ class EventLoop(Responder):
             self._ready[waiter] = arrival
             try:
                 yield from self._slots.wait(waiter)
+            except BaseException:
+                self._usage.add(WITHDRAWN, arrival, self.sim.now)
+                raise
             finally:
                 del self._ready[waiter]
+        self._usage.add(GRANTED, arrival, self.sim.now)
         return self.sim.now - arrival
 
     def _compute(self, seconds: float) -> Generator[Any, Any, None]:
-        end, crashes = self.sim.now + seconds, self._crashes
+        began, end, crashes = self.sim.now, self.sim.now + seconds, self._crashes
+        self._burst_starts.append(began)
         self._computing += 1
         try:
             yield seconds
         finally:
             self._computing -= 1
             if reached(end, self.sim.now) or crashes != self._crashes:
-                self._slots.release()
+                self._release_worker(began)
             else:
-                self._finish_abandoned_burst(end)
+                self._finish_abandoned_burst(began, end)
 
-    def _finish_abandoned_burst(self, end: float) -> None:
+    def _release_worker(self, began: float) -> None:
+        self._burst_starts.remove(began)
+        self._usage.add(HOLDING, began, self.sim.now)
+        self._slots.release()
+
+    def _finish_abandoned_burst(self, began: float, end: float) -> None:
         """Occupy the thread until the computation ends, although its caller has given up."""
 
         def finish() -> None:
             del self._abandoned_bursts[timer]
-            self._slots.release()
+            self._release_worker(began)
 
         timer = Timer(self.sim, end, finish)
-        self._abandoned_bursts[timer] = None
+        self._abandoned_bursts[timer] = began
 
     def _drop_work(self, why: str) -> None:
         message = f"event loop {self.name!r} {why}"
         self._crashes += 1
         self._slots.fail_all(lambda: ServiceDown(message))
-        for timer in self._abandoned_bursts:
+        for timer, began in self._abandoned_bursts.items():
             timer.cancel()
-            self._slots.release()
+            self._release_worker(began)
         self._abandoned_bursts.clear()
         for process in self._in_flight:
             evict(process, ServiceDown(message), partial(self._in_flight.__contains__, process))

@@ -139,7 +139,7 @@ class ProcessorSharing(Backend):
         if waiter is not None:
             yield from self._wait(waiter, arrived)
             began = sim.now
-        self._serving[process] = None
+        self._serving[process] = arrived, began
         outcome = None
         done = Event(sim)
         work = self.service_time.sample(self._times)
@@ -162,7 +162,7 @@ class ProcessorSharing(Backend):
             del self._serving[process]
             slots.release()
             if outcome is None:
-                self._abandoned("serving", arrived)
+                self._abandoned(arrived, began)
             else:
                 self._served(self.name, outcome, began - arrived, now - began, now - arrived)
         if impairments.active:
@@ -194,6 +194,12 @@ class ProcessorSharing(Backend):
         super().fault_changed()
 
     # -- private -------------------------------------------------------------------------------
+
+    def _usable_slots(self) -> float:
+        return min(self._slots.capacity, self._shared.cores)
+
+    def _shared_work(self) -> float:
+        return self._shared.busy_seconds(self.sim.now)
 
     def _set_timer(self) -> None:
         if self._timer is not None:
@@ -239,6 +245,7 @@ class SharedCores:
         self.slowdown = 1.0
         self.jobs = 0
         self._attained = 0.0
+        self._busy = 0.0
         self._at = 0.0
         self._heap: list[tuple[float, int, Job]] = []
         self._number = 0
@@ -247,6 +254,10 @@ class SharedCores:
     def pace(self) -> float:
         """Current speed of each job, in seconds of work per second."""
         return min(1.0, self.cores / max(self.jobs, 1)) / self.slowdown
+
+    def busy_seconds(self, now: float) -> float:
+        """Return the time for which the cores have been in use, summed over them."""
+        return self._busy + (now - self._at) * min(self.jobs, self.cores)
 
     def begin(self, now: float, work: float, whose: object) -> Job:
         """Start and return a job of `work` seconds."""
@@ -302,6 +313,7 @@ class SharedCores:
 
     def _advance(self, now: float) -> None:
         if self.jobs:
+            self._busy = self.busy_seconds(now)
             self._attained += (now - self._at) * self.pace
         self._at = now
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.errors import QueueFull, ServiceDown
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.component import Held
+from foundation_lab.simulation.queues.usage_log import UsageLog
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -24,6 +25,7 @@ class Responder(Service):
 
     impairments: Impairments
     _slots: Slots
+    _usage: UsageLog
 
     @property
     def concurrency(self) -> int:
@@ -65,7 +67,18 @@ class Responder(Service):
 
     def on_exit(self, reason: str) -> None:
         """Fail all requests in service and in the queue with `ServiceDown`."""
+        self._note_capacity()
         self._drop_work(f"went down ({reason})")
+
+    def on_restart(self) -> None:
+        """Offer the slots again."""
+        self._note_capacity()
+
+    def _note_capacity(self) -> None:
+        self._usage.resize(self._usable_slots() if self.up else 0)
+
+    def _usable_slots(self) -> float:
+        return self._slots.capacity
 
     @abstractmethod
     def _drop_work(self, why: str) -> None:

@@ -16,6 +16,7 @@ from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.simulation.arguments import a_function, with_method
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -93,7 +94,8 @@ class AdaptiveLimiter(CallLimiter):
         self._make = a_function("limit", limit, remedy)
         self._limit = with_method("limit()", limit(), "sample", remedy)
         self._slots = Slots(sim, max(1, self._limit.limit), f"a slot of adaptive limiter {name!r}")
-        self._running = 0
+        self._running, self._starts = 0, []
+        self._usage = UsageLog(sim, "adaptive_limiter", name, self._slots.capacity)
         self._stream = sim.stream(f"adaptive_limiter.{name}")
         super().__init__(sim, name)
         self._permits = sim.telemetry.emitting(events.adaptive_limit.Permitted)
@@ -125,6 +127,7 @@ class AdaptiveLimiter(CallLimiter):
             wait = sim.now - arrival
         began, life, in_flight, dropped = sim.now, self.restart_count, slots.used, None
         self._running += 1
+        self._starts.append(began)
         with self.ending_with(events.adaptive_limit.Finished):
             try:
                 self._permits(self.name, wait, in_flight, slots.capacity)
@@ -135,6 +138,7 @@ class AdaptiveLimiter(CallLimiter):
                 raise
             finally:
                 self._running -= 1
+                self._starts.remove(began)
                 try:
                     if dropped is not None and self.up and life == self.restart_count:
                         self._learn(sim.now - began, in_flight, dropped=dropped)
@@ -171,7 +175,7 @@ class AdaptiveLimiter(CallLimiter):
     def on_restart(self) -> None:
         """Create a new limit; calls in progress still use slots, but give no samples."""
         self._limit = self._make()
-        self._slots.resize(max(1, self._limit.limit))
+        self._resize(max(1, self._limit.limit))
 
     # -- private -------------------------------------------------------------------------------
 
@@ -182,7 +186,7 @@ class AdaptiveLimiter(CallLimiter):
         self._limit.sample(self.sim.now, rtt, in_flight, self._stream, dropped=dropped)
         limit = max(1, self._limit.limit)
         if limit != before:
-            self._slots.resize(limit)
+            self._resize(limit)
             self._emit(events.adaptive_limit.Changed(self.name, limit, before, rtt))
 
     def _rejected(self, reason: str, wait: float) -> None:

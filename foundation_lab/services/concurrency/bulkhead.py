@@ -8,10 +8,12 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from foundation_lab.errors import BulkheadFull, ServiceDown
 from foundation_lab.faults import CapacityLoss, Impairments
 from foundation_lab.quantities import Seconds, Whole, converts_arguments
+from foundation_lab.recording.work.resources import WITHDRAWN, ResourceFacts
 from foundation_lab.services.service import Health, Service
-from foundation_lab.simulation.component import Capacity, Held
+from foundation_lab.simulation.component import Held
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -28,6 +30,8 @@ class SlotService(Service):
 
     _slots: Slots
     _running: int
+    _starts: list[float]  # of the running calls
+    _usage: UsageLog
 
     @property
     def in_use(self) -> int:
@@ -54,6 +58,13 @@ class SlotService(Service):
         if not 0 <= self._running <= self.in_use:
             broken.append(f"{self._running} calls run in {self.in_use} slots")
         return broken
+
+    def _resize(self, capacity: int) -> None:
+        self._slots.resize(capacity)
+        self._usage.resize(capacity)
+
+    def _resource_facts(self) -> list[ResourceFacts]:
+        return [self._usage.facts(waiting=self._slots.arrivals(), holding=self._starts)]
 
 
 class CallLimiter(SlotService, ABC):
@@ -84,9 +95,14 @@ class CallLimiter(SlotService, ABC):
             # A `ServiceDown` of another service may also be thrown into the waiting process.
             if not self.up or self.restart_count != incarnation:
                 self._rejected("down", self.sim.now - arrival)
+            else:
+                self._usage.add(WITHDRAWN, arrival, self.sim.now)
             raise
         except self.refusal:
             self._rejected("timeout", self.sim.now - arrival)
+            raise
+        except BaseException:  # no event says that the caller gave up
+            self._usage.add(WITHDRAWN, arrival, self.sim.now)
             raise
 
     @abstractmethod
@@ -149,7 +165,8 @@ class Bulkhead(CallLimiter):
         self.impairments = Impairments(self.possible_faults)
         self.max_wait = max_wait
         self._slots = Slots(sim, max_concurrent, f"a slot of bulkhead {name!r}")
-        self._running = 0
+        self._running, self._starts = 0, []
+        self._usage = UsageLog(sim, "bulkhead", name, self._slots.capacity)
         super().__init__(sim, name)
         self._permits = sim.telemetry.emitting(events.bulkhead.Permitted)
         self._finishes = sim.telemetry.emitting(events.bulkhead.Finished)
@@ -181,6 +198,7 @@ class Bulkhead(CallLimiter):
             wait = sim.now - arrival
         began, error = sim.now, None
         self._running += 1
+        self._starts.append(began)
         try:
             self._permits(self.name, wait, slots.used)
             return (yield from invoke(fn))
@@ -189,6 +207,7 @@ class Bulkhead(CallLimiter):
             raise
         finally:
             self._running -= 1
+            self._starts.remove(began)
             slots.release()
             self._finishes(self.name, sim.outcome_of(error), sim.now - began)
 
@@ -206,12 +225,9 @@ class Bulkhead(CallLimiter):
 
     def fault_changed(self) -> None:
         """Adjust the number of slots to the active faults."""
-        self._slots.resize(self.impairments.places(self._capacity))
+        self._resize(self.impairments.places(self._capacity))
 
     # -- private -------------------------------------------------------------------------------
-
-    def _stated_capacity(self) -> Capacity:
-        return Capacity("bulkhead", self.name, self._capacity)
 
     def _rejected(self, reason: str, wait: float) -> None:
         self._emit(events.bulkhead.Rejected(self.name, reason, wait))

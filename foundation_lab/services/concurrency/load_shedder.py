@@ -13,6 +13,7 @@ from foundation_lab.simulation.arguments import renamed
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.queues.disciplines import ticket_for
 from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -106,7 +107,8 @@ class LoadShedder(SlotService):
             sim, max_concurrent, f"a slot of load shedder {name!r}", discipline=discipline
         )
         self.discipline = discipline
-        self._running = 0
+        self._running, self._starts = 0, []
+        self._usage = UsageLog(sim, "load_shedder", name, self._slots.capacity)
         super().__init__(sim, name)
         self._admits = sim.telemetry.emitting(events.load_shed.Admitted)
         self._finishes = sim.telemetry.emitting(events.load_shed.Finished)
@@ -137,6 +139,7 @@ class LoadShedder(SlotService):
             yield from self._wait(waiter)
         began, error = sim.now, None
         self._running += 1
+        self._starts.append(began)
         try:
             self._admits(self.name, priority, began - arrival, slots.used)
             return (yield from invoke(fn))
@@ -145,6 +148,7 @@ class LoadShedder(SlotService):
             raise
         finally:
             self._running -= 1
+            self._starts.remove(began)
             slots.release()
             self._finishes(self.name, sim.outcome_of(error), priority, sim.now - began)
 
@@ -159,7 +163,7 @@ class LoadShedder(SlotService):
 
         Added slots serve the queue at once.
         """
-        self._slots.resize(whole("max_concurrent", max_concurrent))
+        self._resize(whole("max_concurrent", max_concurrent))
 
     def health(self) -> Health:
         """Return unhealthy if the load shedder is down, degraded if calls wait."""

@@ -19,15 +19,16 @@ from foundation_lab.quantities import (
     checks_itself,
     converts_arguments,
 )
+from foundation_lab.recording.work.resources import HOLDING, ResourceFacts
 from foundation_lab.services.connection_pool.connection import CheckedOut, Checkouts, Connection
 from foundation_lab.services.connection_pool.open_connections import OpenConnections
 from foundation_lab.services.connection_pool.options import Connecting, LinkCheck, PoolOptions
 from foundation_lab.services.lease import evict
 from foundation_lab.services.service import Health, Service
-from foundation_lab.simulation.component import Capacity
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -236,6 +237,7 @@ class ConnectionManager(Service):
         self.sim = sim
         self.name = name
         self._emit = sim.telemetry.emit
+        self._usage = UsageLog(sim, "pool", name, 0)
         self._begin()
         super().__init__(sim, name, health_interval=health_interval)
         self._created()
@@ -357,6 +359,7 @@ class ConnectionManager(Service):
         size = self.impairments.places(self.size)
         if self.up and size != self._connections.size:
             self._connections.resize(size)
+            self._usage.resize(self._connections.limit)
 
     @converts_arguments
     @checks_itself("grace")
@@ -536,6 +539,9 @@ class ConnectionManager(Service):
         """Drop all connections and fail all pending checkouts."""
         message = f"pool {self.name!r} went down ({reason})"
         lost, self._checked_out = self._checked_out, CheckedOut()
+        self._usage.resize(0)
+        for connection in lost:
+            self._usage.add(HOLDING, connection.since, self.sim.now)
         self._connections.close()
         self._connections.slots.fail_all(lambda: ServiceDown(message))
         busy = self._checkouts.busy
@@ -553,8 +559,9 @@ class ConnectionManager(Service):
 
     # -- private -------------------------------------------------------------------------------
 
-    def _stated_capacity(self) -> Capacity:
-        return Capacity("pool", self.name, self.size + self.max_overflow)
+    def _resource_facts(self) -> list[ResourceFacts]:
+        holding = [connection.since for connection in self._checked_out]
+        return [self._usage.facts(waiting=self._connections.slots.arrivals(), holding=holding)]
 
     def _checkout(self) -> Generator[Any, Any, Connection]:
         if self.impairments.active:
@@ -636,6 +643,7 @@ class ConnectionManager(Service):
             holders=self._checked_out.owners,
         )
         self._checkouts = Checkouts(self, self._connections)
+        self._usage.resize(self._connections.limit)
 
     def _created(self) -> None:
         self._emit(events.connection.PoolCreated(self.name, self.size, self.max_overflow))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final
@@ -9,13 +10,14 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from foundation_lab.errors import ServiceDown
 from foundation_lab.instants import passed
 from foundation_lab.quantities import Many, converts_arguments
+from foundation_lab.recording.work.resources import BUFFERED, HOLDING
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.arguments import a_function
-from foundation_lab.simulation.component import Capacity
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.waiting import Changes
 from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.queues.usage_log import Span
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Hashable
@@ -112,7 +114,9 @@ class Consumer(Service):
         self._handled: dict[Process, None] = {}
         self._changes = Changes(sim)
         self._backoff = _LoopBackoff()
+        self._usage = queue._store.usage
         super().__init__(sim, name)
+        queue._consumers.append(self._open_spans)
         self._start_workers()
 
     @property
@@ -161,6 +165,7 @@ class Consumer(Service):
         They return to the queue at once, or when their visibility timeout expires; see
         `connection_bound`.
         """
+        self._usage.add_slots(-self.concurrency)
         self._stop_workers(list(self._workers), give_back=self.connection_bound)
 
     def on_restart(self) -> None:
@@ -170,10 +175,18 @@ class Consumer(Service):
 
     # -- private -------------------------------------------------------------------------------
 
-    def _stated_capacity(self) -> Capacity:
-        return Capacity("queue", self.queue.name, self.prefetch)
+    def _open_spans(self) -> list[Span]:
+        return [span for worker in self._held for span in self._spans_of(worker, math.inf)]
+
+    def _spans_of(self, worker: Process, end: float) -> list[Span]:
+        """Return the spans of the message that a worker holds, if it holds one."""
+        if worker not in self._held:
+            return []
+        phases = [HOLDING] if worker in self._handled else [HOLDING, BUFFERED]
+        return [(phase, self._held[worker].since, end) for phase in phases]
 
     def _start_workers(self) -> None:
+        self._usage.add_slots(self.concurrency)
         for number in range(1, self.prefetch + 1):
             name = self.name if self.prefetch == 1 else f"{self.name}-{number}"
             worker = self.sim.process(self._work(), name=name, daemon=True)
@@ -184,6 +197,8 @@ class Consumer(Service):
         for worker in workers:
             self.queue.leave(worker)  # first, or it would receive a returned message
             del self._workers[worker]
+            for span in self._spans_of(worker, self.sim.now):
+                self._usage.add(*span)
             self._handled.pop(worker, None)
             if worker is self.sim.active_process:  # nothing can be thrown into a running process
                 self.sim.call_in(0, partial(_end, worker))
@@ -210,6 +225,8 @@ class Consumer(Service):
                 self._held[worker] = delivery
                 yield from slots.acquire()
                 began = self.sim.now
+                if began != delivery.since:
+                    self._usage.add(BUFFERED, delivery.since, began)
                 try:
                     self._handled[worker] = None
                     with delivery.context():

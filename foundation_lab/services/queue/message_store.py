@@ -9,7 +9,9 @@ from itertools import count
 from typing import TYPE_CHECKING
 
 from foundation_lab.quantities import whole
+from foundation_lab.recording.work.resources import WITHDRAWN
 from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.queues.usage_log import UsageLog
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -29,6 +31,7 @@ class MessageStore:
         on_removal: Called after a message was removed.
         ready: The waiting messages.
         room: One slot for each waiting or delayed message; ``None`` without a `capacity`.
+        usage: The log of the queue and its consumers.
         delayed: Number of delayed messages.
         in_flight: Number of messages in flight.
 
@@ -51,6 +54,7 @@ class MessageStore:
         if self.capacity is not None:
             capacity = whole("capacity", self.capacity)
             self.room = Slots(self.sim, capacity, f"room in queue {self.name!r}")
+        self.usage = UsageLog(self.sim, "consumers", self.name, 0)
         self.delayed = 0
         self.in_flight = 0
 
@@ -89,6 +93,8 @@ class MessageStore:
 
     def withdraw(self, message: Message) -> None:
         """Take out a message if it is waiting or delayed; it stays in the store."""
+        if message.state == "waiting":
+            self.usage.add(WITHDRAWN, message.available_at, self.sim.now)
         if message.state in {"waiting", "delayed"}:
             self._stop_waiting(message)
             self.ready.remove(message)

@@ -7,11 +7,13 @@ Sources: visibility timeout, receipt handles, message groups and the redrive pol
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from foundation_lab.errors import ServiceDown
 from foundation_lab.instants import reached
 from foundation_lab.quantities import PositiveSeconds, Seconds, Whole, converts_arguments, plain
+from foundation_lab.recording.work.resources import ResourceFacts
 from foundation_lab.services.queue.dead_letters import DeadLetterPolicy, Redrive
 from foundation_lab.services.queue.deliveries import Deliveries
 from foundation_lab.services.queue.message import Delivery, Message, MessageEvents
@@ -20,6 +22,7 @@ from foundation_lab.services.queue.publishers import PublisherSide
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.arguments import with_method
 from foundation_lab.simulation.kernel.waiting import Changes
+from foundation_lab.simulation.queues.usage_log import Span
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -140,6 +143,7 @@ class Queue(Service):
         self.dead_letters = dead_letters
         self.durable = durable
         self.redriven = 0
+        self._consumers: list[Callable[[], list[Span]]] = []  # each returns its open spans
         self.paused = False
         self._changes = Changes(sim)
         self._events: MessageEvents = MessageEvents(
@@ -442,6 +446,15 @@ class Queue(Service):
         self._events.flush()
 
     # -- private -------------------------------------------------------------------------------
+
+    def _resource_facts(self) -> list[ResourceFacts]:
+        messages = self._store.messages()
+        waiting = [each.available_at for each in messages if each.state == "waiting"]
+        if self._consumers:  # they also hold messages that the queue has taken back
+            held = [span for open_spans in self._consumers for span in open_spans()]
+            return [self._store.usage.facts(waiting=waiting, others=held)]
+        holding = [each.delivery.since for each in messages if each.delivery is not None]
+        return [self._store.usage.facts(waiting=waiting, holding=holding)]
 
     def _dispatch_and_emit(self) -> None:
         """Deliver all messages that can be delivered, and emit the pending events."""

@@ -10,6 +10,7 @@ import simpy
 
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.errors import ConnectionReset, LoadShed
+from foundation_lab.recording.work.resources import GRANTED, HOLDING, WITHDRAWN
 from foundation_lab.services.lease import evict
 from foundation_lab.simulation.invocation import ignore_failure, invoke
 from foundation_lab.simulation.kernel.process import ABANDONED, Process
@@ -73,8 +74,12 @@ class ServerCall(msgspec.Struct, eq=False):
             times = length if hasattr(length, "sample") else as_distribution(length, "seconds")
             length = times.sample(server._times)
         length *= server.work_factor
-        if server.asynchronous and (waiter := server._enqueue(self)) is not None:
-            yield from self._wait(waiter)
+        if server.asynchronous:
+            arrived = sim._now
+            if (waiter := server._enqueue(self)) is not None:
+                yield from self._wait(waiter)
+            began = sim._now
+            server._usage.add(GRANTED, arrived, began)
         if server.warm_up is not None:
             length *= server.warm_up.factor_at(sim._now - server._started)
         process = sim._active_proc
@@ -89,6 +94,7 @@ class ServerCall(msgspec.Struct, eq=False):
         finally:
             self._worked += sim._now - working.pop(process)
             if server.asynchronous:
+                server._usage.add(HOLDING, began, sim._now)
                 server._slots.release()
 
     def parallel(self, *calls: Callable[[], Any]) -> Generator[Any, Any, list[Any]]:
@@ -136,8 +142,11 @@ class ServerCall(msgspec.Struct, eq=False):
         since = sim._now
         try:
             yield from self.server._slots.wait(waiter)
-        except LoadShed as shed:
-            self._own_failure = shed
+        except BaseException as error:
+            if isinstance(error, LoadShed):
+                self._own_failure = error
+            if self.server.asynchronous:
+                self.server._usage.add(WITHDRAWN, since, sim._now)
             raise
         finally:
             self._waited += sim._now - since

@@ -9,13 +9,16 @@ in their serial part share their one thread equally. There are no time slices.
 from __future__ import annotations
 
 import math
+from collections.abc import Collection
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.instants import reached
+from foundation_lab.recording.work.resources import GRANTED, ResourceFacts
 from foundation_lab.services.backend.processor_sharing import Job, SharedCores
 from foundation_lab.simulation.kernel.events import Event
 from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.queues.usage_log import UsageLog
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
@@ -43,11 +46,12 @@ class Processor:
 
     Args:
         sim: The simulation.
+        name: Name of the server.
         cores: Number of cores; ``None`` for as many as there are requests.
         serial: Share of each step that only one request can do at a time.
     """
 
-    def __init__(self, sim: Simulation, cores: float | None, serial: float) -> None:
+    def __init__(self, sim: Simulation, name: str, cores: float | None, serial: float) -> None:
         self._sim = sim
         self._cores = math.inf if cores is None else cores
         self._serial_share = serial
@@ -55,6 +59,16 @@ class Processor:
         self._serial = SharedCores(1)
         self._is_paused = False
         self._timer: Timer | None = None
+        if serial and 1 / serial < self._cores:  # by Amdahl's law, no more cores can be kept busy
+            self._usage = UsageLog(sim, "serial", name, 1 / serial)
+        else:
+            self._usage = UsageLog(sim, "cores", name, self._cores)
+
+    def facts(self, starts: Collection[float]) -> ResourceFacts:
+        """Return the use of the cores, given the start of each step that has not ended."""
+        work = sum(part.busy_seconds(self._sim.now) for part in (self._parallel, self._serial))
+        grants = [(GRANTED, start, start) for start in starts]
+        return self._usage.facts(holding=starts, others=grants, work=work)
 
     def begin(self, seconds: float) -> Computation:
         """Start a step of work; pass it to `end` on every path."""

@@ -20,6 +20,7 @@ from foundation_lab.errors import (
 )
 from foundation_lab.faults import EVERY, Impairments
 from foundation_lab.quantities import Seconds, converts_arguments, whole
+from foundation_lab.recording.work.resources import GRANTED, WITHDRAWN, ResourceFacts
 from foundation_lab.services.backend.responder import QueueingResponder
 from foundation_lab.services.server.call import Eviction, ServerCall
 from foundation_lab.services.server.processor import Processor
@@ -29,6 +30,7 @@ from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.queues.disciplines import ticket_for
 from foundation_lab.simulation.queues.slots import Slots, Waiter
+from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -126,7 +128,9 @@ class Server(QueueingResponder):
         self.cores = cores
         self.serial = serial
         self.work_factor = 1.0
-        self._processor = Processor(sim, cores, serial) if cores is not None or serial else None
+        self._processor = (
+            Processor(sim, name, cores, serial) if cores is not None or serial else None
+        )
         self.queue_limit = queue_limit
         self.discipline = discipline
         self.warm_up = warm_up
@@ -134,8 +138,10 @@ class Server(QueueingResponder):
         self._slots = Slots(
             sim, self._places(), f"a worker of server {name!r}", self._holders, discipline
         )
+        # Events do not say when the steps of an asynchronous server had a worker.
+        self._usage = UsageLog(sim, "server", name, self._places(), has_events=not asynchronous)
         self._endpoints: dict[str, Callable[..., Generator[Any, Any, Any]]] = {}
-        self._calls: dict[ServerCall, None] = {}
+        self._calls: dict[ServerCall, float] = {}  # with the start of each handler
         self._working: dict[Any, float] = {}  # the start of own work, by process
         self._started = sim.now
         self._times = sim.stream(f"server.{name}.work")
@@ -226,6 +232,7 @@ class Server(QueueingResponder):
     def fault_changed(self) -> None:
         """Adjust the workers to the faults; a pause suspends own work, an outage fails requests."""
         self._slots.resize(self._places())
+        self._note_capacity()
         self.impairments.hold(self._working)
         if self._processor is not None:
             self._processor.set_paused(paused=self.impairments.paused)
@@ -234,6 +241,7 @@ class Server(QueueingResponder):
 
     def on_restart(self) -> None:
         """Start the warm-up again."""
+        super().on_restart()
         self._started = self.sim.now
 
     @converts_arguments
@@ -243,6 +251,15 @@ class Server(QueueingResponder):
         self.fault_changed()
 
     # -- private -------------------------------------------------------------------------------
+
+    def _resource_facts(self) -> list[ResourceFacts]:
+        waiting, working = self._slots.arrivals(), self._working.values()
+        if self.asynchronous:
+            workers = self._usage.facts(waiting=waiting, holding=working)
+        else:
+            waits = [(GRANTED, began - call._waited, began) for call, began in self._calls.items()]
+            workers = self._usage.facts(waiting=waiting, holding=self._calls.values(), others=waits)
+        return [workers] if self._processor is None else [workers, self._processor.facts(working)]
 
     def _serving(  # noqa: C901, PLR0915
         self, endpoint: str, handler: Callable[[ServerCall], Any]
@@ -273,7 +290,7 @@ class Server(QueueingResponder):
                     if waiter is not None:
                         yield from call._wait(waiter)
                 began = sim._now
-                self._calls[call] = None
+                self._calls[call] = began
                 failure = None
                 try:
                     steps = handler(call)
@@ -304,6 +321,10 @@ class Server(QueueingResponder):
                     "cancelled" if gave_up else sim.outcome_of(raised),
                     error_name(raised),
                 )
+                if holds and not busy and error != BackendError.__name__:
+                    self._usage.not_granted(call._waited)
+                elif outcome == "rejected" and not (holds or call._waited):
+                    self._usage.add(WITHDRAWN, sim._now, sim._now)
                 raise
             finally:
                 finished(

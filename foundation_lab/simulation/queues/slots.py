@@ -38,9 +38,10 @@ if TYPE_CHECKING:
 class Waiter(Wait):
     """A queued request, which is triggered as an event when it gets a slot."""
 
-    __slots__ = ("slots",)
+    __slots__ = ("arrived", "slots")
 
     slots: Slots
+    arrived: float
     ticket = Ticket()
     since: float
     limit: float
@@ -205,6 +206,7 @@ class Slots:
         Any exception during the wait removes the request from the queue.
         """
         before = self._failure
+        waiter.arrived = self._sim._now
         timer = None
         try:
             if timeout is not None:
@@ -286,6 +288,11 @@ class Slots:
         """Return the processes in the queue, in its order."""
         waiting = [waiter._waiter for waiter in self.discipline if waiter._value is PENDING]
         return [each for each in waiting if isinstance(each, Process)]
+
+    def arrivals(self) -> list[float]:
+        """Return the time at which each request in the queue began its `wait`."""
+        waiting = (waiter for waiter in self.discipline if waiter._value is PENDING)
+        return [getattr(waiter, "arrived", self.now) for waiter in waiting]
 
     def explain(self) -> str:
         """Return a description of the slots, their holders and their queue."""

@@ -10,6 +10,8 @@ from numbers import Real
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
+import simpy
+from simpy.events import Condition
 
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.assigned_items import AssignedItems
@@ -64,6 +66,7 @@ class Run:
         env: The environment of the model.
         sim: The simulation that records: the environment itself, if it is one.
         request_numbers: The numbers of further requests.
+        requesters: See `Facts.requesters`.
         living: The name, number and start of each process that has not ended.
     """
 
@@ -76,6 +79,7 @@ class Run:
         )
         self.sim.warm_up = warm_up
         self.request_numbers = count(1)
+        self.requesters = self.sim._requesters
         self._process_numbers = count(1)
         self._names = Names()
         self._first_functions: dict[str, str] = {}
@@ -177,6 +181,25 @@ class Run:
         self.sim._now = now
         self._emit_process(name, "started", number, 0.0)
         process.callbacks.append(self._ended)
+
+    def principal_of(self, process: Any) -> int:
+        """Return the number of the outermost process that waits for a process as for a call."""
+        seen = {process}
+        while (caller := self._waiter_of(process)) is not None and caller not in seen:
+            seen.add(process := caller)
+        return self.living[process][1]
+
+    def _waiter_of(self, event: Any) -> Any:
+        """Return the process that waits for an event, or for the first of it and a timeout."""
+        for callback in event.callbacks or ():
+            waiter = getattr(callback, "__self__", None)
+            if isinstance(waiter, simpy.Event) and waiter in self.living:
+                return waiter
+            if isinstance(waiter, Condition) and all(
+                each is event or isinstance(each, simpy.Timeout) for each in waiter._events
+            ):
+                return self._waiter_of(waiter)
+        return None
 
     def process_waited(self, process: Any, began: float) -> None:
         """Record that a plain event has ended a wait; simultaneous waits count once."""

@@ -166,7 +166,7 @@ class Watch:
         """Return a function that appends a request to a queue, and emits that."""
         waiting, numbers, sized = self._waiting, self._numbers, self._sized
         env, sim, level, living = self._env, self._sim, self.level, self._living
-        withdrawn = self._withdrawn
+        withdrawn, requesters = self._withdrawn, self._run.requesters
 
         def append(request: Any) -> None:
             plain_append(request)
@@ -176,7 +176,13 @@ class Watch:
             if withdrawn and self._returns(request, action):
                 return
             number, process = next(numbers), request.proc
-            owner = living[process][0] if process in living else getattr(process, "name", None)
+            if process in living:
+                owner, requester, _ = living[process]
+                if len(process.callbacks) > 1:  # beside the recorder's
+                    requester = self._run.principal_of(process)
+            else:
+                owner, requester = getattr(process, "name", None), 0
+            requesters.append(requester)
             waiting[request] = number, now, owner, action
             self.emit(
                 self.name, "requested", action, owner, number, 0.0,

@@ -1,0 +1,83 @@
+"""What a recording knows of a limited resource beyond its events.
+
+Most services emit an event when a request ends. So events do not show the queue at the end of a
+run, which is the larger part of all waiting in an overloaded system. Nor do they state capacities.
+These are facts of the run, and no part of its digest.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+
+GRANTED: Final = 0
+"""The phase of a wait that ended with a slot."""
+
+WITHDRAWN: Final = 1
+"""The phase of a wait that ended without a slot. If it took no time, the request was rejected."""
+
+WAITING: Final = 2
+"""The phase of a wait that has not ended."""
+
+HOLDING: Final = 3
+"""The phase in which a request has a slot."""
+
+BUFFERED: Final = 4
+"""The part of `HOLDING` in which a request still waits, as a prefetched message does."""
+
+PHASES: Final = 5
+
+NO_EVENT: Final = -1
+
+SPAN_FIELDS: Final = ("phase", "start", "end", "event")
+"""The numbers of a span. The end of an open one is infinite. `event` is the sequence number of an
+event of the same request, or `NO_EVENT`."""
+
+
+class ResourceFacts(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The capacity of one resource, and the spans of its requests that no event states.
+
+    Attributes:
+        kind: Such as ``backend``, ``pool`` or ``consumers``.
+        name: The name of its service.
+        since: The time of its creation.
+        capacity: The last capacity above 0; ``None`` if there is no limit, or it is unknown.
+        slot_seconds: The integral of the capacity over time; ``None`` likewise.
+        capacities: Each time at which the capacity changed, and the new one, as packed doubles.
+        spans: The `SPAN_FIELDS` of each span, as packed doubles. A run that keeps no events keeps
+            neither these nor `capacities`.
+        counts: For each phase, what to add to the number of spans in the events.
+        seconds: Likewise for their total length.
+        has_events: Whether events state the other spans; otherwise `spans` has all.
+        work: If requests share the slots instead of taking turns, the slot-seconds that they used.
+        is_complete: False if `spans` is missing, as in a part of a run.
+    """
+
+    kind: str
+    name: str
+    since: float = 0.0
+    capacity: float | None = None
+    slot_seconds: float | None = None
+    capacities: bytes = b""
+    spans: bytes = b""
+    counts: tuple[int, ...] = (0,) * PHASES
+    seconds: tuple[float, ...] = (0.0,) * PHASES
+    has_events: bool = True
+    work: float | None = None
+    is_complete: bool = True
+
+    def __post_init__(self) -> None:
+        double = 8
+        is_cut = len(self.spans) % (double * len(SPAN_FIELDS)) or len(self.capacities) % (
+            2 * double
+        )
+        if is_cut or not len(self.counts) == len(self.seconds) == PHASES:
+            raise ValueError(f"the facts of {self.kind} {self.name!r} are incomplete")
+
+    def __repr__(self) -> str:
+        return f"ResourceFacts({self.kind!r}, {self.name!r}, capacity={self.capacity})"
+
+    def without_spans(self) -> ResourceFacts:
+        """Return the facts that also hold for a part of the run."""
+        return msgspec.structs.replace(self, spans=b"", is_complete=False)

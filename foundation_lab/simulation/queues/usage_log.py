@@ -1,0 +1,135 @@
+"""The log in which a service notes the use of its slots, as far as its events do not state it."""
+
+from __future__ import annotations
+
+import math
+import sys
+from array import array
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.recording.work.resources import (
+    GRANTED,
+    HOLDING,
+    NO_EVENT,
+    PHASES,
+    WAITING,
+    WITHDRAWN,
+    ResourceFacts,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from foundation_lab.simulation.engine import Simulation
+
+Span = tuple[int, float, float]
+"""A phase of a request, its start and its end."""
+
+_UNLIMITED: Final = math.isqrt(sys.maxsize)
+"""Services without a limit have `sys.maxsize` slots, of which a fault may take a share."""
+
+
+class UsageLog:
+    """Collects the `ResourceFacts` of one resource; in constant memory, unless events are kept.
+
+    A component with such logs returns their facts from a method ``_resource_facts``.
+    """
+
+    def __init__(
+        self, sim: Simulation, kind: str, name: str, capacity: float, *, has_events: bool = True
+    ) -> None:
+        self._sim, self._kind, self._name = sim, kind, name
+        self._has_events = has_events
+        self._keeps_spans = sim.keep == "events"
+        self._spans, self._capacities = array("d"), array("d")
+        self._counts, self._seconds = [0] * PHASES, [0.0] * PHASES
+        self._since = self._resized_at = float(sim.now)
+        self._capacity = self._last_capacity = self._slot_seconds = 0.0
+        self.resize(capacity)
+
+    def resize(self, capacity: float) -> None:
+        """Note the number of slots from now on."""
+        capacity = math.inf if capacity >= _UNLIMITED else float(capacity)
+        if capacity == self._capacity:
+            return
+        if not self._capacity:  # its slots were idle during a crash or a pause
+            self._capacity = self._last_capacity
+        self._slot_seconds = self._slot_seconds_so_far()
+        self._capacity, self._resized_at = capacity, self._sim.now
+        if capacity:
+            self._last_capacity = capacity
+        if self._keeps_spans:
+            self._capacities.extend((self._sim.now, capacity))
+
+    def add_slots(self, number: int) -> None:
+        """Note that there are more slots from now on, or fewer."""
+        self.resize(self._capacity + number)
+
+    def add(self, phase: int, start: float, end: float, event: int | None = None) -> None:
+        """Note a span of the running request, or of the request that emitted an event."""
+        self._counts[phase] += 1
+        self._seconds[phase] += end - start
+        if self._keeps_spans:
+            if event is None:
+                event = self._sim.telemetry.running.cause
+            self._spans.extend((phase, start, end, event))
+
+    def not_granted(self, wait: float) -> None:
+        """Correct the totals for a request that got no slot, but has the event of a served one."""
+        for phase, sign in ((GRANTED, -1), (WITHDRAWN, 1)):
+            self._counts[phase] += sign
+            self._seconds[phase] += sign * wait
+
+    def facts(
+        self,
+        *,
+        waiting: Iterable[float] = (),
+        holding: Iterable[float] = (),
+        others: Iterable[Span] = (),
+        work: float | None = None,
+    ) -> ResourceFacts:
+        """Return the facts so far.
+
+        Args:
+            waiting: The arrival of each request in the queue.
+            holding: The time at which each slot in use was taken.
+            others: Further spans of the open requests.
+            work: See `ResourceFacts`.
+        """
+        counts, seconds, of_open = list(self._counts), list(self._seconds), array("d")
+        for phase, start, end in (
+            *((WAITING, start, math.inf) for start in waiting),
+            *((HOLDING, start, math.inf) for start in holding),
+            *others,
+        ):
+            counts[phase] += 1
+            seconds[phase] += min(end, self._sim.now) - start
+            of_open.extend((phase, start, end, NO_EVENT))
+        slot_seconds = self._slot_seconds_so_far()
+        return ResourceFacts(
+            kind=self._kind,
+            name=self._name,
+            since=self._since,
+            capacity=self._last_capacity if 0 < self._last_capacity < math.inf else None,
+            slot_seconds=slot_seconds if math.isfinite(slot_seconds) else None,
+            capacities=self._capacities.tobytes(),
+            spans=(self._spans + of_open).tobytes() if self._keeps_spans else b"",
+            counts=tuple(counts),
+            # A run may end with an infinite timeout, and JSON has no such number.
+            seconds=tuple(float(each) if math.isfinite(each) else 0.0 for each in seconds),
+            has_events=self._has_events,
+            work=None if work is None else float(work),
+        )
+
+    def _slot_seconds_so_far(self) -> float:
+        passed = float(self._sim.now - self._resized_at)
+        return self._slot_seconds + (self._capacity * passed if passed else 0.0)
+
+
+def resource_facts(components: Iterable[object]) -> tuple[ResourceFacts, ...]:
+    """Return `Facts.resources`."""
+    found: list[ResourceFacts] = []
+    for component in components:
+        if facts_of := getattr(type(component), "_resource_facts", None):
+            found += facts_of(component)
+    return tuple(found)
