@@ -38,6 +38,12 @@ _CALLS: Final = {
         "throughput rate error_rate errors failure_rate success_rate availability"
     ),
     "analytics.percentiles(run)": "latency latencies quantile quantiles p50 p95 p99 median",
+    "analytics.resource_usage(run), which has utilisation, queues, waits and the bottleneck; "
+    "with window='10s', over time": (
+        "utilisation utilization usage busy occupancy saturation resources bottleneck bottlenecks "
+        "queue_length queue_lengths queue_size queue_depth backlog waits wait_time wait_times "
+        "waiting_time waiting_times"
+    ),
     "analytics.anomalies(run)": "outliers",
 }
 """For each call that works, the names that users guess for it."""

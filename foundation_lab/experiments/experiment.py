@@ -24,6 +24,7 @@ from foundation_lab.experiments.metrics import MET, Limit, metric_named
 from foundation_lab.experiments.models.function import FunctionModel
 from foundation_lab.experiments.models.source import Runnable, source_of
 from foundation_lab.experiments.outcome import Outcome, collisions, run_once, without_requests
+from foundation_lab.experiments.resources import may_be_of_a_service
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.experiments.reuse import store
 from foundation_lab.experiments.reuse.fingerprint import Fingerprint, fingerprint, package_of
@@ -182,7 +183,12 @@ class Experiment:
         )
 
     def __enter__(self) -> Self:
-        if not self._runs_users_code:  # only then are the metrics known in advance
+        # The metrics of a scenario are known in advance, but for those of its resources.
+        wanted = [*self.metrics, *(limit.metric for limit in self.limits)]
+        services = {name for runs in self._entries for name in runs.model.layout.services}
+        if not (
+            self._runs_users_code or any(may_be_of_a_service(name, services) for name in wanted)
+        ):
             clients = {name for runs in self._entries for name in cast("Any", runs.model).clients}
             layouts = [runs.model.layout for runs in self._entries]
             consumers = [name for each in layouts for name in each.in_background + each.queues]

@@ -12,7 +12,7 @@ from foundation_lab.errors import UnknownName, nearest
 from foundation_lab.experiments import intervals
 from foundation_lab.experiments.intervals import Interval
 from foundation_lab.experiments.outcome import BUILT_IN, LATENCY, RESULT, Outcome
-from foundation_lab.experiments.resources import is_further, too_few_granted
+from foundation_lab.experiments.resources import OF_SERVICES, is_further, too_few_granted
 from foundation_lab.formatting import duration_text, number_text, share_text
 from foundation_lab.instants import equal
 from foundation_lab.quantities import as_seconds
@@ -59,6 +59,7 @@ class Metric(NamedTuple):
         is_latency: Whether it is a latency of successful requests, in seconds.
         derived: Returns its value in a complete run, if outcomes do not store it.
         is_measured: Whether it comes from the user's function or `measure`.
+        is_wait: Whether it is a wait for the slots of a service, in seconds.
     """
 
     name: str
@@ -68,6 +69,7 @@ class Metric(NamedTuple):
     is_latency: bool = False
     derived: Callable[[Outcome], Any] | None = None
     is_measured: bool = False
+    is_wait: bool = False
 
     @property
     def title(self) -> str:
@@ -94,7 +96,7 @@ class Metric(NamedTuple):
     @property
     def unit(self) -> str:
         """The unit in which it is shown: ``s``, ``%``, or an empty text."""
-        if self.is_latency:
+        if self.is_latency or self.is_wait:
             return SECONDS
         return "%" if self.kind in {"share", "flag"} else ""
 
@@ -106,7 +108,7 @@ class Metric(NamedTuple):
             return None if outcome.error else outcome.events.get(self.source, 0)
         if self.kind == "percentile" and self.name not in outcome.figures:
             return self.estimate([outcome]).estimate
-        return outcome.figures.get(self.name)
+        return outcome.figures.get(self.name, outcome.usage.get(self.name))
 
     def values(self, outcomes: Sequence[Outcome]) -> list[Any]:
         """Return its values in the runs that have one."""
@@ -156,7 +158,7 @@ class Metric(NamedTuple):
         """Return a value with its unit; a dash for ``None``."""
         if value is None:
             return number_text(None)
-        if self.is_latency:
+        if self.is_latency or self.is_wait:
             size = duration_text(abs(value))
         elif self.kind in {"share", "flag"}:
             size = share_text(abs(value))
@@ -200,6 +202,7 @@ def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
         metric = _figure(name, outcomes)
     else:
         metric = _percentile(name, outcomes) or _figure(name, outcomes) or _event(name, outcomes)
+        metric = metric or _of_service(name, outcomes)
     if metric is None:
         raise _unknown_metric(name, outcomes)
     return metric
@@ -351,6 +354,22 @@ def _figure(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
     return Metric(name, kind, name, is_latency=is_latency, is_measured=is_measured)
 
 
+def _of_service(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
+    """Return a figure of a service with slots; ``None`` if the name is not meant as one."""
+    if any(name in each.usage for each in outcomes):
+        return Metric(
+            name, "share" if names_a_share(name) else "mean", name, is_wait=name.endswith("_wait")
+        )
+    known = list(dict.fromkeys(metric for each in outcomes for metric in each.usage))
+    resource, _, figure = name.rpartition(".")
+    of_resource = [each for each in known if each.rpartition(".")[0] == resource]
+    if of_resource and figure in OF_SERVICES:
+        raise UnknownName(f"the metric {name!r} needs the times of events; give keep='events'")
+    if similar := of_resource or [each for each in known if _last_key(each) == figure]:
+        raise UnknownName.among("metric", name, [*similar, *_numeric_names(outcomes)])
+    return None
+
+
 def _event(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
     if not _are_simulations(outcomes):
         return None
@@ -403,7 +422,7 @@ class Limit(NamedTuple):
 
     def judge(self, metric: Metric, outcome: Outcome) -> Judgement:
         """Return whether a run meets the limit."""
-        if too_few_granted(metric.name, outcome.figures):
+        if too_few_granted(metric.name, outcome.all_figures):
             return Judgement(met=False, undecided=_NOT_GRANTED)
         return judge(_reading(metric, outcome), *self._bounds)
 
@@ -440,7 +459,7 @@ def limits_of(at_most: Limits | None, at_least: Limits | None) -> list[Limit]:
 
 def why_no_limit_is_met(metric: Metric, outcome: Outcome) -> str | None:
     """Return why a run does not support a metric, whatever its value is."""
-    if too_few_granted(metric.name, outcome.figures):
+    if too_few_granted(metric.name, outcome.all_figures):
         return _NOT_GRANTED
     return objection(_reading(metric, outcome))
 

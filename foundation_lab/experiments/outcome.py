@@ -21,7 +21,7 @@ from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.consumers import consumer_name, consumers_of, has_consumers
 from foundation_lab.experiments.failures import Line, UnusableModel, WithDefects, line_of
 from foundation_lab.experiments.load import Load, cannot_have_settled, has_not_settled, load_of
-from foundation_lab.experiments.resources import resource_figures
+from foundation_lab.experiments.resources import resource_figures, service_figures, usage_of
 from foundation_lab.output.reservation import interrupts
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sketch
@@ -45,7 +45,7 @@ from foundation_lab.recording.work.kinds import (
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.summary import aggregate_summary, objectives, requests, spans
 from foundation_lab.telemetry.events import fault, queue
-from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -161,6 +161,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         defects: The bugs and violated rules that were found at its end.
         is_too_short: Whether its latencies had no time to settle.
         final_overdue: The overdue requests of each client that count in the `FINAL_WINDOWS`.
+        usage: The figures of services with slots, such as ``db.utilisation``.
     """
 
     error: str | None = None
@@ -184,6 +185,12 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     defects: tuple[Defect, ...] = ()
     is_too_short: bool = False
     final_overdue: dict[str, int] = {}
+    usage: dict[str, float | int | None] = {}
+
+    @property
+    def all_figures(self) -> dict[str, Figure]:
+        """The `figures` and the `usage`."""
+        return {**self.usage, **self.figures}
 
     @property
     def other_kinds(self) -> list[tuple[Kind, requests.Client]]:
@@ -284,13 +291,16 @@ def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None)
     _add(outcome, result)
     if isinstance(result, Aggregates | Recording):
         outcome.defects = result.facts.defects
+        usage = usage_of(result)
+        outcome.figures |= resource_figures(usage)
+        outcome.usage = service_figures(usage)
         if not is_simpy_model(result.counts):  # each SimPy resource has its own figures
             kinds = _counted_kinds(result) if isinstance(result, Aggregates) else _kinds(result)
         if kinds and not outcome.clients:
             outcome.work, outcome.total, outcome.samples[LATENCY], _ = kinds[0]
             outcome.figures |= _figures(outcome.total)
         _add_consumers(outcome, result, model.layout)
-        _add_load(outcome, result, model.layout, kinds)
+        _add_load(outcome, result, load_of(result, usage, model.layout), kinds)
     if measure is not None:
         _add(outcome, measure(result))
     for each in kinds:
@@ -305,8 +315,6 @@ def _add(outcome: Outcome, result: Any) -> None:
         _add_aggregates(outcome, result)
     elif isinstance(result, Recording):
         _add_recording(outcome, result)
-        if ResourceChanged.event_name in result.counts:
-            outcome.figures |= resource_figures(result)
     elif result is None:
         raise TypeError("the function returned nothing; return a number, a dict or the simulation")
     else:
@@ -474,13 +482,10 @@ def _add_consumers(outcome: Outcome, run: Recording | Aggregates, layout: Layout
 
 
 def _add_load(
-    outcome: Outcome, run: Recording | Aggregates, layout: Layout, kinds: list[_KindOfWork]
+    outcome: Outcome, run: Recording | Aggregates, load: Load, kinds: list[_KindOfWork]
 ) -> None:
     """Add how busy the resources were, and whether the run was long enough for their queues."""
-    outcome.load = load_of(run, layout)
-    for name, value in outcome.figures.items():  # those of SimPy resources
-        if name.endswith(".utilisation") and isinstance(value, float):
-            outcome.load.utilisation[name.removesuffix(".utilisation")] = value
+    outcome.load = load
     if fault.Injected.event_name in run.counts:  # such a run is not about a steady state
         outcome.is_too_short = False
     elif isinstance(run, Recording):

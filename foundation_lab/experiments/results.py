@@ -173,9 +173,9 @@ class Results:
 
         The columns are the varied names, seed, status (``complete`` or ``failed``), error, digest,
         met (if there are objectives or limits) and the metrics. A varied name that is also the
-        name of another column gets the prefix ``setting.``. The metrics of consumers are among
-        them only if they were chosen or have a limit. Further kinds of work have their success rate
-        and p99, as in ``sessions.success``.
+        name of another column gets the prefix ``setting.``. The metrics of consumers, and those
+        such as ``db.utilisation``, are among them only if they were chosen or have a limit. Further
+        kinds of work have their success rate and p99, as in ``sessions.success``.
         """
         rows = []
         for _, seed, outcome in self._rows:
@@ -185,7 +185,7 @@ class Results:
         if self._has_objectives:
             columns.append(column("met", [self._met(each) for each in self._outcomes]))
         for name in self._shown_figures():
-            values = [each.figures.get(name) for each in self._outcomes]
+            values = [each.figures.get(name, each.usage.get(name)) for each in self._outcomes]
             columns.append(column(name, values))
         places = [run.place for run in self._rows]
         return self._table(places, rows, _RUNS).hstack(columns)
@@ -611,7 +611,9 @@ class Results:
         wanted.update(metrics_of_other_kinds(self._outcomes))
         for whose in (*self.consumers, *names_of_kinds(self._outcomes)):
             hidden |= {f"{whose}.{name}" for name in self._figure_names} - wanted
-        return [name for name in self._figure_names if name not in hidden]
+        shown = [name for name in self._figure_names if name not in hidden]
+        of_services = {name for each in self._outcomes for name in wanted & each.usage.keys()}
+        return shown + sorted(of_services.difference(shown))
 
     @cached_property
     def _has_objectives(self) -> bool:

@@ -185,7 +185,7 @@ class Found:
     def _has_overload(self) -> bool:
         outcomes = (each for runs in self.results.runs for each in runs.finished)
         limited = [limit.metric for limit in self.results.limits]
-        return any(too_few_granted(name, each.figures) for each in outcomes for name in limited)
+        return any(too_few_granted(name, each.all_figures) for each in outcomes for name in limited)
 
     @property
     def _objection(self) -> str | None:

@@ -33,6 +33,7 @@ from foundation_lab.reporting.of_recordings import (
     investigation_chart,
     levels,
     line_charts,
+    usage,
     waterfall as waterfall_chart,
 )
 from foundation_lab.reporting.of_results import plots
@@ -55,6 +56,7 @@ __all__ = [
     "queue_depth",
     "replicas",
     "throughput",
+    "utilisation",
     "waterfall",
 ]
 
@@ -87,4 +89,5 @@ pools = as_figure(line_charts.pools)
 queue_depth = as_figure(levels.queue_depth)
 replicas = as_figure(levels.replicas)
 throughput = as_figure(line_charts.throughput)
+utilisation = as_figure(usage.utilisation)
 waterfall = as_figure(waterfall_chart.waterfall)

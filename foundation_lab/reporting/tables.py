@@ -57,6 +57,7 @@ def chosen_tables(summary: Summary, is_wanted: Callable[[str], bool]) -> tuple[T
         "model_resources": summary.model_resources,
         "model_processes": summary.model_processes,
         "periods": summary.periods,
+        "usage": summary.usage,
         "durations": summary.timings,
         "services": summary.services,
         **{name: getattr(summary, name) for name in service_kinds()},

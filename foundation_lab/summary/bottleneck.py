@@ -1,9 +1,6 @@
-"""Where the requests of a SimPy model wait, in sentences.
+"""Where requests wait, in sentences; `analytics.usage.bottleneck` decides what the bottleneck is.
 
-The bottleneck is the resource with the longest mean queue: by Little's law, it causes the most
-waiting. The busiest resource may differ, for example one that fills idle time with other work. A
-store is never called the bottleneck, because those that wait for its items may be idle workers.
-Nor is a resource called so without reserve if processes wait longer for plain events, of which a
+A resource is not called so without reserve if processes wait longer for plain events, of which a
 model may have built a resource of its own.
 """
 
@@ -11,16 +8,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.formatting import count_text, number_text, share_text
+from foundation_lab.formatting import count_text, duration_text, number_text, share_text
 from foundation_lab.summary.simpy_models import OWN_UNIT
+from foundation_lab.summary.usage import ServiceUsage
 from foundation_lab.telemetry.events.simpy import UNKNOWN_FIGURES, ResourceChanged
 
 if TYPE_CHECKING:
     from foundation_lab.summary.simpy_models import ModelResource
     from foundation_lab.summary.summary import Summary
-
-NEGLIGIBLE: Final = 0.05
-"""A resource is not a bottleneck if requests spend less than this share of their hold waiting."""
 
 _LEAST_BACKLOG: Final = 10
 """A few requests wait at the end of any busy run; from this many on, they may be a backlog."""
@@ -71,7 +66,8 @@ def evidence(summary: Summary) -> list[tuple[str, str]]:
         if queued[1:]:
             text += f", or {share_text((first.mean_queue or 0) / total)} of all waiting for slots"
         lines.append(("Evidence", f"{text}."))
-        lines += [("Runner-up", f"{_use(each)}: {_waits(each)}.") for each in queued[1:2]]
+        others = [each for each in queued[1:] if each.resource != summary.bottleneck.resource]
+        lines += [("Runner-up", f"{_use(each)}: {_waits(each)}.") for each in others[:1]]
         if (busiest := max(slots, key=lambda each: each.utilisation or 0)) is not first:
             lines.append(("Busiest", f"{_use(busiest)}."))
     if backlogs := [each.resource for each in slots if _has_backlog(each)]:
@@ -79,6 +75,23 @@ def evidence(summary: Summary) -> list[tuple[str, str]]:
         lines.append(("Backlog", f"{text}, so they are too low. The model may be overloaded."))
     lines.append(("Basis", basis(summary)))
     return lines + [("Note", f"{note}.") for note in summary.imported]
+
+
+def among_services(summary: Summary) -> str | None:
+    """Return the bottleneck of a run in seconds with its figures, if it has one."""
+    found = summary.bottleneck
+    resources: list[ServiceUsage | ModelResource] = [*summary.usage, *summary.model_resources]
+    resource = next((each for each in resources if each.resource == found.resource), None)
+    if resource is None:
+        return None
+    parts = []
+    if resource.mean_queue:
+        parts.append(f"its mean queue was {number_text(resource.mean_queue)}")
+    if resource.mean_wait:
+        parts.append(f"requests waited {duration_text(resource.mean_wait)} on average")
+    if rejected := getattr(resource, "rejected", 0):
+        parts.append(f"it rejected {rejected:,} of {count_text(resource.requests, 'request')}")
+    return "; ".join([f"{_use(resource)}: {', '.join(parts)}", *found.clauses])
 
 
 def basis(summary: Summary) -> str:
@@ -93,11 +106,14 @@ def basis(summary: Summary) -> str:
 
 def _of_slots(summary: Summary) -> str:
     slots = [each for each in summary.model_resources if each.kind == "resource"]
+    if any(each.resource == summary.bottleneck.resource for each in summary.usage):
+        return f"the bottleneck is {among_services(summary)}"
     if not slots[0].mean_queue:
         return f"no request had to wait; the busiest resource is {_use(slots[0])}"
     for each in slots:
-        if (each.mean_queue or 0) >= NEGLIGIBLE * (each.mean_level or 0) and each.mean_queue:
-            return f"the bottleneck is {_use(each)}: {_waits(each)}"
+        if each.resource == summary.bottleneck.resource:
+            opening = f"the bottleneck is {_use(each)}: {_waits(each)}"
+            return "; ".join([opening, *summary.bottleneck.clauses])
     return f"there is no bottleneck; the longest queue is at {_use(slots[0])}: {_waits(slots[0])}"
 
 
@@ -122,7 +138,7 @@ def _kind(store: ModelResource) -> str:
     return kind if store.resource == kind else f"{kind} {store.resource}"
 
 
-def _use(resource: ModelResource) -> str:
+def _use(resource: ModelResource | ServiceUsage) -> str:
     size = (
         f"capacity {number_text(resource.capacity)}"
         if resource.capacity is not None

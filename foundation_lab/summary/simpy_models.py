@@ -7,10 +7,11 @@ from typing import Any, ClassVar, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.analytics.queues.resource_usage import has_first_states, resource_usage
+from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.description import Description, Share
-from foundation_lab.telemetry.events.simpy import ProcessChanged, ProcessWaited, ResourceChanged
+from foundation_lab.summary.usage import by_queue
+from foundation_lab.telemetry.events.simpy import ProcessChanged, ProcessWaited
 
 OWN_UNIT: Final = "Times are in the model's own unit."
 
@@ -77,16 +78,12 @@ def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
 
     Those whose requests are unknown are left out.
     """
-    if ResourceChanged.event_name not in recording.counts:
-        return ()
-    if not has_first_states(recording.frame(ResourceChanged, ["resource", "change"])):
-        return ()
-    capacity = pl.col("capacity")
-    usage = resource_usage(recording).with_columns(pl.when(capacity.is_finite()).then(capacity))
-    by_queue = usage.drop_nulls("requests").sort(
-        "mean_queue", "utilisation", descending=True, nulls_last=True, maintain_order=True
-    )
-    return tuple(ModelResource(**row) for row in by_queue.to_dicts())
+    rows = [
+        row
+        for row in by_queue(recording)
+        if row["kind"] in OF_SIMPY and row["requests"] is not None
+    ]
+    return msgspec.convert(rows, tuple[ModelResource, ...])
 
 
 def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:

@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, get_args
 import msgspec
 import polars as pl
 
+from foundation_lab.analytics.usage.bottleneck import Bottleneck
+from foundation_lab.analytics.usage.reading import overview
 from foundation_lab.formatting import length_text
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.overview import cells, understood
@@ -74,6 +76,7 @@ from foundation_lab.summary.simpy_models import (
     model_resources,
 )
 from foundation_lab.summary.spans import Tally, with_service
+from foundation_lab.summary.usage import ServiceUsage, service_usage
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -142,6 +145,8 @@ class Summary(msgspec.Struct, frozen=True):
         routes: The imported requests by route, or those to the endpoints of simulated servers.
         model_resources: The resources of a SimPy model, the one with the longest queue first.
         model_processes: The processes of a SimPy model, by name.
+        usage: How busy each service with slots was, the one with the longest queue first.
+        bottleneck: The resource whose enlargement should save the most waiting.
     """
 
     run: Run
@@ -180,6 +185,8 @@ class Summary(msgspec.Struct, frozen=True):
     routes: tuple[Route, ...] = ()
     model_resources: tuple[ModelResource, ...] = ()
     model_processes: tuple[ModelProcess, ...] = ()
+    usage: tuple[ServiceUsage, ...] = ()
+    bottleneck: Bottleneck = msgspec.field(default_factory=Bottleneck)
 
     def _repr_html_(self) -> str:
         return str(cells().summary_cell(self))
@@ -220,6 +227,8 @@ def summarise(recording: Recording | str | Path) -> Summary:
         routes=routes(recording),
         model_resources=model_resources(recording),
         model_processes=model_processes(recording),
+        usage=service_usage(recording),
+        bottleneck=overview(recording)[1],
         failures=failures(recording),
         events=recording.counts,
         imported=tuple(understood(recording.facts)),

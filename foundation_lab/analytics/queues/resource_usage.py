@@ -1,36 +1,56 @@
-"""Utilisation, queues and waits of the resources of a recorded SimPy model."""
+"""Utilisation, queues and waits of services and of SimPy's resources."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from numbers import Real
 from typing import Any, Final
 
+import numpy as np
 import polars as pl
 
 from foundation_lab._guesses import explains_keywords
-from foundation_lab.analytics.arguments import require_columns
+from foundation_lab.analytics.arguments import positive_seconds, require_columns
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import as_polars
+from foundation_lab.analytics.usage.bottleneck import Bottleneck
+from foundation_lab.analytics.usage.figures import COUNTS, TIMES, Figures, figures_of, in_windows
+from foundation_lab.analytics.usage.history import Array, Resource, ratio
+from foundation_lab.analytics.usage.of_simpy import (
+    COLUMNS,
+    by_group,
+    has_first_states,
+    history_of_changes,
+)
+from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.clock import Moment
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.dataframes import in_seconds
+from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 EVENT: Final = "foundation.simpy.resource"
 _PRIORITIES: Final = "foundation.simpy.priority"
 
-_COLUMNS: Final = (
-    "time", "resource", "change", "action", "request", "duration", "level", "waiting", "capacity",
-)  # fmt: skip
-
 _GROUPS: Final = ("owner", "priority")
 
-_UNDO_A_GRANT: Final = ("declined", "merged")
+_EACH_ROW: Final = ("resource", "service")
+"""What users give as `by`, although each resource has a row anyway."""
 
-_TO_THE_QUEUE: Final = {"requested": 1, "returned": 1, "granted": -1, "withdrawn": -1}
-_TO_THE_SLOTS: Final = {"granted": 1, "released": -1, "preempted": -1, "declined": -1}
-"""What each change adds to the waiting requests and to the slots in use."""
+_FIGURES: Final = (
+    "capacity", "requests", "utilisation", "mean_level", "mean_queue", "max_queue", "mean_wait",
+    "p95_wait", "max_wait", "mean_put_wait", "mean_hold", "withdrawn", "preempted", "still_waiting",
+    "granted_share", "rejected",
+)  # fmt: skip
+
+_OF_SERVICES: Final = (
+    "resource", "kind", "capacity", "requests", "utilisation", "mean_queue", "max_queue",
+    "mean_wait", "p95_wait", "still_waiting",
+)  # fmt: skip
+"""The columns that a notebook shows for services."""
 
 
 @explains_keywords
@@ -38,41 +58,57 @@ def resource_usage(
     recording: Any,
     *,
     by: str | Sequence[str] = (),
-    start: float | None = None,
-    end: float | None = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
+    window: float | str | None = None,
 ) -> Any:
-    """Return utilisation, queue length and waits of each resource, store and container.
+    """Return how busy each resource was, its queue and its waits, and which is the bottleneck.
 
-    All times are in the model's own unit. Levels and queues are averages over time, from the
-    creation of a resource on. Counts, waits and holds are those of the requests made in the period.
-    Waits are those of granted requests, so they flatter a resource with a low `granted_share`. A
-    process that withdraws its request and asks again in the same instant continues its wait.
+    The resources are backends, the workers and cores of servers, event loops, pools, bulkheads,
+    other limits on concurrency, the consumers of each queue, and SimPy's resources, stores and
+    containers. Times are in seconds, or in the own unit of a SimPy model.
+
+    Levels and queues are averages over time, from the creation of a resource on. They include
+    requests that were abandoned or have not ended. Counts and waits are those of the requests made
+    in the period. Waits are those of granted requests, so they flatter a resource with a low
+    `granted_share`. A SimPy process that withdraws its request and asks again in the same instant
+    continues its wait. For an event loop, an asynchronous server and cores, each step of work is a
+    request. On shared cores, the requests beyond the number of cores count as waiting.
 
     Args:
-        recording: A recording of `lab.record` or of a script; or its frame ``simpy.resource``, of
-            polars or pandas.
+        recording: The recording of a run; or its frame ``simpy.resource``, of polars or pandas.
         by: ``owner``, ``priority`` or both, for a row for each kind of process or for each priority
             with which requests were first made. The utilisations of a resource's rows add up to its
-            whole utilisation. Stores and containers have no level by group.
+            whole utilisation. Stores and containers have no level by group, and services no rows.
         start: The end of the warm-up; by default the `warm_up` of the recording, if any.
         end: By default the end of the recording, or the last row of a frame.
+        window: A length of time, for the figures over time. There is then a row for each resource
+            and window: `time` (its start), `resource`, `kind`, `requests`, `utilisation`,
+            `mean_level`, `mean_queue`, and the `mean_wait` of the requests granted in it.
 
     Returns:
         A row for each resource in order of creation; for a frame of pandas, as one of pandas.
 
-        - `resource`, `kind`: its name, and ``resource``, ``store`` or ``container``
-        - `capacity`: at the end
+        - `resource`, `kind`: its name and kind. The ``consumers`` of a queue have the queue's name.
+          If a name is taken, the kind is appended: ``api.cores``, ``db.pool``.
+        - `capacity`: at the end; infinite without a limit
         - `requests`: for a store or container, the gets; so for the waits and `withdrawn`
         - `utilisation`: the share of the slots' time in use; null for stores and containers. A slot
-          that is still in use after the model lowered the capacity counts as a slot.
+          that is still in use after the model lowered the capacity counts as a slot. So do those
+          of a service that is down, unless it never returns.
         - `mean_level`: slots in use, items or amount
         - `mean_queue`, `max_queue`: waiting requests, or gets and puts
-        - `mean_wait`, `p95_wait`, `max_wait`: with the requests that were granted at once
+        - `mean_wait`, `p95_wait`, `max_wait`: with the requests that were granted at once. Shared
+          cores and consumers that prefetch have only the mean.
         - `mean_put_wait`: the wait for room in a store or container
         - `mean_hold`: from a grant to its release or preemption
         - `withdrawn`, `preempted`: requests that gave up waiting, or lost their slot
         - `still_waiting`: the queue at the end, also with requests from before `start`
         - `granted_share`: the share of the requests that were granted, on which the waits rest
+        - `rejected`: requests that a service refused on arrival
+        - `waits_for`: the resource that its holders wait for, if that is why it is full
+        - `is_bottleneck`: whether enlarging it should save the most waiting. No resource is, if
+          hardly any request waits; null if that cannot be told, and the caption says why.
 
         Figures are null if the model hid the changes that they rest on, as by replacing a queue
         during the run; the `notes` of the recording's facts give the reason.
@@ -83,8 +119,15 @@ def resource_usage(
         TypeError: The argument is neither a recording nor a frame.
 
     Examples:
+        >>> from foundation_lab import Backend, Simulation, analytics, lab
+        >>> db = Backend(sim := Simulation(), "db", service_time=2)
+        >>> requests = [sim.process(db.request()) for _ in range(3)]
+        >>> sim.run(until=10)
+        >>> usage = analytics.resource_usage(sim.recording)
+        >>> usage.select("resource", "utilisation", "max_queue", "mean_wait").row(0)
+        ('db', 0.6, 2, 2.0)
+
         >>> import simpy
-        >>> from foundation_lab import analytics, lab
         >>> with lab.record() as runs:
         ...     bed = simpy.Resource(env := simpy.Environment())
         ...     patients = [bed.request() for _ in range(3)]  # the first one never leaves
@@ -100,192 +143,177 @@ def resource_usage(
             "the events lack the creation of a resource, as those of a part of a run do; give the "
             "whole recording, and choose the period with start and end"
         )
-    first, last = _period(recording, changes, start, end)
-    usage = _figures(_steps(changes, first, last, ["resource"]), ["resource"])
-    if groups:
-        usage = _split(usage, changes, groups, first, last)
-    usage = _without_lost(usage.drop("mean_slots"), changes)
-    return described(back(usage), _about(usage, groups, first, last))
+    usage = _in_period(recording, changes, start, end)
+    about = _about(usage, groups)
+    if groups and (window is not None or (changes.is_empty() and usage.history.resources)):
+        raise ValueError(
+            f"by={by!r} works only for SimPy's resources, and without window; leave it out"
+        )
+    if window is not None:
+        rows = _over_time(usage, window)
+        return described(back(rows), replace(about, groups=("resource",), main_columns=()))
+    rows = _of_groups(usage, changes, groups) if groups else _of_resources(usage)
+    shown = about.main_columns and (*about.main_columns, *_with_losses(rows))
+    notes = (*_on_bottleneck(usage), *about.notes)
+    return described(back(rows), replace(about, notes=notes, main_columns=shown))
 
 
-def _figures(rows: pl.DataFrame, keys: list[str]) -> pl.DataFrame:
-    """Return the figures of `resource_usage` from the result of `_steps`, and `mean_slots`."""
-    change, action, lasts = pl.col("change"), pl.col("action"), pl.col("lasts")
+def _of_resources(usage: Usage) -> pl.DataFrame:
+    resources, steps = usage.history.resources, usage.history.steps
+    created = steps.time[steps.resource.searchsorted(np.arange(len(resources)))]
+    return _table(resources, usage.figures, usage.bottleneck).filter(created <= usage.last)
 
-    def mean(value: pl.Expr) -> pl.Expr:
-        return ((value * lasts).sum() / lasts.sum()).fill_nan(None)
 
-    def having(*names: str) -> pl.Expr:
-        return change.is_in(names) & pl.col("is_counted") & (action != "put")
+def _of_groups(usage: Usage, changes: pl.DataFrame, groups: list[str]) -> pl.DataFrame:
+    requests = changes.filter(pl.col("time") <= usage.last, change="requested")
+    history, keys = by_group(usage.history, requests.select("request", *groups))
+    figures, whole = figures_of(history, usage.first, usage.last), keys["whole"].to_numpy()
+    level = np.where(history.having("resource"), figures["mean_level"], np.nan)
+    figures |= {
+        "capacity": usage.figures["capacity"][whole],
+        "mean_level": level,
+        "utilisation": ratio(level, usage.figures["mean_slots"][whole]),
+    }
+    rows = _table(history.resources, figures, usage.bottleneck)
+    return rows.hstack(keys.select(groups)).select("resource", *groups, *rows.columns[1:])
 
-    def count(*names: str) -> pl.Expr:
-        return having(*names).sum().cast(pl.Int64)
 
-    kind = action.filter(change == "created").first()
-    slots = mean(pl.max_horizontal("capacity", "level"))
-    requests = count("requested") - count("merged")
-    is_granted = having("granted") & ~pl.col("is_undone")
-    wait = pl.col("duration").filter(is_granted)
-    granted_puts = (change == "granted") & pl.col("is_counted") & (action == "put")
-    usage = rows.group_by(keys, maintain_order=True).agg(
-        kind=kind,
-        capacity=pl.col("capacity").last(),
-        requests=requests,
-        utilisation=pl.when(kind == "resource").then(mean(pl.col("level")) / slots),
-        mean_level=mean(pl.col("level")),
-        mean_queue=mean(pl.col("waiting")),
-        max_queue=pl.max_horizontal(
-            pl.col("waiting").filter(lasts > 0).max(), pl.col("waiting").last()
-        ),
-        mean_wait=wait.mean(),
-        p95_wait=wait.quantile(0.95, "linear"),
-        max_wait=wait.max(),
-        mean_put_wait=pl.col("duration").filter(granted_puts).mean(),
-        mean_hold=pl.col("duration").filter(having("released", "preempted")).mean(),
-        withdrawn=count("withdrawn", "declined") - count("returned"),
-        preempted=count("preempted"),
-        still_waiting=pl.col("waiting").last(),
-        granted_share=is_granted.sum() / requests,
-        mean_slots=slots,
+def _table(resources: list[Resource], figures: Figures, found: Bottleneck) -> pl.DataFrame:
+    is_unknown = found.resource is None and bool(found.clauses)
+    marks = [None if is_unknown else each.name == found.resource for each in resources]
+    return _names(resources).with_columns(
+        *(_column(name, figures[name]) for name in _FIGURES),
+        pl.Series("waits_for", [found.waits_for.get(each.name) for each in resources], pl.String),
+        pl.Series("is_bottleneck", marks, pl.Boolean),
     )
-    return usage.with_columns(pl.col("utilisation", "granted_share").fill_nan(None))
 
 
-def _split(
-    whole: pl.DataFrame, changes: pl.DataFrame, groups: list[str], start: float, end: float
-) -> pl.DataFrame:
-    """Return the figures of each group of requests, given those of the whole resources.
+def _over_time(usage: Usage, window: float | str) -> pl.DataFrame:
+    resources = usage.history.resources
+    if _is_in_model_time(usage.recording):
+        _require_number("window", window)
+    edges = usage.edges(positive_seconds("window", window))
+    numbers = np.arange(len(resources))
+    figures = in_windows(usage.history, edges, numbers)
+    times = pl.Series("time", np.tile(edges[:-1], len(resources)))
+    names = _names(resources)[numbers.repeat(len(edges) - 1)]
+    return pl.DataFrame([times, *names, *(_column(*each) for each in figures.items())])
 
-    Each group is taken as a resource of its own, which is as old as the whole one.
-    """
-    keys, change = ["resource", *groups], pl.col("change")
-    is_merged = pl.col("request").is_in(changes.filter(change="merged")["request"].implode())
-    of_requests = changes.filter(pl.col("request") > 0, pl.col("time") <= end, ~is_merged)
 
-    def running_total(steps: dict[str, int]) -> pl.Expr:
-        return change.replace_strict(steps, default=0, return_dtype=pl.Int64).cum_sum().over(keys)
+def _names(resources: list[Resource]) -> pl.DataFrame:
+    columns = {
+        "resource": [each.name for each in resources],
+        "kind": [each.kind for each in resources],
+    }
+    return pl.DataFrame(columns, dict.fromkeys(columns, pl.String))
 
-    own = of_requests.with_columns(
-        waiting=running_total(_TO_THE_QUEUE), level=running_total(_TO_THE_SLOTS).cast(pl.Float64)
-    )
-    creations = changes.filter(change="created").drop(groups)
-    empty = creations.join(own.select(keys).unique(), on="resource").with_columns(
-        waiting=pl.lit(0, pl.Int64), level=pl.lit(0.0)
-    )
-    rows = pl.concat([empty.select(own.columns), own])
-    parts = _figures(_steps(rows, start, end, keys), keys).drop("capacity", "mean_slots")
-    of_whole = whole.select("resource", "capacity", "mean_slots").with_row_index("place")
-    level = pl.when(pl.col("kind") == "resource").then("mean_level")
-    return (
-        parts.join(of_whole, on="resource")
-        .with_columns(mean_level=level, utilisation=(level / pl.col("mean_slots")).fill_nan(None))
-        .sort("place", *groups, nulls_last=True)
-        .select(*keys, *whole.columns[1:])
-    )
+
+def _column(name: str, values: Array) -> pl.Series:
+    column = pl.Series(name, values.astype(np.float64), nan_to_null=True)
+    return column.cast(pl.Int64) if name in COUNTS else column
+
+
+def _with_losses(rows: pl.DataFrame) -> list[str]:
+    return [name for name in ("withdrawn", "rejected") if rows[name].sum()]
 
 
 def _groups(by: str | Sequence[str]) -> list[str]:
-    groups = list(dict.fromkeys([by] if isinstance(by, str) else by))
+    given = dict.fromkeys([by] if isinstance(by, str) else by)
+    groups = [name for name in given if name not in _EACH_ROW]
     if not set(groups) <= set(_GROUPS):
         raise ValueError(f"by={by!r}; give 'owner' for the kind of process, 'priority', or both")
     return groups
 
 
-def _about(usage: pl.DataFrame, groups: list[str], first: float, last: float) -> About:
-    resources = count_text(usage["resource"].n_unique(), "resource")
-    rows = f"{resources} from time {first:,g} to {last:,g}"
-    note = "times are in the model's own unit"
-    if usage.is_empty():
-        rows, note = "", "there are no resources of a SimPy model; lab.record records them"
+def _about(usage: Usage, groups: list[str]) -> About:
     title = "Utilisation, queues and waits" + (f" by {' and '.join(groups)}" if groups else "")
-    return About("resource_usage", title, rows, groups=tuple(groups), notes=(note,))
+    about, resources = About("resource_usage", title, groups=tuple(groups)), usage.history.resources
+    recording, count = usage.recording, count_text(len(resources), "resource")
+    if not resources:
+        note = "there are no services with slots, and no resources of a SimPy model; lab.record records them"
+        if recording is not None and recording.facts.files:
+            note = "imported calls do not state capacities or queues; lab.learn estimates them"
+        return replace(about, notes=(note,))
+    if recording is None or _is_in_model_time(recording):
+        rows = f"{count} from time {usage.first:,g} to {usage.last:,g}"
+        return replace(about, rows=rows, in_model_time=True)
+    notes = []
+    if not all(each.is_complete for each in resources):
+        notes.append(
+            "this recording lacks the requests that had not ended, so queues may be too short; "
+            "run the model again"
+        )
+    return replace(
+        about,
+        rows=f"{count}, {recording.clock.period(usage.first, usage.last)}",
+        seconds=TIMES,
+        main_columns=_OF_SERVICES,
+        notes=tuple(notes),
+    )
 
 
-def has_first_states(changes: pl.DataFrame) -> bool:
-    """Return whether the changes include the creation of each of their resources."""
-    return (changes["change"] == "created").sum() >= changes["resource"].n_unique()
+def _on_bottleneck(usage: Usage) -> list[str]:
+    found = usage.bottleneck
+    if found.resource is not None:
+        return ["; ".join([f"the bottleneck is {found.resource}", *found.clauses])]
+    if found.clauses:
+        return [f"the bottleneck is unknown, because {found.clauses[0]}"]
+    has_limits = np.isfinite(usage.figures["utilisation"]).any()
+    return ["none is a bottleneck: requests hardly waited for a busy slot"] if has_limits else []
 
 
-def _without_lost(usage: pl.DataFrame, changes: pl.DataFrame) -> pl.DataFrame:
-    """Return the figures with null in place of those whose changes were missed."""
-    lost = changes.filter(change="lost")
-    for what, figures in (
-        ("level", pl.col("mean_level")),
-        ("all", pl.exclude("resource", *_GROUPS, "kind", "capacity")),
-    ):
-        is_lost = pl.col("resource").is_in(lost.filter(action=what)["resource"].implode())
-        usage = usage.with_columns(pl.when(~is_lost).then(figures))
-    return usage
+def _is_in_model_time(source: object) -> bool:
+    return not isinstance(source, Recording) or is_simpy_model(source.counts)
 
 
-def _period(
-    source: object, changes: pl.DataFrame, start: float | None = None, end: float | None = None
-) -> tuple[float, float]:
-    """Return the period over which `resource_usage` counts; empty if a warm-up fills the run.
+def _require_number(name: str, value: object) -> float:
+    if not isinstance(value, Real) or math.isnan(value):
+        raise ValueError(f"{name}={value!r}; give a number in the model's own unit of time")
+    return float(value)
+
+
+def _in_period(
+    source: Any, changes: pl.DataFrame, start: Moment | None, end: Moment | None
+) -> Usage:
+    """Return the use within a period; that is empty if a warm-up fills the run.
 
     Raises:
-        ValueError: `start` or `end` is not a number, or they leave no time.
+        ValueError: `start` or `end` is not a time, or they leave no time.
     """
-    for name, value in (("start", start), ("end", end)):
-        if value is not None and (not isinstance(value, Real) or math.isnan(value)):
-            raise ValueError(f"{name}={value!r}; give a number in the model's own unit of time")
+
+    def time_of(name: str, moment: Moment) -> float:
+        if _is_in_model_time(source) or isinstance(moment, Real):
+            return _require_number(name, moment)
+        return float(source.clock.seconds(moment, name))
+
+    last = math.inf if end is None else time_of("end", end)
     if isinstance(source, Recording):
-        begin, last = source.horizon
-        warm_up = source.facts.warm_up
-        last = min(last, source.facts.until)
+        usage, begin = Usage.of(source), source.horizon[0]
     else:
-        created = pl.col("time") - pl.col("duration")
-        begin, last = (
-            changes.select(created.min(), pl.max("time").alias("last")).fill_null(0).row(0)
-        )
-        warm_up, last = None, last if end is None else end
-    last = last if end is None else min(end, last)
-    if math.isinf(last):  # the model ran until an infinite timeout ended
-        last = changes.select(pl.col("time").filter(pl.col("time").is_finite()).max()).item()
-    if start is None:
-        first = begin if warm_up is None else min(max(warm_up, begin), last)
-    else:
-        first = max(start, begin)
+        history = history_of_changes(changes)
+        times = history.steps.time[np.isfinite(history.steps.time)]
+        begin, latest = (times.min(), times.max()) if len(times) else (0, 0)
+        usage = Usage(history, begin, latest if math.isinf(last) else last)
+    last = min(last, usage.last)
+    first = usage.first if start is None else max(time_of("start", start), begin)
     if (start, end) != (None, None) and first >= last:
         raise ValueError(
             f"start={start!r}, end={end!r}: no time is left between {first:g} and {last:g}"
         )
-    return float(first), float(last)
-
-
-def _steps(changes: pl.DataFrame, start: float, end: float, keys: list[str]) -> pl.DataFrame:
-    """Return the changes up to `end`, with three further columns.
-
-    `lasts` is the time within the period until the next change with the same keys. `is_counted`
-    says whether the request was made in the period, and `is_undone` whether a grant was undone.
-    """
-    time, change, request = pl.col("time"), pl.col("change"), pl.col("request")
-    since_creation = pl.when(change == "created").then(time - pl.col("duration")).otherwise(time)
-    within = time.clip(start, end)
-    # Requests are numbered in order of time, which spares a subtraction and its rounding error.
-    first_request = request.filter((change == "requested") & (time >= start)).min()
-    is_undone = pl.lit(value=False)
-    if changes["change"].is_in(_UNDO_A_GRANT).any():  # rare, and slow to find for each request
-        is_undone = change.shift(-1).over("request").is_in(_UNDO_A_GRANT).fill_null(value=False)
-    return (
-        changes.with_columns(time=since_creation)
-        .filter(time <= end)
-        .with_columns(
-            lasts=(within.shift(-1).fill_null(end) - within).over(keys),
-            is_undone=is_undone,
-            is_counted=(request >= first_request).fill_null(value=False),
-        )
-    )
+    return replace(usage, first=float(first), last=float(last))
 
 
 def _changes(source: Any, groups: list[str]) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Any]]:
-    columns = [*_COLUMNS, *groups]
+    columns = [*COLUMNS, *groups]
     if isinstance(source, Recording):
+        source = whole_run(source)
         changes = source.frame(EVENT, [name for name in columns if name != "priority"])
         source = _with_priorities(changes, source) if "priority" in groups else changes
     elif isinstance(source, Sequence) and source and isinstance(source[0], Recording):
         raise TypeError("these are the recordings of all environments; give one, such as runs[0]")
     frame, back = as_polars(source)
+    if "outcome" in frame.columns:
+        raise ValueError("calls do not state capacities or queues; give the recording itself")
     require_columns(frame, "recording", columns)
     texts = pl.col("resource", "change", "action").cast(pl.String)
     lengths = [in_seconds(each) for each in frame if each.dtype == pl.Duration]

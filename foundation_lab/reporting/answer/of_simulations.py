@@ -93,6 +93,8 @@ def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
     lines += errors(evidence, evidence.requests) if len(evidence.requests) else []
     for slowest in evidence.examples[:1]:
         lines += described(slowest, "Slowest request", evidence.recording.clock)
+    if narrowest := bottleneck.among_services(summary):
+        lines.append(("Bottleneck", f"{narrowest}."))
     if evidence.weight > 1:
         share = f"one request in {evidence.weight:,}"
         lines.append(("Sample", f"The calls between services come from {share}."))

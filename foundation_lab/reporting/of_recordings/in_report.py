@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol
 
-from foundation_lab.reporting.of_recordings import agents, bars, levels, line_charts
+from foundation_lab.analytics.usage.reading import MOST_SORTED_EVENTS
+from foundation_lab.reporting.of_recordings import agents, bars, levels, line_charts, usage
 from foundation_lab.reporting.of_recordings.imported_metrics import imported_metrics
+from foundation_lab.telemetry.events.queue import Published
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
@@ -25,6 +27,7 @@ class ChartOfRecording(Protocol):
 
 CHARTS: dict[str, ChartOfRecording] = {
     "coordination": agents.coordination,
+    "utilisation": usage.utilisation,
     "breakers": bars.breakers,
     "pools": line_charts.pools,
     "replicas": levels.replicas,
@@ -38,6 +41,10 @@ CHARTS: dict[str, ChartOfRecording] = {
 def charts_in_report(recording: Recording, metrics: Sequence[Metric]) -> dict[str, Chart]:
     """Return the usual charts that have data, then those of declared and of imported metrics."""
     usual = {} if is_simpy_model(recording.counts) else dict(CHARTS)  # their axes are in seconds
+    if len(recording) > MOST_SORTED_EVENTS:
+        usual.pop("utilisation", None)
+    if Published.event_name not in recording.counts:  # it would repeat the utilisation
+        usual.pop("queue_depth", None)
     # The report labels the timeline itself, so the charts need no dates.
     charts = {name: draw(recording, wall_clock=False) for name, draw in usual.items()}
     charts = {name: chart for name, chart in charts.items() if chart.marks}

@@ -17,6 +17,7 @@ from foundation_lab.reporting.drawing.marks import Dash, Line, Marker, Steps
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.of_recordings.comparison import windows_of
+from foundation_lab.reporting.of_recordings.usage import utilisation
 from foundation_lab.reporting.palette import SERIES_COLOURS
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import Event
@@ -52,12 +53,20 @@ def replicas(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
 
 
 def queue_depth(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
-    """Return the messages in each queue, with those that consumers have not yet acknowledged."""
+    """Return the messages in each queue, with those that consumers have not yet acknowledged.
+
+    Without messages, it is the chart `utilisation`, which has the queues of other services.
+    """
     require_recording(recording)
     title = "Depth of queues"
     rows = _with_values(recording, _DEPTH_CHANGES)
     if rows.is_empty():
-        return empty_chart(title, "No message was published in this recording.")
+        others = utilisation(recording, wall_clock=wall_clock)
+        return (
+            others
+            if others.marks
+            else empty_chart(title, "No message was published in this recording.")
+        )
     timeline = Timeline(recording, wall_clock=wall_clock)
     canvas = Canvas(title, timeline, Axis("messages", from_zero=True), panel_height=180)
     canvas.notes.append("published, and not yet acknowledged or removed")

@@ -38,6 +38,7 @@ _TABLES: Final = {
     "window start end count rate": "tumbling",
     "before after low high": "change_points",
     "resource utilisation mean_queue mean_wait p95_wait": "resource_usage",
+    "time resource utilisation mean_queue mean_wait": "resource_usage",
     "service utilisation own_work waiting waits_for": "worker_pools",
     "agent sent handled dropped": "agent_activity",
     "from to outcome sent": "messages",

@@ -8,10 +8,18 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.series.windows import round_window
-from foundation_lab.formatting import window_text
+from foundation_lab.analytics.usage.history import OF_SIMPY
+from foundation_lab.formatting import unit_of, window_text
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Bars
+from foundation_lab.reporting.of_recordings.usage import (
+    PANEL_HEIGHT,
+    PANELS,
+    TITLE,
+    most_loaded,
+    with_lines,
+)
 from foundation_lab.reporting.of_results import guesses
 from foundation_lab.reporting.of_results.parts import (
     MOST_ROWS,
@@ -46,18 +54,46 @@ _PANEL_PIXELS: Final = 50
 """The height of a panel without its rows."""
 
 
-def resource_usage(usage: pl.DataFrame, _about: About) -> Chart:
-    """Return the utilisation and the waits of each resource."""
+def resource_usage(usage: pl.DataFrame, about: About) -> Chart:
+    """Return the utilisation, the queue and the waits of each resource; over time, if it has one."""
+    is_of_services = "kind" in usage.columns and not usage["kind"].is_in(OF_SIMPY).all()
+    is_seconds = is_of_services or "mean_wait" in about.seconds
+    if "time" in usage.columns:
+        return _usage_over_time(usage, is_seconds=is_seconds)
+    longest = usage.select(pl.max_horizontal("mean_wait", "p95_wait").max()).item() or 0
+    unit, size = unit_of(longest) if is_seconds else ("units of model time", 1)
     waits = {
-        "mean wait": (pl.col("mean_wait"), SKY),
-        "p95 of the waits": (pl.col("p95_wait"), ORANGE),
+        "mean wait": (pl.col("mean_wait") / size, SKY),
+        "p95 of the waits": (pl.col("p95_wait") / size, ORANGE),
     }
-    panels: list[tuple[Axis, Measures]] = [(Axis("wait (units of model time)"), waits)]
+    panels: list[tuple[Axis, Measures]] = [
+        (Axis(f"wait ({unit})"), waits),
+        (Axis("mean length of the queue"), {"mean queue": (pl.col("mean_queue"), GREY)}),
+    ]
     if usage["utilisation"].count():
         in_use = {"utilisation": (100 * pl.col("utilisation"), BLUE)}
         panels.insert(0, (Axis("utilisation (%)", range=_WHOLE), in_use))
     keys = [name for name in ("resource", "owner", "priority") if name in usage.columns]
     return _bars("Utilisation and waits", usage, keys, panels, "group")
+
+
+def _usage_over_time(usage: pl.DataFrame, *, is_seconds: bool) -> Chart:
+    canvas, time = over_time(
+        TITLE,
+        usage["time"],
+        headings=[""] * len(PANELS),
+        panel_height=PANEL_HEIGHT,
+        in_model_time=not is_seconds,
+    )
+    keys = [name for name in ("run", "resource") if name in usage.columns]
+    rows = usage.with_columns(name=pl.concat_str(keys, separator=", "))
+    means = rows.group_by("name", maintain_order=True).agg(pl.mean("mean_queue", "utilisation"))
+    chosen = most_loaded(canvas, floats(means["mean_queue"]), floats(means["utilisation"]))
+    lines = {}
+    for name in means["name"].gather(chosen):
+        own = rows.filter(name=name).sort("time")
+        lines[name] = {"time": time.at(own["time"])} | {each: floats(own[each]) for each in PANELS}
+    return with_lines(canvas, lines, wait_unit=None if is_seconds else "model units")
 
 
 def worker_pools(pools: pl.DataFrame, _about: About) -> Chart:

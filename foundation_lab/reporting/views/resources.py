@@ -6,14 +6,14 @@ import math
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
-import polars as pl
 
+from foundation_lab.analytics.usage.figures import in_windows
+from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.formatting import count_text, number_text, share_text
 from foundation_lab.reporting.drawing.scales import Scale
 from foundation_lab.reporting.views.drawing import area, safe, stretched, stripe, x_axis
 from foundation_lab.reporting.views.view import View
 from foundation_lab.summary.simpy_models import OWN_UNIT
-from foundation_lab.telemetry.events.simpy import ResourceChanged
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -45,19 +45,22 @@ def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOUR
     if not shown or not run.begin < run.end < math.inf:
         return None
     edges = np.linspace(run.begin, run.end, WINDOWS + 1)
-    columns = ["time", "resource", "change", "duration", "level", "waiting", "capacity"]
-    changes = recording.frame(ResourceChanged, columns)
-    own = [changes.filter(resource=each.resource) for each in shown]
-    queues = [_means(rows, "waiting", edges) for rows in own]
+    history = Usage.of(recording).history
+    numbers = {each.name: number for number, each in enumerate(history.resources)}
+    chosen = np.array([numbers[each.resource] for each in shown])
+    means = in_windows(history, edges, chosen)
+    levels, queues = (
+        np.nan_to_num(means[name]).round(9).reshape(-1, WINDOWS)
+        for name in ("mean_level", "mean_queue")
+    )
     longest = max(math.ceil(max(queue.max() for queue in queues)), 1)
     time = Scale.between(run.begin, run.end)
     warm_up = 0 if run.warm_up is None else time.share(run.warm_up)
     band = stripe(0, warm_up, "warm-up") if warm_up > 0 else ""
 
     cells = [f"<small>{heading}</small>" for heading in _HEADINGS]
-    for resource, rows, queue in zip(shown, own, queues, strict=True):
-        level = _means(rows, "level", edges)
-        top = _top(rows, level)
+    for resource, number, level, queue in zip(shown, chosen, levels, queues, strict=True):
+        top = _top(history.steps.capacity[history.steps.resource == number], level)
         name = safe(resource.resource, _LONGEST_NAME)
         cells += [
             f"<div><b>{name}</b><small>{_level_text(resource, top)}</small></div>",
@@ -81,17 +84,9 @@ def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOUR
     return View("Resources over time", body, _ROW_PIXELS * len(shown) + _OTHER_PIXELS)
 
 
-def _means(changes: pl.DataFrame, column: str, edges: Numbers) -> Numbers:
-    """Return the mean over time of a step curve in each window; it is 0 before its creation."""
-    age = pl.when(pl.col("change") == "created").then("duration").otherwise(0)
-    times = np.append(changes.select(pl.col("time") - age).to_series().to_numpy(), edges[-1])
-    integral = np.append(0, np.cumsum(changes[column].to_numpy() * np.diff(times)))
-    return np.asarray(np.diff(np.interp(edges, times, integral)) / np.diff(edges))
-
-
-def _top(changes: pl.DataFrame, level: Numbers) -> float:
+def _top(capacities: Numbers, level: Numbers) -> float:
     """Return the value at the top of a panel: the largest capacity, or else the largest level."""
-    capacity = float(changes["capacity"].to_numpy().max())
+    capacity = float(capacities.max())
     return (capacity if math.isfinite(capacity) else float(level.max())) or 1.0
 
 

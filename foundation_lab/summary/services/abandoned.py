@@ -2,6 +2,7 @@
 
 The event of such a request does not say how long it waited. But a backend leaves no slot idle while
 a request waits, so the time follows from the requests that were present and the number of slots.
+Only recordings without `Facts.resources` need this.
 """
 
 from __future__ import annotations
@@ -21,6 +22,13 @@ _DIGITS: Final = 9
 _TOLERANCE: Final = 0.02
 """If the number of slots is unknown, the results for the fewest and for the most slots may differ
 by this share of the busy time. A larger doubt would show in the reported utilisation."""
+
+
+def inferred_busy_seconds(recording: Recording, name: str, slots: int | None) -> float | None:
+    """Return the service time of all requests that have ended; ``None`` if it cannot be told."""
+    served = recording.frame(backend.Served, ["service_id", "service_time"]).filter(service_id=name)
+    wasted = wasted_seconds(recording, name, slots)
+    return None if wasted is None else float(served["service_time"].sum()) + wasted
 
 
 def wasted_seconds(recording: Recording, name: str, slots: int | None) -> float | None:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import math
 from typing import ClassVar
 
 import polars as pl
 
+from foundation_lab.analytics.usage.reading import period_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.description import Description, Seconds, Share, shares_text
 from foundation_lab.summary.measures import (
@@ -17,10 +19,10 @@ from foundation_lab.summary.measures import (
     of,
     other,
     per_second,
-    ratio,
     shares,
 )
-from foundation_lab.summary.services.abandoned import wasted_seconds
+from foundation_lab.summary.services.abandoned import inferred_busy_seconds
+from foundation_lab.summary.usage import usage_by_name
 from foundation_lab.telemetry import events as e
 
 MAX_EVENTS_OF_CALLS = 2_000_000
@@ -35,11 +37,11 @@ class Backend(ServiceSummary, frozen=True):
         failed: Processed requests that failed.
         rejected: Rejected requests.
         abandoned: Requests abandoned by their callers.
-        busy_seconds: Total service time, also that of requests that were then abandoned. ``None``
-            if that is unknown, because the recording does not show the number of slots.
+        busy_seconds: Total service time, also that of requests that were abandoned or have not
+            ended. ``None`` if an older recording does not show the number of slots.
         mean_busy: Mean number of busy slots: `busy_seconds` per second of the recording.
-        concurrency: Number of slots; ``None`` if the recorded scenario does not state it.
-        utilisation: `mean_busy` / `concurrency`; ``None`` if unknown.
+        concurrency: Number of slots; ``None`` if it is unknown.
+        utilisation: See `analytics.resource_usage`; ``None`` if unknown.
         wait: Time in the queue of processed requests.
         service_time: Service time of processed requests.
     """
@@ -61,31 +63,36 @@ class Backend(ServiceSummary, frozen=True):
     busy_seconds: Seconds | None = other(0.0)
     mean_busy: float | None = other(None)
     concurrency: int | None = other(None)
-    utilisation: Share | None = ratio("mean_busy", "concurrency")
+    utilisation: Share | None = other(None)
     wait: Latency = latency(e.backend.Served, "wait")
     service_time: Latency = latency(e.backend.Served, "service_time")
 
     @classmethod
     def others(cls, recording: Recording, names: list[str]) -> Others:
-        """Return the busy time, and the concurrency if the recorded scenario has a number."""
-        if not names:
-            return {}
-        services = (recording.facts.scenario or {}).get("services")
-        served = recording.frame(e.backend.Served, ["service_id", "service_time"])
-        useful = dict(served.group_by("service_id", maintain_order=True).sum().iter_rows())
-        abandoned = recording.frame(e.backend.Abandoned, ["service_id", "stage"])
-        wasteful = set(abandoned.filter(stage="serving")["service_id"].unique())
-        begin, end = recording.horizon
+        """Return the use of the slots."""
         found: Others = {}
-        for name in names:
-            options = services.get(name) if isinstance(services, dict) else None
-            stated = options.get("concurrency") if isinstance(options, dict) else None
-            slots = stated if isinstance(stated, int) and stated > 0 else None
-            wasted = wasted_seconds(recording, name, slots) if name in wasteful else 0.0
-            busy = None if wasted is None else useful.get(name, 0.0) + wasted
-            mean = busy / (end - begin) if busy is not None and end > begin else None
-            found[name] = {"concurrency": slots, "busy_seconds": busy, "mean_busy": mean}
+        for name, usage in usage_by_name(recording, "backend", names).items():
+            capacity, busy = usage.get("capacity"), usage.get("busy_seconds")
+            slots = math.ceil(capacity) if capacity else None
+            utilisation = usage.get("utilisation")
+            if busy is None:
+                busy = inferred_busy_seconds(recording, name, slots)
+                utilisation = (
+                    None if busy is None or not slots else _per_second(busy / slots, recording)
+                )
+            found[name] = {
+                "concurrency": slots,
+                "busy_seconds": busy,
+                "mean_busy": _per_second(busy, recording),
+                "utilisation": utilisation,
+            }
         return found
+
+
+def _per_second(busy: float | None, recording: Recording) -> float | None:
+    """Return busy seconds per second of the period that they were counted in."""
+    first, last = period_of(recording)
+    return busy / (last - first) if busy is not None and last > first else None
 
 
 class EventLoop(ServiceSummary, frozen=True):
@@ -132,7 +139,7 @@ class Server(ServiceSummary, frozen=True):
         failed: Those that failed, were rejected or were cancelled.
         workers: The largest number of workers; ``None`` without a limit.
         mean_busy: Mean number of busy workers.
-        utilisation: `mean_busy` / `workers`.
+        utilisation: See `analytics.resource_usage`.
         wait: Time in the queue.
         duration: Time from sending or publishing a request to its end.
         all_busy, own_work, waits_for, waiting, finding: See `analytics.worker_pools`; ``None`` in a
@@ -154,8 +161,8 @@ class Server(ServiceSummary, frozen=True):
     requests: int = count(e.server.Finished)
     failed: int = of(e.server.Finished, (pl.col("outcome") != "ok").sum())
     workers: int | None = of(e.server.Finished, pl.col("workers").replace(0, None).max(), None)
-    mean_busy: float | None = per_second(e.server.Finished, "busy")
-    utilisation: Share | None = ratio("mean_busy", "workers")
+    mean_busy: float | None = other(None)
+    utilisation: Share | None = other(None)
     wait: Latency = latency(e.server.Finished, "wait")
     all_busy: Seconds | None = other(None)
     own_work: Share | None = other(None)
@@ -166,12 +173,18 @@ class Server(ServiceSummary, frozen=True):
 
     @classmethod
     def others(cls, recording: Recording, names: list[str]) -> Others:
-        """Return where the workers of each server wait."""
-        if not names or len(recording) > MAX_EVENTS_OF_CALLS:
-            return {}
-        from foundation_lab.analytics import worker_pools  # noqa: PLC0415  (slow to import)
+        """Return how busy the workers of each server were, and where they waited."""
+        found: Others = {}
+        if names and len(recording) <= MAX_EVENTS_OF_CALLS:
+            from foundation_lab.analytics import worker_pools  # noqa: PLC0415  (slow to import)
 
-        return {row["service"]: row for row in worker_pools(recording).iter_rows(named=True)}
+            found = {row["service"]: row for row in worker_pools(recording).iter_rows(named=True)}
+        for name, usage in usage_by_name(recording, "server", names).items():
+            mean_busy = _per_second(usage.get("busy_seconds", 0.0), recording)
+            found.setdefault(name, {}).update(
+                mean_busy=mean_busy, utilisation=usage.get("utilisation")
+            )
+        return found
 
 
 class Balancer(ServiceSummary, frozen=True):

@@ -27,6 +27,7 @@ from foundation_lab.summary.spans import (
     time_average,
     waiting_owners,
 )
+from foundation_lab.summary.usage import usage_by_name
 from foundation_lab.telemetry import events as e
 
 
@@ -217,7 +218,7 @@ class Pool(ServiceSummary, frozen=True):
         active: Connections in use at the end.
         peak_active: Largest number of connections in use.
         mean_active: Time-weighted mean of the connections in use since the pool's creation.
-        utilisation: `mean_active` / `capacity`.
+        utilisation: See `analytics.resource_usage`.
         waited: Successful checkouts that had to wait.
         peak_waiting: Largest number of waiting owners, without those still waiting at the end.
         wait: Waiting time of all successful checkouts, including 0 for those that did not wait.
@@ -241,7 +242,7 @@ class Pool(ServiceSummary, frozen=True):
     active: int = other(0)
     peak_active: int = other(0)
     mean_active: float | None = other(None)
-    utilisation: Share | None = ratio("mean_active", "capacity")
+    utilisation: Share | None = other(None)
     waited: int = of(e.connection.ConnectionAcquired, (pl.col("duration") > 0).sum())
     peak_waiting: int = other(0)
     wait: Latency = latency(e.connection.ConnectionAcquired)
@@ -257,21 +258,24 @@ class Pool(ServiceSummary, frozen=True):
         """Return the capacity and the levels over time."""
         if not names:
             return {}
-        until = recording.horizon[1]
-        capacity = capacities(recording)
-        active, waiting = active_connections(recording), waiting_owners(recording)
-        found: Others = {}
-        for name in names:
-            own = active.filter(pl.col("pool_id") == name)
-            queued = waiting.filter(pl.col("pool_id") == name)
-            found[name] = {
+        capacity, level = capacities(recording), pl.col("level")
+        active = (
+            active_connections(recording)
+            .group_by("pool_id")
+            .agg(active=level.last(), peak_active=level.max())
+        )
+        waiting = waiting_owners(recording).group_by("pool_id").agg(peak_waiting=level.max())
+        both = active.join(waiting, on="pool_id", how="full", coalesce=True).fill_null(0)
+        peaks = {row["pool_id"]: row for row in both.iter_rows(named=True)}
+        return {
+            name: {
                 "capacity": capacity.get(name),
-                "active": own["level"][-1] if own.height else 0,
-                "peak_active": own["level"].max() or 0,
-                "mean_active": time_average(own, until),
-                "peak_waiting": queued["level"].max() or 0,
+                "mean_active": usage.get("mean_level"),
+                "utilisation": usage.get("utilisation"),
+                **peaks.get(name, {}),
             }
-        return found
+            for name, usage in usage_by_name(recording, "pool", names).items()
+        }
 
 
 class Queue(ServiceSummary, frozen=True):

@@ -1,0 +1,8 @@
+"""How busy limited resources were, and how long their queues: the one calculation behind all tables.
+
+Start with `history`, the common form into which `of_services` and `of_simpy` bring a recording.
+`figures` and `bottleneck` are computed from it. For runs that keep no events, `totals` gives the
+same means from sums; both read the events that `sources` lists. `reading` is where callers begin.
+
+The work is done on arrays that hold all resources, so a wide model costs no more than a narrow one.
+"""

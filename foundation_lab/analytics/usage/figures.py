@@ -1,0 +1,188 @@
+"""Utilisation, queue lengths and waits of a history: over a period, or in each window of it."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+import numpy as np
+
+from foundation_lab.analytics.usage.history import (
+    OF_SIMPY,
+    WITHOUT_SLOTS,
+    Array,
+    History,
+    Integral,
+    Resource,
+    latest,
+    ratio,
+    rounding_error,
+)
+from foundation_lab.recording.work.resources import BUFFERED, GRANTED, HOLDING, WITHDRAWN
+
+Figures = dict[str, Array]
+"""Columns with a value for each resource; NaN if it is unknown or does not apply."""
+
+COUNTS: Final = ("requests", "max_queue", "withdrawn", "preempted", "still_waiting", "rejected")
+"""The figures that are whole numbers."""
+
+TIMES: Final = ("mean_wait", "p95_wait", "max_wait", "mean_put_wait", "mean_hold")
+
+
+def figures_of(history: History, first: float, last: float) -> Figures:
+    """Return the figures of `resource_usage`, and `age`, `busy_seconds`, `mean_slots`, `all_busy`."""
+    figures = _of_levels(history, first, last) | _of_requests(history, first, last)
+    # Nothing says how long a single request waited for shared cores, or after its prefetch.
+    is_mixed = _waits_while_holding(history)
+    by_littles_law = ratio(_mixed_waits(history, figures, first, last), figures.pop("granted"))
+    figures["mean_wait"] = figures["mean_wait"] + np.where(is_mixed, by_littles_law, 0)
+    for name in ("p95_wait", "max_wait"):
+        figures[name] = np.where(is_mixed, np.nan, figures[name])
+    return _without_lost(figures, history, np.arange(len(history.resources)))
+
+
+def in_windows(history: History, edges: Array, chosen: Array) -> Figures:
+    """Return the main figures of some resources in each window, one resource after the other.
+
+    A wait counts in the window in which it ended, as the duration of a request does.
+    """
+    steps, spans, windows = history.steps, history.spans, len(edges) - 1
+    resource = chosen.repeat(windows)
+    start, end = np.tile(edges[:-1], len(chosen)), np.tile(edges[1:], len(chosen))
+
+    def integral(values: Array) -> Array:
+        return Integral(steps, values, edges[0], edges[-1]).between(resource, start, end).clip(0)
+
+    def per_window(is_wanted: Array, times: Array, values: Array | None = None) -> Array:
+        rows = np.flatnonzero(
+            is_wanted & ~spans.is_put & (times >= edges[0]) & (times <= edges[-1])
+        )
+        cell = spans.resource[rows] * windows + edges[1:-1].searchsorted(times[rows], "right")
+        sums = np.bincount(
+            cell, None if values is None else values[rows], len(history.resources) * windows
+        )
+        return np.asarray(sums.reshape(-1, windows)[chosen].ravel())
+
+    age = end - np.maximum(start, steps.time[steps.resource.searchsorted(resource)])
+    is_limited = np.isfinite(steps.slots) & ~history.having(*WITHOUT_SLOTS)[steps.resource]
+    slots = integral(np.where(is_limited, steps.slots, 0))
+    queue, is_granted = integral(steps.waiting), spans.phase == GRANTED
+    waited = per_window(is_granted | (spans.phase == BUFFERED), spans.end, spans.length)
+    is_shared = np.array([each.is_shared for each in history.resources], bool)[resource]
+    error = rounding_error(edges[0], edges[-1])
+    asked = np.where(spans.asked <= edges[-1], np.minimum(spans.asked + error, edges[-1]), np.inf)
+    figures = {
+        "requests": per_window(spans.phase < HOLDING, asked),
+        "utilisation": ratio(integral(steps.level * is_limited), slots).clip(max=1),
+        "mean_level": ratio(integral(steps.level), age),
+        "mean_queue": ratio(queue, age),
+        "mean_wait": ratio(np.where(is_shared, queue, waited), per_window(is_granted, spans.end)),
+    }
+    return _without_lost(figures, history, resource)
+
+
+def as_rows(resources: Sequence[Resource], figures: Mapping[str, Array]) -> list[dict[str, Any]]:
+    """Return the name, kind, service and figures of each resource; ``None`` if one is not finite."""
+    rows: list[dict[str, Any]] = [
+        {"resource": each.name, "kind": each.kind, "service": each.service} for each in resources
+    ]
+    for name, values in figures.items():
+        number = int if name in COUNTS else float
+        for row, value in zip(rows, values.tolist(), strict=True):
+            row[name] = number(value) if math.isfinite(value) else None
+    return rows
+
+
+def _of_levels(history: History, first: float, last: float) -> Figures:
+    steps, lengths = history.steps, history.steps.lengths(first, last)
+
+    def integral(values: Array) -> Array:
+        return history.sums(steps.resource, np.where(lengths > 0, values, 0) * lengths)
+
+    age = history.sums(steps.resource, lengths)
+    busy, slots = integral(steps.level), integral(steps.slots)
+    error = rounding_error(first, last)
+    final = steps.at(np.arange(len(history.resources)), last + error)
+    longest, is_lasting = steps.waiting[final], lengths > error
+    np.maximum.at(longest, steps.resource[is_lasting], steps.waiting[is_lasting])
+    # A service that is down at the end is shown with the capacity that it had.
+    is_shown = (steps.capacity != 0) | history.having(*OF_SIMPY)[steps.resource]
+    has_slots = ~history.having(*WITHOUT_SLOTS)
+    return {
+        "capacity": steps.capacity[latest(is_shown | np.roll(steps.is_last, 1))[final]],
+        "utilisation": np.where(has_slots, ratio(busy, slots).clip(max=1), np.nan),
+        "mean_level": ratio(busy, age),
+        "mean_queue": ratio(integral(steps.waiting * is_lasting), age),
+        "max_queue": longest.round(),
+        "still_waiting": steps.waiting[final].round(),
+        "age": age,
+        "busy_seconds": busy,
+        "mean_slots": ratio(slots, age),
+        "all_busy": integral(steps.is_full & is_lasting),
+    }
+
+
+def _of_requests(history: History, first: float, last: float) -> Figures:
+    spans, error = history.spans, rounding_error(first, last)
+    is_counted = (spans.asked >= first - error) & (spans.asked <= last + error)
+    has_ended = is_counted & (spans.end <= last + error)
+
+    def count(rows: Array) -> Array:
+        return history.sums(spans.resource[rows])
+
+    def mean(rows: Array) -> Array:
+        return ratio(history.sums(spans.resource[rows], spans.length[rows]), count(rows))
+
+    is_granted = has_ended & (spans.phase == GRANTED) & ~spans.is_put
+    is_lost = has_ended & (spans.phase == WITHDRAWN) & ~spans.is_put
+    is_rejected = is_lost & (spans.length == 0) & ~history.having(*OF_SIMPY)[spans.resource]
+    requests = count(is_counted & (spans.phase < HOLDING) & ~spans.is_put)
+    granted, waits = count(is_granted), spans.length[is_granted]
+    waits = waits[np.lexsort((waits, spans.resource[is_granted]))]
+    return {
+        "requests": requests,
+        "mean_wait": mean(is_granted),
+        "p95_wait": _quantiles(waits, granted, 0.95),
+        "max_wait": _quantiles(waits, granted, 1),
+        "mean_put_wait": mean(has_ended & (spans.phase == GRANTED) & spans.is_put),
+        "mean_hold": mean(has_ended & (spans.phase == HOLDING)),
+        "withdrawn": count(is_lost & ~is_rejected),
+        "rejected": count(is_rejected),
+        "preempted": count(has_ended & spans.is_preempted),
+        "granted": granted,
+        "granted_share": ratio(granted, requests),
+    }
+
+
+def _quantiles(values: Array, sizes: Array, q: float) -> Array:
+    """Return an interpolated quantile of consecutive groups, each of which is sorted."""
+    values, starts = np.append(values, np.nan), sizes.cumsum() - sizes
+    place = q * (sizes - 1).clip(0)
+    low, high = (values[starts + each(place).astype(np.int64)] for each in (np.floor, np.ceil))
+    return np.where(sizes > 0, low + (high - low) * (place % 1), np.nan)
+
+
+def _waits_while_holding(history: History) -> Array:
+    """Return whether the requests of each resource may wait after their grant."""
+    is_shared = np.array([each.is_shared for each in history.resources], bool)
+    buffered = history.sums(history.spans.resource[history.spans.phase == BUFFERED])
+    return np.asarray(is_shared | (buffered > 0))
+
+
+def _mixed_waits(history: History, figures: Figures, first: float, last: float) -> Array:
+    """Return the time for which requests had a grant, but used no slot."""
+    spans = history.spans
+    within = spans.end.clip(first, last) - spans.start.clip(first, last)
+    held = history.sums(spans.resource, within * (spans.phase == HOLDING))
+    return np.asarray((held - figures["busy_seconds"]).round(9).clip(0))
+
+
+def _without_lost(figures: Figures, history: History, resource: Array) -> Figures:
+    """Return the figures with NaN in place of those that rest on missed changes."""
+    if not any(each.lost for each in history.resources):
+        return figures
+    lost = np.array([each.lost for each in history.resources])[resource]
+    known = {name: np.where(lost == "all", np.nan, values) for name, values in figures.items()}
+    known["mean_level"][lost == "level"] = np.nan
+    return known | {name: figures[name] for name in figures.keys() & {"capacity"}}

@@ -1,0 +1,237 @@
+"""The use of any resources over time: the spans of their requests, and their levels."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, Final, NamedTuple, TypeAlias
+
+import numpy as np
+
+from foundation_lab.recording.work.resources import BUFFERED, HOLDING, NO_EVENT
+
+Array: TypeAlias = np.ndarray[Any, Any]
+
+OF_SIMPY: Final = ("resource", "store", "container", "other")
+WITHOUT_SLOTS: Final = OF_SIMPY[1:]
+
+_ROUNDING: Final = 8 * np.finfo(np.float64).eps
+"""The relative error of a start that is computed from an end and two lengths, with a margin."""
+
+
+class Resource(NamedTuple):
+    """A resource.
+
+    Attributes:
+        name: Its name in results, which no other resource has.
+        kind: Its kind.
+        service: The name of its service.
+        is_shared: Whether requests share its slots, instead of taking turns.
+        is_complete: Whether the requests that have no event are known.
+        lost: ``level`` or ``all``, if these figures cannot be told.
+    """
+
+    name: str
+    kind: str
+    service: str
+    is_shared: bool = False
+    is_complete: bool = True
+    lost: str = ""
+
+
+class Spans(NamedTuple):
+    """The waits and holds of requests, as columns.
+
+    Attributes:
+        resource: The number of the resource.
+        phase: One of the phases in `foundation_lab.recording.work.resources`.
+        start, end, length: Its times; the last two are infinite if it has not ended.
+        asked: The time that decides in which period it counts.
+        event: The sequence number of an event of the request, or `NO_EVENT`.
+        request: The number of a request to a SimPy resource, or 0.
+        is_put: Whether it is a wait for room in a store or container.
+        is_preempted: Whether it is a hold that another request ended.
+    """
+
+    resource: Array
+    phase: Array
+    start: Array
+    end: Array
+    length: Array
+    asked: Array
+    event: Array
+    request: Array
+    is_put: Array
+    is_preempted: Array
+
+    @classmethod
+    def of(cls, resource: Array, phase: Any, start: Array, end: Array, **others: Any) -> Spans:
+        """Return spans; `phase` and the other columns may be one value for all."""
+        columns = {"resource": resource, "phase": np.asarray(phase, np.int8), "start": start}
+        columns |= {"end": end, "length": end - start, "asked": start}
+        usual = {"event": NO_EVENT, "request": np.int32(0), "is_put": False, "is_preempted": False}
+        return cls(
+            **{
+                name: values if np.ndim(values) else np.full(len(resource), values)
+                for name, values in (columns | usual | others).items()
+            }
+        )
+
+    @classmethod
+    def joined(cls, parts: Sequence[Spans]) -> Spans:
+        """Return the spans of all parts."""
+        return cls(*map(np.concatenate, zip(*parts, strict=True)))
+
+    def take(self, rows: Array) -> Spans:
+        """Return some rows, given as numbers or as a mask."""
+        return Spans(*(column[rows] for column in self))
+
+
+class Capacities(NamedTuple):
+    """The changes of capacities, of which each resource has one at its creation; NaN if unknown."""
+
+    resource: Array
+    time: Array
+    value: Array
+
+
+@dataclass(frozen=True)
+class Steps:
+    """The state of each resource after each change, sorted by resource and time.
+
+    Attributes:
+        resource, time: Whose state it is, and from when.
+        level: The slots in use, the items or the amount.
+        waiting: The length of the queue.
+        capacity: The slots that requests can get.
+        slots: The slots of which utilisation is a share.
+    """
+
+    resource: Array
+    time: Array
+    level: Array
+    waiting: Array
+    capacity: Array
+    slots: Array
+
+    @classmethod
+    def of(cls, spans: Spans, capacities: Capacities) -> Steps:
+        """Return the states that follow from spans."""
+        lasting = np.flatnonzero(spans.length > 0)
+        phase, owner = spans.phase[lasting], spans.resource[lasting]
+        resource = np.concatenate([capacities.resource, owner, owner])
+        time = np.concatenate([capacities.time, spans.start[lasting], spans.end[lasting]])
+        created = np.full(resource.max(initial=-1) + 1, np.inf)
+        np.minimum.at(created, capacities.resource, capacities.time)
+        time = np.maximum(time, created[resource])
+        order = np.lexsort((time, resource))
+
+        def running_total(change: Array) -> Array:
+            # Each span also ends, if only at infinity, so the next resource begins at 0.
+            changes = np.concatenate([np.zeros(len(capacities.time), np.int8), change, -change])
+            return changes[order].cumsum(dtype=np.float64)
+
+        level = running_total((phase == HOLDING).astype(np.int8) - (phase == BUFFERED))
+        waiting = running_total((phase != HOLDING).astype(np.int8))
+        capacity = capacities.value[order[latest(order < len(capacities.time))]]
+        return cls(resource[order], time[order], level, waiting, capacity, capacity)
+
+    @cached_property
+    def is_last(self) -> Array:
+        """Whether each step is the last of its resource."""
+        return np.asarray(np.diff(self.resource, append=-1) != 0)
+
+    @property
+    def is_full(self) -> Array:
+        """Whether all slots are in use."""
+        return np.asarray((self.level >= self.capacity) & (self.capacity > 0))
+
+    def lengths(self, first: float, last: float) -> Array:
+        """Return for how long each step lasts within a period."""
+        within = self.time.clip(first, last)
+        return np.asarray(np.where(self.is_last, last, np.roll(within, -1)) - within)
+
+    def at(self, resource: Array, time: Any) -> Array:
+        """Return the step of each resource at a time; its first one before its creation."""
+        found = self._keys.searchsorted(pairs(resource, time), side="right") - 1
+        return np.asarray(np.maximum(found, self.resource.searchsorted(resource)))
+
+    @cached_property
+    def _keys(self) -> Array:
+        return pairs(self.resource, self.time)
+
+
+class Integral:
+    """The integral over time of a value of each step, within a period."""
+
+    def __init__(self, steps: Steps, values: Array, first: float, last: float) -> None:
+        self._steps, self._values, self._period = steps, values, (first, last)
+        self._before = np.append(0, (values * steps.lengths(first, last)).cumsum())
+
+    def between(self, resource: Array, start: Any, end: Any) -> Array:
+        """Return it for each resource from a start to an end."""
+        return np.asarray(self._until(resource, end) - self._until(resource, start))
+
+    def times_of(self, resource: Array, share: Array) -> Array:
+        """Return the time at which each resource reaches a share of its whole integral."""
+        low, high = (self._until(resource, time) for time in self._period)
+        wanted = low + share * (high - low)
+        step = (self._before.searchsorted(wanted) - 1).clip(0)
+        rest = ratio(wanted - self._before[step], self._values[step])
+        return np.asarray(self._steps.time[step].clip(*self._period) + rest)
+
+    def _until(self, resource: Array, time: Any) -> Array:
+        time = np.clip(time, *self._period)
+        step = self._steps.at(resource, time)
+        passed = (time - self._steps.time[step].clip(*self._period)).clip(0)
+        return np.asarray(self._before[step] + self._values[step] * passed)
+
+
+class History(NamedTuple):
+    """Resources, and their use over time."""
+
+    resources: list[Resource]
+    spans: Spans
+    steps: Steps
+
+    def having(self, *kinds: str) -> Array:
+        """Return whether each resource has one of some kinds."""
+        return np.array([each.kind in kinds for each in self.resources], dtype=bool)
+
+    def sums(self, resource: Array, values: Array | None = None) -> Array:
+        """Return the sum of values for each resource, or else their number."""
+        return np.bincount(resource, values, len(self.resources))
+
+    def followed_by(self, other: History) -> History:
+        """Return the history of the resources of both."""
+        offset = len(self.resources)
+        spans = other.spans._replace(resource=other.spans.resource + offset)
+        columns = {
+            name: np.append(getattr(self.steps, name), getattr(other.steps, name))
+            for name in ("time", "level", "waiting", "capacity", "slots")
+        }
+        steps = Steps(np.append(self.steps.resource, other.steps.resource + offset), **columns)
+        return History(self.resources + other.resources, Spans.joined([self.spans, spans]), steps)
+
+
+def pairs(first: Array, second: Any) -> Array:
+    """Return pairs of numbers that NumPy sorts by the first, and then by the second."""
+    packed = np.empty(len(first), np.complex128)
+    packed.real, packed.imag = first, second
+    return packed
+
+
+def latest(is_marked: Array) -> Array:
+    """Return for each row the last marked row up to it."""
+    return np.maximum.accumulate(np.where(is_marked, np.arange(len(is_marked)), 0))
+
+
+def ratio(part: Any, whole: Array) -> Array:
+    """Return quotients; NaN where the divisor is not a finite number above 0."""
+    return np.asarray(part / np.where((whole > 0) & np.isfinite(whole), whole, np.nan))
+
+
+def rounding_error(first: float, last: float) -> float:
+    """Return by how much two computed times of one instant may differ within a period."""
+    return float(_ROUNDING * max(abs(first), abs(last)))

@@ -1,0 +1,118 @@
+"""The history of the slots of services, from their events and the facts of the run."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.usage import unstated
+from foundation_lab.analytics.usage.history import (
+    Array,
+    Capacities,
+    History,
+    Spans,
+    Steps,
+    latest,
+    ratio,
+)
+from foundation_lab.analytics.usage.sources import SOURCES, Source, emitter_of, named, numbers_of
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.resources import HOLDING, SPAN_FIELDS, WITHDRAWN, ResourceFacts
+
+
+def history_of_services(recording: Recording, taken: Collection[str] = ()) -> History:
+    """Return the history of all services with slots, under other names than those `taken`."""
+    stated = recording.facts.resources or unstated.resources_in_events(recording)
+    parts = [_stated_spans(stated)]
+    for source in SOURCES:
+        if source.event.event_name in recording.counts:
+            parts += _spans_of_events(recording, source, stated)
+    spans = Spans.joined(parts)
+    resources = unstated.with_losses(named(stated, taken), recording)
+    steps = Steps.of(spans, _capacities(stated))
+    if any(each.is_shared for each in resources):
+        steps = _with_sharing(steps, stated, *recording.horizon)
+    return History(resources, spans, replace(steps, slots=_slots(steps, len(stated))))
+
+
+def _unpacked(packed: Sequence[bytes], width: int) -> tuple[Array, Array]:
+    """Return the resource of each row of doubles, and the columns."""
+    rows = np.frombuffer(b"".join(packed)).reshape(-1, width)
+    sizes = np.array([len(each) for each in packed], np.int64) // (width * rows.itemsize)
+    return np.arange(len(packed)).repeat(sizes), rows.T
+
+
+def _stated_spans(stated: Sequence[ResourceFacts]) -> Spans:
+    resource, columns = _unpacked([each.spans for each in stated], len(SPAN_FIELDS))
+    phase, start, end, event = columns
+    return Spans.of(resource, phase, start, end, event=event.astype(np.int64))
+
+
+def _capacities(stated: Sequence[ResourceFacts]) -> Capacities:
+    resource, (time, value) = _unpacked([each.capacities for each in stated], 2)
+    return Capacities(
+        np.append(np.arange(len(stated)), resource),
+        np.append([each.since for each in stated], time),
+        np.append([0 if each.capacities else np.nan for each in stated], value),
+    )
+
+
+def _spans_of_events(
+    recording: Recording, source: Source, stated: Sequence[ResourceFacts]
+) -> Iterator[Spans]:
+    numbers = numbers_of(source, stated)
+    if not numbers:
+        return
+    emitter = emitter_of(source)
+    unless = pl.lit(value=False) if source.unless is None else source.unless
+    plain = ["sequence", "time", *source.fields]
+    needed = dict.fromkeys([*plain, *emitter.meta.root_names(), *unless.meta.root_names()])
+    number = emitter.cast(pl.Enum(list(numbers)), strict=False).to_physical()
+    rows = recording.frame(source.event, list(needed)).select(*plain, place=number, unless=unless)
+    if rows["place"].has_nulls():
+        rows = rows.drop_nulls("place")
+    resource = np.array(list(numbers.values()))[rows["place"].to_numpy()]
+    event, end, got_no_slot = (rows[name].to_numpy() for name in ("sequence", "time", "unless"))
+    wait, hold = (rows[name].to_numpy() if name else 0.0 for name in (source.wait, source.hold))
+    began = end - hold
+    if source.phase is not None:
+        phase = np.where(got_no_slot, WITHDRAWN, source.phase)
+        yield Spans.of(resource, phase, began - wait, began, length=wait, event=event)
+    if source.hold is not None:
+        holds = Spans.of(resource, HOLDING, began, end, length=hold, event=event)
+        yield holds.take(~got_no_slot) if got_no_slot.any() else holds
+
+
+def _with_sharing(
+    steps: Steps, stated: Sequence[ResourceFacts], first: float, last: float
+) -> Steps:
+    """Count the requests that shared cores cannot run at full speed as waiting.
+
+    Serial work and pauses leave cores idle although requests are present. When they did is not
+    recorded, so the levels are scaled to the work that was done.
+    """
+    is_shared = np.array([each.work is not None for each in stated])[steps.resource]
+    running = np.where(is_shared, np.minimum(steps.level, steps.capacity), steps.level)
+    work = np.array([each.work if each.is_complete else None for each in stated], np.float64)
+    at_most = np.bincount(steps.resource, running * steps.lengths(first, last))
+    running *= np.nan_to_num(ratio(work, at_most), nan=1).round(9)[steps.resource]
+    return replace(steps, level=running, waiting=steps.waiting + steps.level - running)
+
+
+def _slots(steps: Steps, resources: int) -> Array:
+    """Return the slots of which utilisation is a share.
+
+    A service keeps its slots through a crash or a pause, unless it never returns. A slot that is
+    still in use after the capacity was lowered counts, too.
+    """
+    is_first = np.roll(steps.is_last, 1)
+    kept = steps.capacity[latest((steps.capacity != 0) | is_first)]
+    stops = np.flatnonzero((steps.capacity != 0) | steps.is_last)
+    returns = steps.capacity[stops.repeat(np.diff(stops, prepend=-1))] != 0
+    largest = np.zeros(resources)
+    np.fmax.at(largest, steps.resource, steps.capacity)
+    in_use = np.minimum(steps.level, largest[steps.resource])
+    return np.asarray(np.maximum(np.where(returns, kept, 0), in_use))

@@ -1,0 +1,158 @@
+"""The use of the resources of one run, as all tables, charts and metrics read it."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, Final
+from weakref import WeakKeyDictionary
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.usage.bottleneck import Bottleneck, find_bottleneck
+from foundation_lab.analytics.usage.figures import Figures, as_rows, figures_of
+from foundation_lab.analytics.usage.history import Array, History
+from foundation_lab.analytics.usage.of_services import history_of_services
+from foundation_lab.analytics.usage.of_simpy import COLUMNS, has_first_states, history_of_changes
+from foundation_lab.analytics.usage.totals import rows_of_totals
+from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import Facts
+from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
+
+MOST_SORTED_EVENTS: Final = 2_000_000
+"""Above this number of events, summaries and reports use totals, which need little memory."""
+
+_MOST_WINDOWS: Final = 5_000_000
+"""The windows of all resources together; each takes some hundred bytes to compute."""
+
+Overview = tuple[list[dict[str, Any]], Bottleneck]
+
+_OVERVIEWS: Final[WeakKeyDictionary[Recording, tuple[Facts, Overview]]] = WeakKeyDictionary()
+
+
+@dataclass(frozen=True)
+class Usage:
+    """A period of a history, and the recording that it comes from, if any."""
+
+    history: History
+    first: float
+    last: float
+    recording: Recording | None = None
+
+    @classmethod
+    def of(cls, recording: Recording) -> Usage:
+        """Return the use after the warm-up.
+
+        A period of a run is read from the whole one, because earlier requests fill its queues, too.
+        """
+        whole = whole_run(recording)
+        history = _history(whole)
+        first, last = period_of(recording)
+        if math.isinf(last):  # the model ran until an infinite timeout ended
+            last = history.steps.time[np.isfinite(history.steps.time)].max(initial=first)
+        return cls(history, float(first), float(last), whole)
+
+    @cached_property
+    def figures(self) -> Figures:
+        """The figures of each resource."""
+        return figures_of(self.history, self.first, self.last)
+
+    @property
+    def rows(self) -> list[dict[str, Any]]:
+        """The figures as plain values."""
+        return as_rows(self.history.resources, self.figures)
+
+    @cached_property
+    def bottleneck(self) -> Bottleneck:
+        """The bottleneck."""
+        return find_bottleneck(
+            self.history, self.figures, (self.first, self.last), self._requesters
+        )
+
+    def edges(self, window: float) -> Array:
+        """Return the starts of the windows of a length, and the end of the last, shorter one.
+
+        Raises:
+            ValueError: There are too many.
+        """
+        count = max(math.ceil(round((self.last - self.first) / window, 9)), 1)
+        if count * max(len(self.history.resources), 1) > _MOST_WINDOWS:
+            raise ValueError(
+                f"a window of {window:g} gives {count:,} rows for each resource; give a longer one"
+            )
+        return np.append(self.first + window * np.arange(count), self.last)
+
+    def _requesters(self) -> Array | None:
+        spans, recording = self.history.spans, self.recording
+        if recording is None:
+            return None
+        if not is_simpy_model(recording.counts):
+            return np.asarray(
+                np.append(_strands(recording), -1)[spans.event.clip(-1, len(recording))]
+            )
+        packed = recording.facts.requesters
+        processes = np.append(0, np.frombuffer(packed, np.uint32, len(packed) // 4))
+        return processes[spans.request] - 1 if spans.request.max() < len(processes) else None
+
+
+def period_of(recording: Recording) -> tuple[float, float]:
+    """Return the start and end of the time that counts; it is empty if a warm-up fills the run."""
+    begin, end = recording.horizon
+    last, warm_up = min(end, recording.facts.until), recording.facts.warm_up
+    return begin if warm_up is None else min(max(warm_up, begin), last), last
+
+
+def overview(recording: Recording) -> Overview:
+    """Return the rows and the bottleneck that the tables of a summary share."""
+    if recording not in _OVERVIEWS or _OVERVIEWS[recording][0] is not recording.facts:
+        if is_too_large(recording):
+            remedy = "the run is too large for a summary; analytics.resource_usage finds it"
+            found = rows_of_totals(recording), Bottleneck(None, {}, (remedy,))
+        else:
+            usage = Usage.of(recording)
+            found = usage.rows, usage.bottleneck
+        _OVERVIEWS[recording] = recording.facts, found
+    return _OVERVIEWS[recording][1]
+
+
+def is_too_large(recording: Recording) -> bool:
+    """Return whether a summary should use totals, and can."""
+    facts = recording.facts
+    has_totals = any(each.is_complete for each in facts.resources) and facts.warm_up is None
+    is_of_services = ResourceChanged.event_name not in recording.counts
+    return len(recording) > MOST_SORTED_EVENTS and has_totals and is_of_services
+
+
+def _history(recording: Recording) -> History:
+    if ResourceChanged.event_name in recording.counts:
+        changes = recording.frame(ResourceChanged, ["sequence", *COLUMNS])
+        if has_first_states(changes):
+            of_model = history_of_changes(changes)
+            if is_simpy_model(recording.counts):
+                return of_model
+            names = [each.name for each in of_model.resources]
+            return of_model.followed_by(history_of_services(recording, names))
+    return history_of_services(recording)
+
+
+def _strands(recording: Recording) -> Array:
+    """Return for each event a number that all events of its request have.
+
+    Events without a correlation id are joined with their cause if that is of the same process, or
+    caused nothing else.
+    """
+    own, cause = pl.col("sequence"), pl.col("cause")
+    earlier = pl.when(cause.is_between(0, own, closed="left")).then(cause)
+    continues = pl.col("process").eq_missing(pl.col("process").gather(earlier)) | cause.is_unique()
+    of_request = pl.when(pl.col("correlation_id").is_not_null()).then(
+        own.min().over("correlation_id")
+    )
+    events = recording.lazy().select("sequence", "cause", "process", "correlation_id").collect()
+    links = events.select(pl.coalesce(of_request, pl.when(continues).then(earlier), own))
+    strands = links.to_series().to_numpy()
+    while not np.array_equal(further := strands[strands], strands):
+        strands = further
+    return strands

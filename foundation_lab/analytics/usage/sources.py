@@ -1,0 +1,110 @@
+"""The events that state waits and holds, and the names of the resources that they belong to."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from typing import Final, NamedTuple
+
+import polars as pl
+
+from foundation_lab.analytics.usage.history import Resource
+from foundation_lab.errors import BackendError
+from foundation_lab.recording.work.resources import GRANTED, WITHDRAWN, ResourceFacts
+from foundation_lab.telemetry import events as e
+from foundation_lab.telemetry.event import Event
+
+
+class Source(NamedTuple):
+    """An event at the end of a wait, of a hold, or of a hold that followed a wait.
+
+    Attributes:
+        event: The event.
+        kinds: The kinds of resource that emit it, separated by spaces.
+        phase: How the wait ended; ``None`` if the event states only a hold.
+        wait: The field with the length of the wait; ``None`` if it took no time.
+        hold: The field with the length of the hold.
+        unless: Which events state a wait without a grant; see `UsageLog.not_granted`.
+    """
+
+    event: type[Event]
+    kinds: str
+    phase: int | None = None
+    wait: str | None = None
+    hold: str | None = None
+    unless: pl.Expr | None = None
+
+    @property
+    def fields(self) -> list[str]:
+        """The fields with lengths of time."""
+        return [name for name in (self.wait, self.hold) if name is not None]
+
+
+_FAILED: Final = pl.col("outcome") != "ok"
+_NO_SLOT: Final = _FAILED & (pl.col("service_time") == 0) & (pl.col("wait") > 0)
+_NO_WORKER: Final = (
+    _FAILED & (pl.col("busy") == 0) & pl.col("error").ne_missing(BackendError.__name__)
+)
+
+SOURCES: Final = (
+    Source(e.backend.Served, "backend", GRANTED, "wait", "service_time", _NO_SLOT),
+    Source(e.backend.Rejected, "backend", WITHDRAWN),
+    Source(e.server.Finished, "server", GRANTED, "wait", "busy", _NO_WORKER),
+    Source(e.server.Computed, "cores serial", GRANTED, hold="duration"),
+    Source(e.connection.ConnectionAcquired, "pool", GRANTED, "duration"),
+    Source(e.connection.Timeout, "pool", WITHDRAWN, "duration"),
+    Source(e.connection.Refused, "pool", WITHDRAWN, "duration"),
+    Source(e.connection.ConnectionReleased, "pool", hold="duration"),
+    Source(e.bulkhead.Permitted, "bulkhead", GRANTED, "wait"),
+    Source(e.bulkhead.Rejected, "bulkhead", WITHDRAWN, "wait"),
+    Source(e.bulkhead.Finished, "bulkhead", hold="duration"),
+    Source(e.adaptive_limit.Permitted, "adaptive_limiter", GRANTED, "wait"),
+    Source(e.adaptive_limit.Rejected, "adaptive_limiter", WITHDRAWN, "wait"),
+    Source(e.adaptive_limit.Finished, "adaptive_limiter", hold="duration"),
+    Source(e.load_shed.Admitted, "load_shedder", GRANTED, "wait"),
+    Source(e.load_shed.Rejected, "load_shedder backend", WITHDRAWN),
+    Source(e.load_shed.Expired, "load_shedder backend", WITHDRAWN, "wait"),
+    Source(e.load_shed.Abandoned, "load_shedder", WITHDRAWN, "wait"),
+    Source(e.load_shed.Finished, "load_shedder", hold="duration"),
+    Source(e.queue.Delivered, "consumers", GRANTED, "wait"),
+    Source(e.queue.Refused, "consumers", WITHDRAWN),
+    Source(e.queue.Acknowledged, "consumers", hold="duration"),
+    Source(e.queue.Rejected, "consumers", hold="duration"),
+    Source(e.queue.Late, "consumers", hold="duration"),
+    Source(e.resource.Acquired, "tokens", GRANTED, "duration"),
+    Source(e.resource.Refused, "tokens", WITHDRAWN, "duration"),
+    Source(e.resource.Released, "tokens", hold="duration"),
+)
+
+
+def emitter_of(source: Source) -> pl.Expr:
+    """Return the `ResourceFacts.name` of the resource that each event belongs to."""
+    if source.kinds == "tokens":
+        return pl.concat_str("service_id", "resource", separator=".", ignore_nulls=True)
+    return pl.col("pool_id" if source.kinds == "pool" else "service_id")
+
+
+def numbers_of(source: Source, stated: Sequence[ResourceFacts]) -> dict[str, int]:
+    """Return the place in `stated` of each resource that an event may belong to, by its name."""
+    kinds = source.kinds.split()
+    return {
+        each.name: number
+        for number, each in enumerate(stated)
+        if each.has_events and each.kind in kinds
+    }
+
+
+def named(stated: Sequence[ResourceFacts], taken: Collection[str] = ()) -> list[Resource]:
+    """Return the resources. A backend or server keeps its name; a namesake is called ``db.pool``."""
+    owners = dict.fromkeys(taken, "")
+    for each in sorted(stated, key=lambda each: each.kind not in {"backend", "server"}):
+        owners.setdefault(each.name, each.kind)
+    return [
+        Resource(
+            name=each.name if owners[each.name] == each.kind else f"{each.name}.{each.kind}",
+            kind=each.kind,
+            service=each.name,
+            is_shared=each.work is not None,
+            is_complete=each.is_complete,
+        )
+        for each in stated
+    ]

@@ -1,0 +1,111 @@
+"""The means of `figures` for a whole run, from sums alone.
+
+A mean level is the sum of all spans per second, so it needs no times of events. This serves runs
+that keep only aggregates, for which it uses no dataframes, and recordings too large to sort.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.usage.figures import as_rows
+from foundation_lab.analytics.usage.history import Array, ratio
+from foundation_lab.analytics.usage.sources import SOURCES, Source, emitter_of, named, numbers_of
+from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.resources import (
+    BUFFERED,
+    GRANTED,
+    HOLDING,
+    PHASES,
+    WAITING,
+    WITHDRAWN,
+)
+
+_MOST_MISSING: Final = 0.01
+"""The share of granted waits by which a sketch may be off; its p95 then lies from p94 to p96."""
+
+
+def rows_of_totals(run: Recording | Aggregates) -> list[dict[str, Any]]:
+    """Return `as_rows` for the figures of services that follow from sums."""
+    stated = run.facts.resources
+    counts, seconds = _by_phase(run)
+    since, capacity, slot_seconds, work = (
+        np.array([getattr(each, name) for each in stated], np.float64)
+        for name in ("since", "capacity", "slot_seconds", "work")
+    )
+    age = run.facts.until - since
+    busy = np.where(np.isnan(work), seconds[HOLDING] - seconds[BUFFERED], work)
+    after_grant = (seconds[HOLDING] - busy).round(9).clip(0)
+    requests = counts[GRANTED] + counts[WITHDRAWN] + counts[WAITING]
+    waited = seconds[GRANTED] + seconds[WITHDRAWN] + seconds[WAITING] + after_grant
+    is_mixed = ~np.isnan(work) | (counts[BUFFERED] > 0)
+    figures = {
+        "capacity": capacity,
+        "requests": requests,
+        "utilisation": ratio(busy, slot_seconds).clip(max=1),
+        "mean_level": ratio(busy, age),
+        "mean_queue": ratio(waited, age),
+        "mean_wait": ratio(seconds[GRANTED].clip(0) + after_grant, counts[GRANTED]),
+        "p95_wait": np.where(is_mixed, np.nan, _p95_waits(run)),
+        "still_waiting": np.where(is_mixed, np.nan, counts[WAITING]),
+        "granted_share": ratio(counts[GRANTED], requests),
+        "busy_seconds": busy,
+    }
+    rows = as_rows(named(stated), figures)
+    # Aggregates do not tell the resources of one manager apart.
+    return [row for row in rows if row["kind"] != "tokens" or isinstance(run, Recording)]
+
+
+def _by_phase(run: Recording | Aggregates) -> tuple[Array, Array]:
+    """Return the number and the total length of the spans, by phase and resource."""
+    stated, recorded = run.facts.resources, run.counts
+    counts = np.array([each.counts for each in stated]).reshape(-1, PHASES).T
+    seconds = np.array([each.seconds for each in stated]).reshape(-1, PHASES).T
+    for source in (each for each in SOURCES if each.event.event_name in recorded):
+        numbers = numbers_of(source, stated)
+        for name, count, sums in _sums(run, source):
+            if name in numbers and source.phase is not None:
+                counts[source.phase, numbers[name]] += count
+                seconds[source.phase, numbers[name]] += sums[source.wait] if source.wait else 0
+            if name in numbers and source.hold is not None:
+                seconds[HOLDING, numbers[name]] += sums[source.hold]
+    return counts, seconds
+
+
+def _sums(
+    run: Recording | Aggregates, source: Source
+) -> Iterator[tuple[str, int, dict[str, float]]]:
+    """Yield emitters, each with a number of its events and the sums of their fields."""
+    if isinstance(run, Aggregates):
+        for each in run.groups(source.event.event_name):
+            sums = {field: each.measurements[field].moments.sum for field in source.fields}
+            yield str(each.service), each.count, sums
+        return
+    emitter = emitter_of(source)
+    for batch in run.batches(source.event, [*emitter.meta.root_names(), *source.fields]):
+        groups = batch.group_by(name=emitter, maintain_order=True)
+        for row in groups.agg(pl.len(), *map(pl.sum, source.fields)).iter_rows(named=True):
+            yield row["name"], row["len"], row
+
+
+def _p95_waits(run: Recording | Aggregates) -> Array:
+    """Return the p95 of each resource whose sketch has nearly all granted waits, and no others."""
+    stated = run.facts.resources
+    found = np.full(len(stated), np.nan)
+    for source in SOURCES:
+        if not isinstance(run, Aggregates) or source.phase != GRANTED or source.wait is None:
+            continue
+        groups = run.groups(source.event.event_name)
+        numbers = numbers_of(source, stated) if groups else {}
+        for each in (each for each in groups if each.service in numbers):
+            number = numbers[str(each.service)]
+            facts = stated[number]
+            in_service = min(facts.counts[HOLDING], facts.capacity or np.inf)
+            if abs(facts.counts[GRANTED]) <= in_service + _MOST_MISSING * each.count:
+                found[number] = each.measurements[source.wait].sketch.quantile(0.95)
+    return found

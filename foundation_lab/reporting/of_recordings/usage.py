@@ -1,0 +1,102 @@
+"""Charts of how busy resources were over time, and how long their queues."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+import numpy as np
+
+from foundation_lab.analytics.frames import require_recording
+from foundation_lab.analytics.usage.figures import in_windows
+from foundation_lab.analytics.usage.history import Array
+from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.formatting import duration_text, number_text, unit_of
+from foundation_lab.recording.recording import Recording
+from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
+from foundation_lab.reporting.drawing.chart import Axis, Chart
+from foundation_lab.reporting.drawing.marks import Line, Marker
+from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.drawing.timeline import Timeline
+from foundation_lab.reporting.palette import SERIES_COLOURS
+from foundation_lab.telemetry.events.simpy import is_simpy_model
+
+TITLE: Final = "Utilisation, queues and waits"
+
+MOST_RESOURCES: Final = 6
+"""The lines of a panel that can be told apart."""
+
+PANELS: Final = ("utilisation", "mean_queue", "mean_wait")
+PANEL_HEIGHT: Final = 130
+
+
+def utilisation(
+    recording: Recording, *, width: float | str | None = None, wall_clock: bool | None = None
+) -> Chart:
+    """Return the utilisation, the queue and the wait of each resource over time.
+
+    The figures are those of `analytics.resource_usage` with a window.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import charts
+        >>> charts.utilisation(lab.run("first_run", until=1)).layout.title.text
+        'Utilisation, queues and waits'
+    """
+    require_recording(recording)
+    usage = Usage.of(recording)
+    figures = usage.figures
+    used = np.flatnonzero((figures["requests"] > 0) | (figures["mean_level"] > 0))
+    if not len(used) or usage.last <= usage.first:
+        return empty_chart(TITLE, "No service with slots and no SimPy resource was used.")
+    timeline, in_model_time = (
+        Timeline(recording, wall_clock=wall_clock),
+        is_simpy_model(recording.counts),
+    )
+    width = timeline.window(width)
+    edges = usage.edges(width)
+    middles = (edges[:-1] + edges[1:]) / 2
+    x = Axis("time (model units)") if in_model_time else timeline
+    canvas = Canvas(TITLE, x, headings=[""] * len(PANELS), panel_height=PANEL_HEIGHT)
+    canvas.notes.append(
+        f"means in windows of {(number_text if in_model_time else duration_text)(width)}"
+    )
+    chosen = used[most_loaded(canvas, figures["mean_queue"][used], figures["utilisation"][used])]
+    windows = in_windows(usage.history, edges, chosen)
+    times = middles if in_model_time else timeline.at(middles)
+    lines = {
+        usage.history.resources[number].name: {"time": times}
+        | {name: windows[name].reshape(len(chosen), -1)[place] for name in PANELS}
+        for place, number in enumerate(chosen)
+    }
+    return with_lines(canvas, lines, wait_unit="model units" if in_model_time else None)
+
+
+def most_loaded(canvas: Canvas, queues: Array, utilisations: Array) -> Array:
+    """Return the places of the resources to draw, and note on the canvas if others are left out."""
+    if len(queues) > MOST_RESOURCES:
+        canvas.notes.append(f"the {MOST_RESOURCES} of {len(queues):,} with the longest queues")
+    return np.lexsort((-utilisations, -queues))[:MOST_RESOURCES]
+
+
+def with_lines(
+    canvas: Canvas, lines: Mapping[str, Mapping[str, Array]], wait_unit: str | None
+) -> Chart:
+    """Draw `time` and `PANELS` of each resource. Without a unit, the waits are in seconds."""
+    longest = max(np.nan_to_num(each["mean_wait"]).max() for each in lines.values())
+    unit, seconds = unit_of(float(longest)) if wait_unit is None else (wait_unit, 1.0)
+    axes = (
+        (Axis("busy (%)", range=(0, 105)), 100),
+        (Axis("in the queue", from_zero=True), 1),
+        (Axis(f"wait ({unit})", from_zero=True), 1 / seconds),
+    )
+    for panel, (figure, (axis, factor)) in enumerate(zip(PANELS, axes, strict=True)):
+        canvas.set_axes(panel, y=axis)
+        for (name, own), colour in zip(lines.items(), SERIES_COLOURS, strict=False):
+            values = factor * own[figure]
+            has_gaps = len(values) == 1 or np.isnan(values).any()  # a lone value draws no line
+            marker = Marker(size=3) if has_gaps else None
+            canvas.add(
+                Line(shortened(name), own["time"], values, colour, marker=marker, panel=panel)
+            )
+    return canvas.finish(has_joint_tooltip=True)
