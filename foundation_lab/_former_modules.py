@@ -47,6 +47,8 @@ MOVED: Final = {
     "simulation.faults": "faults",
     "simulation.process": "simulation.kernel.process",
     "simulation.queue_disciplines": "simulation.queues.disciplines",
+    "simulation.simpy_models.names": "simulation.watching.names",
+    "simulation.simpy_models.watch": "simulation.watching.watch",
     "simulation.resources": "simulation.queues.resources",
     "simulation.simple_queues": "simulation.queues.recursion",
     "simulation.slots": "simulation.queues.slots",

@@ -14,7 +14,7 @@ import polars as pl
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.analytics.arguments import positive_seconds, require_columns
 from foundation_lab.analytics.display import About, described
-from foundation_lab.analytics.frames import as_polars
+from foundation_lab.analytics.frames import Frame, Rows, as_polars
 from foundation_lab.analytics.usage.bottleneck import Bottleneck
 from foundation_lab.analytics.usage.figures import COUNTS, TIMES, Figures, figures_of, in_windows
 from foundation_lab.analytics.usage.history import Array, Resource, ratio
@@ -55,13 +55,13 @@ _OF_SERVICES: Final = (
 
 @explains_keywords
 def resource_usage(
-    recording: Any,
+    recording: Rows[Frame],
     *,
     by: str | Sequence[str] = (),
     start: Moment | None = None,
     end: Moment | None = None,
     window: float | str | None = None,
-) -> Any:
+) -> Frame:
     """Return how busy each resource was, its queue and its waits, and which is the bottleneck.
 
     The resources are backends, the workers and cores of servers, event loops, pools, bulkheads,
@@ -230,7 +230,7 @@ def _about(usage: Usage, groups: list[str]) -> About:
     about, resources = About("resource_usage", title, groups=tuple(groups)), usage.history.resources
     recording, count = usage.recording, count_text(len(resources), "resource")
     if not resources:
-        note = "there are no services with slots, and no resources of a SimPy model; lab.record records them"
+        note = "no service has slots, and there are no SimPy resources; lab.record records them"
         if recording is not None and recording.facts.files:
             note = "imported calls do not state capacities or queues; lab.learn estimates them"
         return replace(about, notes=(note,))
@@ -303,7 +303,9 @@ def _in_period(
     return replace(usage, first=float(first), last=float(last))
 
 
-def _changes(source: Any, groups: list[str]) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Any]]:
+def _changes(
+    source: Rows[Frame], groups: list[str]
+) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Frame]]:
     columns = [*COLUMNS, *groups]
     if isinstance(source, Recording):
         source = whole_run(source)

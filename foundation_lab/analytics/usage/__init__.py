@@ -1,4 +1,4 @@
-"""How busy limited resources were, and how long their queues: the one calculation behind all tables.
+"""How busy limited resources were, and how long their queues: one calculation for all tables.
 
 Start with `history`, the common form into which `of_services` and `of_simpy` bring a recording.
 `figures` and `bottleneck` are computed from it. For runs that keep no events, `totals` gives the

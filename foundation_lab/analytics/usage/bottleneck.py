@@ -1,6 +1,6 @@
 """The bottleneck: the resource whose enlargement saves the most waiting.
 
-By Little's law, the longest mean queue causes the most waiting. But a resource may have a queue only
+By Little's law, the longest mean queue causes the most waiting. But a resource may be full only
 because its holders wait for another one, as patients keep a cubicle until a bed is free. So each
 queue is followed to its cause. Suppose that, while A has a queue, its holders spend a share *b* of
 their time in other queues, and that B has the utilisation *u*. More of A can raise the throughput
@@ -109,7 +109,8 @@ def find_bottleneck(
     links: dict[int, list[Link]] = {}
     may_be_blocked = matters & ~history.having(*_CALL_NOTHING)
     if may_be_blocked.any() and len(names) > 1:
-        if (who := requesters()) is not None:
+        who = requesters()
+        if who is not None and (who[may_be_blocked[history.spans.resource]] >= 0).any():
             links = _links(history, figures, period, who, may_be_blocked)
         elif matters.sum() > 1:
             clauses.append("the recording does not say whether its holders wait for another one")
@@ -233,9 +234,7 @@ def _limits(name: str, links: list[Link], names: list[str], has_slots: Array) ->
             return [f"but {_waiting(link, names)}, so more of {name} may not help"]
         if has_slots[link.inner] and link.utilisation >= _NEARLY_FULL:
             other, busy = names[link.inner], share_text(link.utilisation)
-            return [
-                f"its holders also need {other}, which is {busy} busy then, so both may have to grow"
-            ]
+            return [f"its holders also need {other}, which is {busy} busy then, so enlarge both"]
     return []
 
 

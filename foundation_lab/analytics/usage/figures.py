@@ -31,7 +31,7 @@ TIMES: Final = ("mean_wait", "p95_wait", "max_wait", "mean_put_wait", "mean_hold
 
 
 def figures_of(history: History, first: float, last: float) -> Figures:
-    """Return the figures of `resource_usage`, and `age`, `busy_seconds`, `mean_slots`, `all_busy`."""
+    """Return the figures of `resource_usage`, and `busy_seconds`, `mean_slots` and `all_busy`."""
     figures = _of_levels(history, first, last) | _of_requests(history, first, last)
     # Nothing says how long a single request waited for shared cores, or after its prefetch.
     is_mixed = _waits_while_holding(history)
@@ -83,7 +83,7 @@ def in_windows(history: History, edges: Array, chosen: Array) -> Figures:
 
 
 def as_rows(resources: Sequence[Resource], figures: Mapping[str, Array]) -> list[dict[str, Any]]:
-    """Return the name, kind, service and figures of each resource; ``None`` if one is not finite."""
+    """Return the name, kind, service and figures of each resource; ``None`` unless finite."""
     rows: list[dict[str, Any]] = [
         {"resource": each.name, "kind": each.kind, "service": each.service} for each in resources
     ]
@@ -116,7 +116,6 @@ def _of_levels(history: History, first: float, last: float) -> Figures:
         "mean_queue": ratio(integral(steps.waiting * is_lasting), age),
         "max_queue": longest.round(),
         "still_waiting": steps.waiting[final].round(),
-        "age": age,
         "busy_seconds": busy,
         "mean_slots": ratio(slots, age),
         "all_busy": integral(steps.is_full & is_lasting),

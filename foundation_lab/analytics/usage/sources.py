@@ -94,7 +94,7 @@ def numbers_of(source: Source, stated: Sequence[ResourceFacts]) -> dict[str, int
 
 
 def named(stated: Sequence[ResourceFacts], taken: Collection[str] = ()) -> list[Resource]:
-    """Return the resources. A backend or server keeps its name; a namesake is called ``db.pool``."""
+    """Return the resources. A backend or server keeps its name; a namesake becomes ``db.pool``."""
     owners = dict.fromkeys(taken, "")
     for each in sorted(stated, key=lambda each: each.kind not in {"backend", "server"}):
         owners.setdefault(each.name, each.kind)

@@ -7,6 +7,7 @@ that keep only aggregates, for which it uses no dataframes, and recordings too l
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import compress
 from typing import Any, Final
 
 import numpy as np
@@ -56,7 +57,7 @@ def rows_of_totals(run: Recording | Aggregates) -> list[dict[str, Any]]:
         "granted_share": ratio(counts[GRANTED], requests),
         "busy_seconds": busy,
     }
-    rows = as_rows(named(stated), figures)
+    rows = compress(as_rows(named(stated), figures), (each.is_complete for each in stated))
     # Aggregates do not tell the resources of one manager apart.
     return [row for row in rows if row["kind"] != "tokens" or isinstance(run, Recording)]
 

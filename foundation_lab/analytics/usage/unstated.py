@@ -49,14 +49,16 @@ def resources_in_events(recording: Recording) -> tuple[ResourceFacts, ...]:
 
 
 def with_losses(resources: list[Resource], recording: Recording) -> list[Resource]:
-    """Mark the resources whose figures rest on missing spans: those of abandoned requests."""
+    """Mark the resources whose figures rest on missing spans, such as of abandoned requests."""
     if all(each.is_complete for each in resources):
         return resources
     abandoned = recording.frame(e.backend.Abandoned, ["service_id"]).to_series().unique()
     lost = {("backend", name) for name in abandoned}
     lost |= {(each.kind, each.name) for each in recording.facts.resources if not each.has_events}
     return [
-        each._replace(lost="all") if (each.kind, each.service) in lost else each
+        each._replace(lost="all")
+        if (each.kind, each.service) in lost and not each.is_complete
+        else each
         for each in resources
     ]
 

@@ -55,7 +55,7 @@ _PANEL_PIXELS: Final = 50
 
 
 def resource_usage(usage: pl.DataFrame, about: About) -> Chart:
-    """Return the utilisation, the queue and the waits of each resource; over time, if it has one."""
+    """Return the utilisation, the queue and the waits of each resource, as bars or over time."""
     is_of_services = "kind" in usage.columns and not usage["kind"].is_in(OF_SIMPY).all()
     is_seconds = is_of_services or "mean_wait" in about.seconds
     if "time" in usage.columns:

@@ -2,7 +2,6 @@
 
 The model keeps its own environment and nothing is scheduled, so it behaves as without recording.
 Start with `block`, which notices new resources and processes. `run` holds the recording of one
-environment, `watch` turns the changes of one resource into events, and `names` finds the variable
-that holds it. `assigned_items` follows the lists that a model gives to its stores. `script` runs a
-model that is a file.
+environment, with the help of `simulation.watching`. `assigned_items` follows the lists that a model
+gives to its stores. `script` runs a model that is a file.
 """

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.simulation.simpy_models.watch import StoreWatch
+    from foundation_lab.simulation.watching.watch import StoreWatch
 
 
 class AssignedItems:

@@ -17,10 +17,10 @@ import simpy
 from simpy.resources.base import BaseResource
 
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.simpy_models.names import is_of_model
 from foundation_lab.simulation.simpy_models.plain_events import NOT_PLAIN, Waiters
 from foundation_lab.simulation.simpy_models.run import NotRecorded, Run
 from foundation_lab.simulation.streams import replaced
+from foundation_lab.simulation.watching.names import is_of_model
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

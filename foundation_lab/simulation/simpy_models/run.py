@@ -15,9 +15,9 @@ from simpy.events import Condition
 
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.assigned_items import AssignedItems
-from foundation_lab.simulation.simpy_models.names import Names, Origin
 from foundation_lab.simulation.simpy_models.plain_events import Waiters
-from foundation_lab.simulation.simpy_models.watch import (
+from foundation_lab.simulation.watching.names import Names, Origin
+from foundation_lab.simulation.watching.watch import (
     SlotWatch,
     StoreWatch,
     Watch,

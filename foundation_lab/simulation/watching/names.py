@@ -92,7 +92,7 @@ class Names:
         found = _variables(sought)
         names = []
         for origin in origins:
-            own = dict(_attributes(origin.resource)).get("name")
+            own = dict(attributes_of(origin.resource)).get("name")
             name = own if isinstance(own, str) and own else found.get(origin)
             name = self._last[origin.calls] = name or self._last.get(origin.calls, origin.place)
             self._given[name] += 1
@@ -209,7 +209,7 @@ def _may_hold_resources(value: object) -> bool:
 def _parts(route: Route, value: Any) -> Iterator[tuple[Route, Any]]:
     """Yield the attributes and items of an object, with their routes."""
     kind = type(value)
-    for name, part in _attributes(value):
+    for name, part in attributes_of(value):
         yield (*route, name), part
     items: Iterator[tuple[object, Any]] = iter(())
     if issubclass(kind, dict):
@@ -223,7 +223,7 @@ def _parts(route: Route, value: Any) -> Iterator[tuple[Route, Any]]:
         yield (*route[:-1], f"{route[-1]}[{key}]"), item
 
 
-def _attributes(value: object) -> Iterator[tuple[str, Any]]:
+def attributes_of(value: object) -> Iterator[tuple[str, Any]]:
     """Yield the stored attributes of an object or a class, without calling properties."""
     stored: dict[Any, Any] = {}
     with suppress(AttributeError, TypeError):

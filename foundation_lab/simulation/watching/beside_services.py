@@ -1,0 +1,175 @@
+"""The SimPy resources that services and workloads use, outside of `lab.record`.
+
+Before a simulation runs, the attributes and functions of its new components are searched for
+resources. Their use goes to a `UsageLog`; events would change the digest of the run.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import partial
+from itertools import count, islice
+from types import FunctionType, MethodType
+from typing import TYPE_CHECKING, Any, Final, cast
+
+import simpy
+
+from foundation_lab.recording.work.resources import GRANTED, HOLDING, WITHDRAWN, ResourceFacts
+from foundation_lab.simulation.queues.usage_log import UsageLog
+from foundation_lab.simulation.watching.names import (
+    MOST_ITEMS,
+    MOST_OBJECTS,
+    attributes_of,
+    is_of_model,
+)
+from foundation_lab.simulation.watching.watch import SlotWatch, other_references
+
+if TYPE_CHECKING:
+    from foundation_lab.simulation.component import Component
+    from foundation_lab.simulation.engine import Simulation
+
+_PACKAGE: Final = __name__.partition(".")[0]
+
+_DEEPEST: Final = 6
+"""Enough for a server's endpoints, one of them, its handler, an object, a list and a resource."""
+
+_PLAIN: Final = frozenset({str, bytes, int, float, bool, type(None)})
+
+
+class LoggedResources:
+    """The resources that were found for one simulation."""
+
+    def __init__(self, sim: Simulation) -> None:
+        self._sim = sim
+        self._searched = 0
+        self._names: Counter[str] = Counter()
+        self._logs: list[_ResourceLog] = []
+
+    def search(self) -> None:
+        """Log the resources of the components that were added since the last search."""
+        components = self._sim.components
+        if self._searched == len(components) or self._sim.scenario is not None:
+            return
+        new = [
+            each
+            for each in islice(components.values(), self._searched, None)
+            if each.kind != "agent"
+        ]
+        self._searched = len(components)
+        for name, resource in _resources_of(new):
+            if vars(resource).get("_env") is self._sim and _can_be_watched(resource):
+                self._names[name] += 1
+                number = "" if self._names[name] == 1 else f" #{self._names[name]}"
+                self._logs.append(_ResourceLog(self._sim, resource, name + number))
+
+    def facts(self) -> tuple[ResourceFacts, ...]:
+        """Return the use of each resource so far."""
+        return tuple(each.facts() for each in self._logs)
+
+
+class _ResourceLog:
+    """Turns the changes of one resource into spans. Its watch takes it for a `Run`."""
+
+    def __init__(self, sim: Simulation, resource: simpy.Resource, name: str) -> None:
+        self.env = self.sim = sim
+        self.request_numbers = count(1)
+        self.living: dict[Any, Any] = {}
+        self.requesters: deque[int] = deque(maxlen=0)
+        self._usage = UsageLog(sim, "simpy", name, resource.capacity, has_events=False)
+        # By number of the request: the start of its wait or hold, and its process's last event.
+        self._waiting: dict[int, tuple[float, int]] = {}
+        self._holding: dict[int, tuple[float, int]] = {}
+        self._watch = SlotWatch(cast("Any", self), resource, "resource")
+
+    def emit_before_name(self, _watch: SlotWatch, _name: None, change: str, *fields: Any) -> None:
+        """Note a change, given as the fields of `ResourceChanged`."""
+        _, _, request, *_, capacity = fields
+        now = self.sim.now
+        self._usage.resize(capacity)
+        if change in {"requested", "returned"}:
+            self._waiting[request] = now, self.sim.telemetry.running.cause
+        elif request in self._holding:
+            since, event = self._holding.pop(request)
+            # A process may emit its first event during the hold. Another one ends a preempted hold.
+            self._usage.add(HOLDING, since, now, None if change == "released" else event)
+        elif request in self._waiting:
+            since, event = self._waiting.pop(request)
+            if change == "granted":
+                self._holding[request] = now, event
+            if change != "merged":
+                self._usage.add(GRANTED if change == "granted" else WITHDRAWN, since, now, event)
+
+    def priority_given(self, request: int, priority: object) -> None:
+        """Ignore a priority; only `lab.record` gives figures for each."""
+
+    def facts(self) -> ResourceFacts:
+        """Return the use so far."""
+        facts = self._usage.facts(
+            waiting=[since for since, _ in self._waiting.values()],
+            holding=[since for since, _ in self._holding.values()],
+        )
+        is_lost = self._watch.has_lost_a_list or self._watch.has_missed_a_grant
+        return facts.without_spans() if is_lost else facts
+
+
+def _can_be_watched(resource: Any) -> bool:
+    """Return whether a resource is unused and unwatched, and nothing else refers to its lists."""
+    lists = vars(resource)
+    if type(resource.users) is not list or resource.users or resource.put_queue:
+        return False
+    aliases = resource.queue is resource.put_queue
+    return not other_references(lists, "users") and other_references(lists, "put_queue") == aliases
+
+
+def _resources_of(components: list[Component]) -> Iterator[tuple[str, Any]]:
+    """Yield the resources that components can reach, each with a name; the nearest first."""
+    seen = {id(each) for each in components}
+    level = [part for each in components for part in _named_attributes(each.name, each)]
+    for _ in range(_DEEPEST):
+        deeper: list[tuple[str, Any]] = []
+        for name, thing in level:
+            if type(thing) in _PLAIN or id(thing) in seen:
+                continue
+            seen.add(id(thing))
+            if issubclass(type(thing), simpy.Resource):
+                yield name, thing
+            elif len(deeper) < MOST_OBJECTS:
+                deeper += _parts(name, thing)
+        level = deeper
+
+
+def _parts(name: str, thing: Any) -> list[tuple[str, Any]]:
+    """Return what an object refers to, without running code of the model."""
+    cls = type(thing)
+    if cls is FunctionType:
+        return list(_variables(thing))
+    if cls is MethodType:
+        return [(type(thing.__self__).__name__, thing.__self__), (name, thing.__func__)]
+    if cls is partial:
+        return [(name, each) for each in (thing.func, *thing.args)] + list(thing.keywords.items())
+    if cls in (list, tuple, dict):
+        items = islice(thing.items() if cls is dict else enumerate(thing), MOST_ITEMS)
+        return [(f"{name}[{key}]", item) for key, item in items if type(key) in _PLAIN]
+    is_foreign = str(cls.__module__).partition(".")[0] in {_PACKAGE, "simpy", "builtins"}
+    return [] if is_foreign else _named_attributes(name, thing)
+
+
+def _named_attributes(name: str, thing: object) -> list[tuple[str, Any]]:
+    return [
+        (f"{name}.{key.lstrip('_')}", value)
+        for key, value in attributes_of(thing)
+        if type(value) not in _PLAIN
+    ]
+
+
+def _variables(function: FunctionType) -> Iterator[tuple[str, Any]]:
+    """Yield the variables of enclosing scopes that a function uses."""
+    code = function.__code__
+    for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
+        with suppress(ValueError):  # it has no value yet
+            yield name, cell.cell_contents
+    if is_of_model(code):
+        known = function.__globals__
+        yield from ((name, known[name]) for name in code.co_names if name in known)
