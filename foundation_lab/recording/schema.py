@@ -10,8 +10,8 @@ from typing import Any, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.recording.work.resources import ResourceFacts
 from foundation_lab.telemetry.call_parts import CallPart
+from foundation_lab.telemetry.resource_facts import ResourceFacts
 
 FORMAT_VERSION = 1
 """Incremented when an older version of the package could misread a new recording."""

@@ -32,9 +32,9 @@ def test_work_that_callers_abandon_keeps_a_backend_busy(rate, slots):
     assert db.mean_busy == pytest.approx(sampled, rel=0.03)
 
 
-def test_busy_time_is_unknown_if_nothing_shows_the_number_of_slots():
-    db, _ = impatient(8, 3, patience=0.5)
-    assert (db.served, db.busy_seconds, db.mean_busy) == (0, None, None)
+def test_busy_time_is_known_although_no_request_was_served():
+    db, sampled = impatient(8, 3, patience=0.5)
+    assert (db.served, db.mean_busy) == (0, pytest.approx(sampled, rel=0.03))
 
 
 def test_share_of_a_route_is_that_of_the_time_for_which_clients_waited():

@@ -30,7 +30,7 @@ from foundation_lab.analytics.usage.history import (
     rounding_error,
 )
 from foundation_lab.formatting import share_text
-from foundation_lab.recording.work.resources import HOLDING, WITHDRAWN
+from foundation_lab.telemetry.resource_facts import HOLDING, WITHDRAWN
 
 NEGLIGIBLE: Final = 0.05
 """Waiting does not matter if it is less than this share of the time for which slots are held."""
@@ -176,8 +176,8 @@ def _links(
     outer, inner = np.divmod(keys, size)
     shares = ratio(np.bincount(link, blocked, len(keys)), history.sums(holders, held)[outer])
 
-    quantiles = np.tile((np.arange(_INSTANTS) + 0.5) / _INSTANTS, len(keys))
-    sampled = steps.at(inner.repeat(_INSTANTS), weight.times_of(outer.repeat(_INSTANTS), quantiles))
+    instants = weight.times_of(outer, (np.arange(_INSTANTS) + 0.5) / _INSTANTS)
+    sampled = steps.at(inner.repeat(_INSTANTS), instants)
     in_use = np.nan_to_num(ratio(steps.level[sampled], steps.slots[sampled]))
     in_use[steps.capacity[sampled] == 0] = 1
     utilisations = in_use.reshape(-1, _INSTANTS).mean(axis=1)

@@ -19,7 +19,7 @@ from foundation_lab.analytics.usage.history import (
     ratio,
     rounding_error,
 )
-from foundation_lab.recording.work.resources import BUFFERED, GRANTED, HOLDING, WITHDRAWN
+from foundation_lab.telemetry.resource_facts import BUFFERED, GRANTED, HOLDING, WITHDRAWN
 
 Figures = dict[str, Array]
 """Columns with a value for each resource; NaN if it is unknown or does not apply."""

@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 import numpy as np
 
-from foundation_lab.recording.work.resources import BUFFERED, HOLDING, NO_EVENT
+from foundation_lab.telemetry.resource_facts import BUFFERED, HOLDING, NO_EVENT
 
 Array: TypeAlias = np.ndarray[Any, Any]
 
@@ -45,7 +45,7 @@ class Spans(NamedTuple):
 
     Attributes:
         resource: The number of the resource.
-        phase: One of the phases in `foundation_lab.recording.work.resources`.
+        phase: One of the phases in `foundation_lab.telemetry.resource_facts`.
         start, end, length: Its times; the last two are infinite if it has not ended.
         asked: The time that decides in which period it counts.
         event: The sequence number of an event of the request, or `NO_EVENT`.
@@ -173,10 +173,10 @@ class Integral:
         """Return it for each resource from a start to an end."""
         return np.asarray(self._until(resource, end) - self._until(resource, start))
 
-    def times_of(self, resource: Array, share: Array) -> Array:
-        """Return the time at which each resource reaches a share of its whole integral."""
+    def times_of(self, resource: Array, shares: Array) -> Array:
+        """Return the times at which each resource in turn reaches shares of its whole integral."""
         low, high = (self._until(resource, time) for time in self._period)
-        wanted = low + share * (high - low)
+        wanted = (low[:, None] + np.outer(high - low, shares)).ravel()
         step = (self._before.searchsorted(wanted) - 1).clip(0)
         rest = ratio(wanted - self._before[step], self._values[step])
         return np.asarray(self._steps.time[step].clip(*self._period) + rest)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
+from itertools import repeat
 
 import numpy as np
 import polars as pl
@@ -18,17 +19,17 @@ from foundation_lab.analytics.usage.history import (
     latest,
     ratio,
 )
-from foundation_lab.analytics.usage.sources import SOURCES, Source, emitter_of, named, numbers_of
+from foundation_lab.analytics.usage.sources import SOURCES, Source, named, numbers_of
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.resources import HOLDING, SPAN_FIELDS, WITHDRAWN, ResourceFacts
+from foundation_lab.telemetry.resource_facts import HOLDING, SPAN_FIELDS, WITHDRAWN, ResourceFacts
 
 
 def history_of_services(recording: Recording, taken: Collection[str] = ()) -> History:
     """Return the history of all services with slots, under other names than those `taken`."""
     stated = recording.facts.resources or unstated.resources_in_events(recording)
-    parts = [_stated_spans(stated)]
+    parts, recorded = [_stated_spans(stated)], recording.counts
     for source in SOURCES:
-        if source.event.event_name in recording.counts:
+        if source.event.event_name in recorded:
             parts += _spans_of_events(recording, source, stated)
     spans = Spans.joined(parts)
     resources = unstated.with_losses(named(stated, taken), recording)
@@ -66,24 +67,29 @@ def _spans_of_events(
     numbers = numbers_of(source, stated)
     if not numbers:
         return
-    emitter = emitter_of(source)
-    unless = pl.lit(value=False) if source.unless is None else source.unless
-    plain = ["sequence", "time", *source.fields]
-    needed = dict.fromkeys([*plain, *emitter.meta.root_names(), *unless.meta.root_names()])
-    number = emitter.cast(pl.Enum(list(numbers)), strict=False).to_physical()
-    rows = recording.frame(source.event, list(needed)).select(*plain, place=number, unless=unless)
-    if rows["place"].has_nulls():
-        rows = rows.drop_nulls("place")
-    resource = np.array(list(numbers.values()))[rows["place"].to_numpy()]
-    event, end, got_no_slot = (rows[name].to_numpy() for name in ("sequence", "time", "unless"))
+    rows = recording.frame(source.event, ["sequence", "time", *source.emitter, *source.fields])
+    resource = _looked_up(source.names(rows), numbers)
+    event, end = rows["sequence"].to_numpy(), rows["time"].to_numpy()
     wait, hold = (rows[name].to_numpy() if name else 0.0 for name in (source.wait, source.hold))
-    began = end - hold
+    began, is_known, got_no_slot = end - hold, resource >= 0, np.zeros(len(rows), bool)
+    if source.unless is not None and not np.all(hold):
+        needed = list(dict.fromkeys(source.unless.meta.root_names()))
+        got_no_slot = (
+            recording.frame(source.event, needed).select(source.unless).to_series().to_numpy()
+        )
     if source.phase is not None:
         phase = np.where(got_no_slot, WITHDRAWN, source.phase)
-        yield Spans.of(resource, phase, began - wait, began, length=wait, event=event)
+        yield Spans.of(resource, phase, began - wait, began, length=wait, event=event).take(
+            is_known
+        )
     if source.hold is not None:
         holds = Spans.of(resource, HOLDING, began, end, length=hold, event=event)
-        yield holds.take(~got_no_slot) if got_no_slot.any() else holds
+        yield holds.take(is_known & ~got_no_slot)
+
+
+def _looked_up(names: pl.Series, numbers: dict[str, int]) -> Array:
+    """Return the number of each name, or -1. A query would cost a small run more than all else."""
+    return np.fromiter(map(numbers.get, names.to_list(), repeat(-1)), np.int64, len(names))
 
 
 def _with_sharing(

@@ -15,7 +15,7 @@ from foundation_lab.analytics.usage.history import (
     Spans,
     Steps,
 )
-from foundation_lab.recording.work.resources import GRANTED, HOLDING, NO_EVENT, WAITING, WITHDRAWN
+from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, NO_EVENT, WAITING, WITHDRAWN
 
 COLUMNS: Final = (
     "time", "resource", "change", "action", "request", "duration", "level", "waiting", "capacity",

@@ -9,9 +9,9 @@ import polars as pl
 
 from foundation_lab.analytics.usage.history import Resource
 from foundation_lab.errors import BackendError
-from foundation_lab.recording.work.resources import GRANTED, WITHDRAWN, ResourceFacts
 from foundation_lab.telemetry import events as e
 from foundation_lab.telemetry.event import Event
+from foundation_lab.telemetry.resource_facts import GRANTED, WITHDRAWN, ResourceFacts
 
 
 class Source(NamedTuple):
@@ -37,6 +37,20 @@ class Source(NamedTuple):
     def fields(self) -> list[str]:
         """The fields with lengths of time."""
         return [name for name in (self.wait, self.hold) if name is not None]
+
+    @property
+    def emitter(self) -> list[str]:
+        """The fields that name the resource."""
+        others = {"pool": ["pool_id"], "tokens": ["service_id", "resource"]}
+        return others.get(self.kinds, ["service_id"])
+
+    def names(self, events: pl.DataFrame) -> pl.Series:
+        """Return the `ResourceFacts.name` of the resource that each event belongs to."""
+        if len(self.emitter) == 1:
+            return events[self.emitter[0]]
+        return events.select(
+            pl.concat_str(self.emitter, separator=".", ignore_nulls=True)
+        ).to_series()
 
 
 _FAILED: Final = pl.col("outcome") != "ok"
@@ -74,13 +88,6 @@ SOURCES: Final = (
     Source(e.resource.Refused, "tokens", WITHDRAWN, "duration"),
     Source(e.resource.Released, "tokens", hold="duration"),
 )
-
-
-def emitter_of(source: Source) -> pl.Expr:
-    """Return the `ResourceFacts.name` of the resource that each event belongs to."""
-    if source.kinds == "tokens":
-        return pl.concat_str("service_id", "resource", separator=".", ignore_nulls=True)
-    return pl.col("pool_id" if source.kinds == "pool" else "service_id")
 
 
 def numbers_of(source: Source, stated: Sequence[ResourceFacts]) -> dict[str, int]:

@@ -15,10 +15,10 @@ import polars as pl
 
 from foundation_lab.analytics.usage.figures import as_rows
 from foundation_lab.analytics.usage.history import Array, ratio
-from foundation_lab.analytics.usage.sources import SOURCES, Source, emitter_of, named, numbers_of
+from foundation_lab.analytics.usage.sources import SOURCES, Source, named, numbers_of
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.resources import (
+from foundation_lab.telemetry.resource_facts import (
     BUFFERED,
     GRANTED,
     HOLDING,
@@ -87,9 +87,8 @@ def _sums(
             sums = {field: each.measurements[field].moments.sum for field in source.fields}
             yield str(each.service), each.count, sums
         return
-    emitter = emitter_of(source)
-    for batch in run.batches(source.event, [*emitter.meta.root_names(), *source.fields]):
-        groups = batch.group_by(name=emitter, maintain_order=True)
+    for batch in run.batches(source.event, [*source.emitter, *source.fields]):
+        groups = batch.with_columns(name=source.names(batch)).group_by("name", maintain_order=True)
         for row in groups.agg(pl.len(), *map(pl.sum, source.fields)).iter_rows(named=True):
             yield row["name"], row["len"], row
 

@@ -10,10 +10,10 @@ from collections.abc import Iterator
 import polars as pl
 
 from foundation_lab.analytics.usage.history import Resource
-from foundation_lab.analytics.usage.sources import SOURCES, emitter_of
+from foundation_lab.analytics.usage.sources import SOURCES
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.resources import GRANTED, HOLDING, NO_EVENT, ResourceFacts
 from foundation_lab.telemetry import events as e
+from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, NO_EVENT, ResourceFacts
 
 Key = tuple[str, str]
 """The kind of a resource, and the name of its service."""
@@ -21,15 +21,16 @@ Key = tuple[str, str]
 
 def resources_in_events(recording: Recording) -> tuple[ResourceFacts, ...]:
     """Return the resources that granted a slot, with what events and the scenario say of them."""
+    recorded = recording.counts
     if recording.facts.files:
         return ()
     capacities: dict[Key, list[float]] = {}
     for source in SOURCES:
-        is_recorded = source.event.event_name in recording.counts
+        is_recorded = source.event.event_name in recorded
         if is_recorded and source.phase == GRANTED and source.event is not e.server.Computed:
-            emitter = emitter_of(source)
-            rows = recording.frame(source.event, emitter.meta.root_names())
-            names = rows.select(emitter.unique(maintain_order=True)).to_series()
+            names = source.names(recording.frame(source.event, source.emitter)).unique(
+                maintain_order=True
+            )
             capacities |= {(source.kinds, name): [] for name in names}
     for key, time, capacity in _capacities(recording):
         capacities.setdefault(key, []).extend((time, capacity))

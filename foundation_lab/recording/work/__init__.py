@@ -3,5 +3,5 @@
 Start with `kinds`, which says what work a recording has, and which is the main one. `rows` gives
 the kinds of this package as frames, `traced_messages` the messages in imported traces, and
 `own_events` the user's own. `counted` finds the work in aggregates, and `overdue` alone decides
-whether open work hangs. `resources` holds what events do not say of the slots that work waits for.
+whether open work hangs.
 """

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.usage.reading import overview
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.reporting.views.drawing import words
 from foundation_lab.summary.spans import breaker_spans, capacities
@@ -194,7 +195,11 @@ def _add_workers(recording: Recording, services: list[Service], windows: Windows
     served = passed("backend.served", "service_id", *queue)
     used = passed("connection.connection_released", "pool_id", start, time)
     sizes, workers = capacities(recording) if used else {}, _workers(recording, windows)
-    options = (recording.facts.scenario or {}).get("services") or {}
+    limits = {
+        row["service"]: row["capacity"]
+        for row in overview(recording)[0]
+        if row["kind"] == "backend"
+    }
     for each in services:
         name, held = each.name, each.calls.held
         if each.kind == "client" and name in sent:
@@ -210,7 +215,7 @@ def _add_workers(recording: Recording, services: list[Service], windows: Windows
             arrived, began, ended = served.get(name, none)
             is_complete = "foundation.backend.abandoned" not in recording.counts
             abandoned = 0 if is_complete else (held - (arrived - ended)).clip(0)
-            limit = options.get(name, {}).get("concurrency") or 0
+            limit = limits.get(name) or 0
             slots = none[0] + (limit if (began - ended).max() < limit + 0.01 else 0)
             _fill(each, began - ended + abandoned, arrived - began, slots)
 

@@ -19,7 +19,6 @@ from foundation_lab.quantities import (
     positive,
     whole,
 )
-from foundation_lab.recording.work.resources import GRANTED, HOLDING, WITHDRAWN, ResourceFacts
 from foundation_lab.services.backend.responder import QueueingResponder
 from foundation_lab.services.backend.warm_up import Warming, WarmUp
 from foundation_lab.services.lease import evict
@@ -31,6 +30,7 @@ from foundation_lab.simulation.queues.disciplines import ticket_for
 from foundation_lab.simulation.queues.slots import Slots, Waiter
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WITHDRAWN, ResourceFacts
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Generator

@@ -20,7 +20,6 @@ from foundation_lab.quantities import (
     convert_fields,
     converts_arguments,
 )
-from foundation_lab.recording.work.resources import GRANTED, HOLDING, WITHDRAWN, ResourceFacts
 from foundation_lab.services.backend.responder import Responder
 from foundation_lab.services.lease import evict
 from foundation_lab.services.service import Health
@@ -29,6 +28,7 @@ from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.queues.slots import Slots, Waiter
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WITHDRAWN, ResourceFacts
 
 if TYPE_CHECKING:
     import random

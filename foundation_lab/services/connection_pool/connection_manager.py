@@ -19,7 +19,6 @@ from foundation_lab.quantities import (
     checks_itself,
     converts_arguments,
 )
-from foundation_lab.recording.work.resources import HOLDING, ResourceFacts
 from foundation_lab.services.connection_pool.connection import CheckedOut, Checkouts, Connection
 from foundation_lab.services.connection_pool.open_connections import OpenConnections
 from foundation_lab.services.connection_pool.options import Connecting, LinkCheck, PoolOptions
@@ -30,6 +29,7 @@ from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.resource_facts import HOLDING, ResourceFacts
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from foundation_lab.errors import ServiceDown
 from foundation_lab.instants import passed
 from foundation_lab.quantities import Many, converts_arguments
-from foundation_lab.recording.work.resources import BUFFERED, HOLDING
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.arguments import a_function
@@ -18,6 +17,7 @@ from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.kernel.waiting import Changes
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import Span
+from foundation_lab.telemetry.resource_facts import BUFFERED, HOLDING
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Hashable

@@ -9,9 +9,9 @@ from itertools import count
 from typing import TYPE_CHECKING
 
 from foundation_lab.quantities import whole
-from foundation_lab.recording.work.resources import WITHDRAWN
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import UsageLog
+from foundation_lab.telemetry.resource_facts import WITHDRAWN
 
 if TYPE_CHECKING:
     from collections.abc import Callable

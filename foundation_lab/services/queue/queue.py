@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 from foundation_lab.errors import ServiceDown
 from foundation_lab.instants import reached
 from foundation_lab.quantities import PositiveSeconds, Seconds, Whole, converts_arguments, plain
-from foundation_lab.recording.work.resources import ResourceFacts
 from foundation_lab.services.queue.dead_letters import DeadLetterPolicy, Redrive
 from foundation_lab.services.queue.deliveries import Deliveries
 from foundation_lab.services.queue.message import Delivery, Message, MessageEvents
@@ -24,6 +23,7 @@ from foundation_lab.simulation.arguments import with_method
 from foundation_lab.simulation.kernel.waiting import Changes
 from foundation_lab.simulation.queues.usage_log import Span
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.resource_facts import ResourceFacts
 
 if TYPE_CHECKING:
     from collections.abc import Generator

@@ -10,12 +10,12 @@ import simpy
 
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.errors import ConnectionReset, LoadShed
-from foundation_lab.recording.work.resources import GRANTED, HOLDING, WITHDRAWN
 from foundation_lab.services.lease import evict
 from foundation_lab.simulation.invocation import ignore_failure, invoke
 from foundation_lab.simulation.kernel.process import ABANDONED, Process
 from foundation_lab.simulation.kernel.withdrawal import withdraw
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WITHDRAWN
 
 if TYPE_CHECKING:
     import random

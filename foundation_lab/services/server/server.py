@@ -20,7 +20,6 @@ from foundation_lab.errors import (
 )
 from foundation_lab.faults import EVERY, Impairments
 from foundation_lab.quantities import Seconds, converts_arguments, whole
-from foundation_lab.recording.work.resources import GRANTED, WITHDRAWN, ResourceFacts
 from foundation_lab.services.backend.responder import QueueingResponder
 from foundation_lab.services.server.call import Eviction, ServerCall
 from foundation_lab.services.server.processor import Processor
@@ -32,6 +31,7 @@ from foundation_lab.simulation.queues.disciplines import ticket_for
 from foundation_lab.simulation.queues.slots import Slots, Waiter
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.resource_facts import GRANTED, WITHDRAWN, ResourceFacts
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -7,7 +7,7 @@ import sys
 from array import array
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.recording.work.resources import (
+from foundation_lab.telemetry.resource_facts import (
     GRANTED,
     HOLDING,
     NO_EVENT,

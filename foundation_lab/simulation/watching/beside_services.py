@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 import simpy
 
-from foundation_lab.recording.work.resources import GRANTED, HOLDING, WITHDRAWN, ResourceFacts
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.simulation.watching.names import (
     MOST_ITEMS,
@@ -25,6 +24,7 @@ from foundation_lab.simulation.watching.names import (
     is_of_model,
 )
 from foundation_lab.simulation.watching.watch import SlotWatch, other_references
+from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WITHDRAWN, ResourceFacts
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.component import Component

@@ -127,7 +127,7 @@ def test_tables_of_the_summary_have_the_same_figures(kind, most_events, monkeypa
 def test_report_has_the_table_and_the_bottleneck():
     page = render(run(served("backend", 1, THREE), 20))
     assert "Utilisation and queues" in page
-    assert "it (capacity 1, 60 % busy): its mean queue was 0.25" in page
+    assert "it (capacity 1, 60 % busy): its mean queue was 0.25" in " ".join(page.split())
 
 
 def test_older_recording_says_what_it_lacks():

@@ -20,13 +20,16 @@ def queue(seed=1, load=0.5, keep="events", resource="backend"):
         fl.Consumer(sim, "worker", jobs, lambda message: db.request())
         fl.Workload(sim, "web", fl.poisson(10), lambda: jobs.publish("job"))
         return sim
-    lock = simpy.Resource(sim, 1 if resource == "own" else 1000)
+    lock = simpy.Resource(sim, 1 if resource == "lock" else 1000)
+    own = fl.Slots(sim, 1 if resource == "own" else 1000)
     pool = fl.ConnectionManager(sim, "pool", size=1) if resource == "pool" else None
 
     def call():
         with lock.request() as turn:
             yield turn
+            yield from own.acquire()
             yield from pool.call(db.request) if pool else db.request()
+            own.release()
 
     fl.Workload(sim, "web", fl.poisson(10), call)
     return sim
@@ -38,7 +41,8 @@ def cautions(until=60, **values):
 
 @KEEP
 @pytest.mark.parametrize(
-    ("resource", "name"), [("backend", "db"), ("pool", "pool"), ("consumer", "consumers of jobs")]
+    ("resource", "name"),
+    [("backend", "db"), ("pool", "pool"), ("lock", "lock"), ("consumer", "consumers of jobs")],
 )
 def test_saturated_resource_is_named_and_a_quiet_one_is_not(resource, name, keep):
     assert f"The utilisation of {name} was 9" in cautions(load=1, keep=keep, resource=resource)

@@ -213,7 +213,7 @@ def test_the_page_has_ranges_resources_collapses_and_cautions(model):
     page = swept(model(caution="when: busier"), variants=True).view("mean").page()
     for text in (
         "<small>950 ms to 1.1 s</small>",
-        "workers of api, 48 %",
+        "workers of api, 49 %",
         "collapsed: 100 % (3 of 3 runs)",
         "Caution (flood): Beware of &lt;b&gt;.",
     ):
@@ -223,7 +223,7 @@ def test_the_page_has_ranges_resources_collapses_and_cautions(model):
 def test_a_tile_of_the_sliders_has_the_range(model):
     view = swept(model(), {RATE: [2, 1]}).view("mean")
     status, _, _, details, _ = view.data["sliders"]["settings"][1]["texts"]
-    assert "busiest resource: workers of api, 48 %" in status.text
+    assert "busiest resource: workers of api, 49 %" in status.text
     assert details.text == "range 950 ms to 1.1 s"
 
 
@@ -245,7 +245,7 @@ def test_compare_prints_them_too(model, seeds, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     path = model(caution="when: busier")
     printed = command("compare", path, "--seeds", seeds)
-    for text in ("950 ms to 1.1 s", "workers of api, 48 %", "100 % (", "(flood): Beware of <b>."):
+    for text in ("950 ms to 1.1 s", "workers of api, 49 %", "100 % (", "(flood): Beware of <b>."):
         assert text in printed
     data = json.loads(command("compare", path, "--seeds", seeds, "--json"))
     assert [each["collapsed"] for each in data["trust"]] == [0, 1]

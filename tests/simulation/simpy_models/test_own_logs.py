@@ -288,6 +288,6 @@ def test_unknown_group_and_missing_priorities_are_refused():
     with lab.record() as runs:
         simpy.Resource(simpy.Environment()).request()
     with pytest.raises(ValueError, match="give 'owner' for the kind of process"):
-        analytics.resource_usage(runs[0], by="service")
+        analytics.resource_usage(runs[0], by="client")
     with pytest.raises(ValueError, match="no request of this recording has a number"):
         analytics.resource_usage(runs[0], by="priority")

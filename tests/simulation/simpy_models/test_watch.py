@@ -61,7 +61,7 @@ def test_resource_has_exact_figures(engine):
             "utilisation": 0.8, "mean_level": 0.8, "mean_queue": 0.35, "max_queue": 2,
             "mean_wait": 2 / 3, "p95_wait": 1.8, "max_wait": 2, "mean_put_wait": None,
             "mean_hold": 3, "withdrawn": 1, "preempted": 0, "still_waiting": 1,
-            "granted_share": 0.6,
+            "granted_share": 0.6, "rejected": 0, "waits_for": None, "is_bottleneck": True,
         }
     )  # fmt: skip
     lives = runs[0].frame("simpy.process").filter(change="ended")
