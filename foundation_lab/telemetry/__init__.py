@@ -1,7 +1,8 @@
 """Events: their classes, their catalogue, and the bus that records and delivers them.
 
 Start with `event`, then `bus`. `events` has the classes, and `metrics` derives series from them.
-`call_parts` says how an event declares that it starts or ends a call.
+`call_parts` says how an event declares that it starts or ends a call. `resource_facts` holds what
+events do not say of the slots of services.
 """
 
 from foundation_lab.telemetry import events

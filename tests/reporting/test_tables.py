@@ -15,6 +15,7 @@ def test_every_table_cell_has_a_text() -> None:
     assert [table.name for table in found] == [
         "clients",
         "periods",
+        "usage",
         "durations",
         "services",
         "breakers",
@@ -59,6 +60,7 @@ def test_every_kind_of_service_with_a_description_has_a_table() -> None:
     found = tables(summarise(play(script, until=2.0)))
     names = [table.name for table in found if table.name not in {"durations", "errors", "events"}]
     assert names == [
+        "usage",
         "event_loops",
         "balancers",
         "shedders",

@@ -121,7 +121,9 @@ def find_bottleneck(
 
     if behind := [each for each in causes if roots[each] == found]:
         outer = max(behind, key=lambda each: pressure[each])
-        clauses.append(f"{names[outer]} is full because {_waiting(causes[outer], names)}")
+        clause = f"{names[outer]} is full because {_waiting(causes[outer], names)}"
+        is_direct = causes[outer].inner == found
+        clauses.append(clause if is_direct else f"{clause}, which {names[found]} holds up")
     if found not in causes:
         clauses += _limits(names[found], links.get(found, []), names, has_slots)
     waits_for = {names[outer]: names[link.inner] for outer, link in causes.items()}
@@ -240,4 +242,4 @@ def _limits(name: str, links: list[Link], names: list[str], has_slots: Array) ->
 
 def _waiting(link: Link, names: list[str]) -> str:
     share = share_text(round(link.blocked, 2))
-    return f"its holders spend {share} of their time waiting for {names[link.inner]}"
+    return f"its holders spend {share} of their time in the queue of {names[link.inner]}"

@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
+import msgspec
 import numpy as np
 import polars as pl
 
@@ -20,6 +21,7 @@ from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
+from foundation_lab.telemetry.events import custom_service
 from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
 
 MOST_SORTED_EVENTS: Final = 2_000_000
@@ -68,9 +70,9 @@ class Usage:
     @cached_property
     def bottleneck(self) -> Bottleneck:
         """The bottleneck."""
-        return find_bottleneck(
-            self.history, self.figures, (self.first, self.last), self._requesters
-        )
+        period = self.first, self.last
+        found = find_bottleneck(self.history, self.figures, period, self._requesters)
+        return msgspec.structs.replace(found, clauses=(*found.clauses, *self._on_unseen_services()))
 
     def edges(self, window: float) -> Array:
         """Return the starts of the windows of a length, and the end of the last, shorter one.
@@ -84,6 +86,17 @@ class Usage:
                 f"a window of {window:g} gives {count:,} rows for each resource; give a longer one"
             )
         return np.append(self.first + window * np.arange(count), self.last)
+
+    def _on_unseen_services(self) -> list[str]:
+        """Return a clause on the user's own services that have no resource among the rows."""
+        if self.recording is None or custom_service.Started.event_name not in self.recording.counts:
+            return []
+        if self.history.having("resource").any():  # their names do not say whose they are
+            return []
+        called = self.recording.frame(custom_service.Started, ["service_id"]).to_series()
+        owners = {each.service.partition(".")[0] for each in self.history.resources}
+        unseen = sorted(set(called.unique()) - owners)
+        return [f"{name} has no SimPy resource, so its queue is not seen" for name in unseen[:1]]
 
     def _requesters(self) -> Array | None:
         spans, recording = self.history.spans, self.recording

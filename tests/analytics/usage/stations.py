@@ -5,9 +5,7 @@ import simpy
 import foundation_lab as fl
 
 
-class Printer(fl.Service):
-    kind = "printer"
-
+class Printer(fl.CustomService):
     def __init__(self, sim, name, heads):
         super().__init__(sim, name)
         self.heads = simpy.Resource(sim, heads)
