@@ -14,12 +14,24 @@ from foundation_lab.faults.impairments import OF_WHOLE_CALLS, SLOWING
 from foundation_lab.instants import reached
 from foundation_lab.quantities import PositiveSeconds, Seconds, Whole, converts_arguments, positive
 from foundation_lab.services.custom.jobs import Job, Jobs
-from foundation_lab.services.custom.methods import USUAL_CALLS, Method, mentions, methods_of, waits
+from foundation_lab.services.custom.methods import (
+    USUAL_CALLS,
+    Method,
+    is_built_in,
+    mentions,
+    methods_of,
+    waits,
+)
 from foundation_lab.services.custom.open_calls import Dropped, OpenCalls
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.telemetry import events
+
+
+def _any_signature(method: Method) -> Method:
+    """Tell type checkers that a subclass may override a method with other arguments."""
+    return method
 
 
 class CustomService(Service):
@@ -34,7 +46,8 @@ class CustomService(Service):
       code ends where it waits, so release what it holds with ``with`` or ``finally``.
     - `Latency`, `ErrorRate`, `Outage`, `Hang`, `LostRequest`, `LostResponse` and `Partition` act
       before or after your method. Slow-downs act on `work`, and need a class that uses it.
-    - `kind` is the name of the class in snake_case, unless you set it.
+    - `kind` is the name of the class in snake_case, unless you set it. If a built-in service has
+      that kind, it gets a prefix, as in ``custom_cache``.
 
     Args:
         sim: The simulation.
@@ -66,7 +79,9 @@ class CustomService(Service):
 
     def __init_subclass__(cls, **options: Any) -> None:
         if cls.kind == CustomService.kind:
-            cls.kind = re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", cls.__name__).lower()
+            kind = re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", cls.__name__).lower()
+            # Under a built-in kind, summaries would count that kind's events, and find none.
+            cls.kind = f"custom_{kind}" if kind in _built_in_kinds(Service) else kind
         if _uses_work(cls):
             cls.possible_faults = tuple(dict.fromkeys((*cls.possible_faults, *SLOWING)))
         _refuse_background_calls(cls)
@@ -86,6 +101,7 @@ class CustomService(Service):
         super().__init__(sim, name, health_interval=health_interval)
         self._follow_availability()
 
+    @_any_signature
     def request(self, size: float = 1.0, body: Any = None) -> Generator[Any, Any, Any]:
         """Hand a job to `main`, and return its result (``yield from``), unless overridden.
 
@@ -201,6 +217,10 @@ class CustomService(Service):
             return  # the service went down before this process started
         with suppress(Dropped), self._call_guard.inside():
             yield from invoke(self.main)
+
+
+def _built_in_kinds(base: type[Service]) -> set[str]:
+    return {base.kind}.union(*map(_built_in_kinds, filter(is_built_in, base.__subclasses__())))
 
 
 def _refuse_background_calls(cls: type[CustomService]) -> None:

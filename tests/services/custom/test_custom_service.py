@@ -144,3 +144,8 @@ def test_loop_that_the_constructor_starts_is_refused():
 
             def run(self):
                 yield 1
+
+
+def test_kind_follows_the_name_of_the_class_but_is_never_a_built_in_one():
+    kinds = [type(name, (CustomService,), {}).kind for name in ("TapeRobot", "Server", "Cache")]
+    assert kinds == ["tape_robot", "custom_server", "custom_cache"]
