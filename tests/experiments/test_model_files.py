@@ -28,9 +28,9 @@ def service_time(model):
     ("given", "expected"),
     [
         (r"C:\my work\model.py:shop", (r"C:\my work\model.py", "shop")),
-        (PureWindowsPath("C:/work/model.py:shop"), (r"C:\work\model.py", "shop")),
+        (PureWindowsPath("C:/code/model.py:shop"), (r"C:\code\model.py", "shop")),
         (r"\\server\share\model.py::Shop.build", (r"\\server\share\model.py", "Shop.build")),
-        (r"C:\work\model.py", None),
+        (r"C:\code\model.py", None),
         ("C:shop.yaml", None),
         ("old.py:2/shop.yaml", None),
     ],

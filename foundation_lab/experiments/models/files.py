@@ -60,8 +60,8 @@ _IMPORTS: Final[dict[Path, _Import]] = {}
 def reference_in(given: object) -> Reference | None:
     """Return the file and the function that a text or a path names, if it has that form.
 
-    >>> reference_in("C:/work/model.py:shop"), reference_in("C:/work/model.py")
-    (Reference(file='C:/work/model.py', name='shop'), None)
+    >>> reference_in("C:/code/model.py:shop"), reference_in("C:/code/model.py")
+    (Reference(file='C:/code/model.py', name='shop'), None)
     """
     match = _REFERENCE.fullmatch(str(given)) if isinstance(given, str | PathLike) else None
     return None if match is None else Reference(*match.groups())
