@@ -25,6 +25,8 @@ from nbformat import NotebookNode
 NOTEBOOKS = Path(__file__).parents[1] / "notebooks"
 PAGES = NOTEBOOKS / "with_outputs"
 SVG, HTML = "image/svg+xml", "text/html"
+WIDGET = "application/vnd.jupyter.widget-view+json"
+WIDGET_STATE = "application/vnd.jupyter.widget-state+json"
 VARIABLES = {
     "FOUNDATION_LAB_PICTURES": "1",
     # A notebook shows all columns of a frame, but its text has only eight by default.
@@ -76,7 +78,7 @@ def files(name: str, notebook: NotebookNode) -> dict[str, str]:
             parts.append(cell.source)
             continue
         parts.append(_fenced(cell.source, "python"))
-        for kind, content in _outputs(cell):
+        for kind, content in _outputs(without_widgets(cell.outputs, notebook)):
             if kind == SVG:
                 number = len(pictures) + 1
                 pictures[f"{name}/{number}.svg"] = content
@@ -109,9 +111,23 @@ def index() -> str:
     return "\n".join(lines) + "\n"
 
 
-def _outputs(cell: NotebookNode) -> Iterator[tuple[str, str]]:
+def without_widgets(outputs: list[NotebookNode], notebook: NotebookNode) -> Iterator[NotebookNode]:
+    """Yield the outputs of a cell, and in place of a widget the outputs that it holds."""
+
+    def held_by(model: str) -> Iterator[NotebookNode]:
+        state = notebook.metadata.widgets[WIDGET_STATE]["state"][model]["state"]
+        yield from state.get("outputs", ())
+        for child in state.get("children", ()):
+            yield from held_by(child.removeprefix("IPY_MODEL_"))
+
+    for output in outputs:
+        widget = output.get("data", {}).get(WIDGET)
+        yield from held_by(widget["model_id"]) if widget else [output]
+
+
+def _outputs(outputs: Iterator[NotebookNode]) -> Iterator[tuple[str, str]]:
     """Yield the type and the content of each picture and text that a cell shows."""
-    for output in cell.outputs:
+    for output in outputs:
         data = output.get("data", {})
         text = _COLOURS.sub("", output.get("text") or data.get("text/plain", "")).rstrip()
         if SVG in data:

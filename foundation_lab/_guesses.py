@@ -33,22 +33,41 @@ _CALLS: Final = {
     "run.requests, run.calls, run.events or run.frame('event.name')": (
         "df data dataframe table to_frame to_polars"
     ),
-    "analytics.moving_average(run.requests, 'duration', window='30s')": "rolling smooth",
-    "analytics.red_metrics(run), which has the rate, the share of errors and the latencies": (
+    "analytics.moving_average(run.work(), 'duration', window='30s')": "rolling smooth",
+    "analytics.red_metrics(run.work()), which has the rate, the errors and the latencies": (
         "throughput rate error_rate errors failure_rate success_rate availability"
     ),
-    "analytics.percentiles(run)": "latency latencies quantile quantiles p50 p95 p99 median",
     "analytics.resource_usage(run), which has utilisation, queues, waits and the bottleneck; "
     "with window='10s', over time": (
         "utilisation utilization usage busy occupancy saturation resources bottleneck bottlenecks "
         "queue_length queue_lengths queue_size queue_depth backlog waits wait_time wait_times "
         "waiting_time waiting_times"
     ),
+    "analytics.percentiles(run.work())": "latency latencies quantile quantiles p50 p95 p99 median",
     "analytics.anomalies(run)": "outliers",
+    "analytics.causes(run, name), with a request's correlation_id or a session_id": (
+        "why explain why_failed"
+    ),
+    "analytics.investigate(run)": "root_cause blame diagnose",
+    "reporting.charts.waterfall(run), or give it a request's correlation_id, too": (
+        "waterfall trace gantt"
+    ),
+    "run.sessions, or run.frame('mabeam.coordination.vote') for each agent's choice": (
+        "votes ballots"
+    ),
+    "lab.plot({{'before': run, 'after': other_run}}); analyses take such a dict, too": (
+        "compare_runs side_by_side concat"
+    ),
 }
 """For each call that works, the names that users guess for it."""
 
 _ANSWERS: Final = {name: call for call, names in _CALLS.items() for name in names.split()}
+
+_OF_ALL_CALLS: Final = (
+    "anomaly_scores", "cdf", "ewma", "heat_map", "histogram", "littles_law", "moving_average",
+    "percentiles", "red_metrics", "steady_state",
+)  # fmt: skip
+"""The analyses that warn of a recording's nested calls. A hint names the rows to give them."""
 
 _SYNONYMS: Final = (
     "until duration horizon",
@@ -60,6 +79,7 @@ _SYNONYMS: Final = (
     "by group group_by groupby",
     "q quantile quantiles percentile percentiles p",
     "window every interval freq",
+    "correlation_id sequence request request_id trace_id session session_id id",
 )
 """Keywords that users write for each other. A function suggests the one that it has."""
 
@@ -143,7 +163,7 @@ class _Redirection(msgspec.Struct):
         }
         paths |= {name: name for name in self.own if not name.startswith("_")}
         near = [self.name] if self.name in paths else nearest(self.name, paths)
-        hint = " or ".join(paths[name] for name in near)
+        hint = " or ".join(paths[name] + "(run.work())" * (name in _OF_ALL_CALLS) for name in near)
         return f"{message}; did you mean {hint}?" if near else message
 
     def __repr__(self) -> str:

@@ -98,19 +98,18 @@ def names():
         ("run.plot", "lab.plot(run)"),
         ("run.report", "lab.report(run, 'report.html')"),
         ("run.summary", "reporting.summarise(run)"),
-        ("run.percentiles", "analytics.percentiles"),
+        ("run.percentiles", "analytics.percentiles(run.work())"),
         ("trend.plot", "lab.plot(result)"),
         ("changes.plot", "lab.plot(result)"),
-        ("analytics.rolling", "analytics.moving_average(run.requests, 'duration', window='30s')"),
-        ("analytics.throughput", "analytics.red_metrics(run)"),
-        ("analytics.error_rate", "analytics.red_metrics(run)"),
+        ("analytics.rolling", "analytics.moving_average(run.work(), 'duration', window='30s')"),
+        ("analytics.throughput", "analytics.red_metrics(run.work())"),
+        ("analytics.error_rate", "analytics.red_metrics(run.work())"),
         ("analytics.sweep", "lab.sweep"),
         ("lab.compare", "analytics.what_changed(run, other_run)"),
         ("lab.open", "lab.load"),
         ("lab.anomalies", "analytics.anomalies"),
     ],
 )
-@pytest.mark.filterwarnings("ignore:these are .* nested calls")
 def test_a_natural_guess_is_refused_with_a_call_that_works(
     names, guess, call, tmp_path, monkeypatch
 ):

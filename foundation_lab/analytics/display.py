@@ -71,6 +71,7 @@ class About:
         start: The date of second 0 in ISO 8601, if the rows are of a recording that has one.
         span: The seconds from the first analysed row to the last.
         in_model_time: Whether its times are those of a SimPy model, which states no unit.
+        lead: What a reader most likely wants to know, if the result itself shows something else.
         notes: What else a reader must know, such as where the data are if the result is empty.
     """
 
@@ -88,6 +89,7 @@ class About:
     start: str | None = None
     span: float = 0.0
     in_model_time: bool = False
+    lead: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
 
     @property
@@ -99,12 +101,12 @@ class About:
 
     @property
     def caption(self) -> str:
-        """The title, the rows and the notes as sentences.
+        """The lead, the title, the rows and the notes as sentences.
 
         >>> About("cdf", "Distribution of duration", "5 requests", notes=("one is late",)).caption
         'Distribution of duration: 5 requests. One is late.'
         """
-        parts = [": ".join(filter(None, [self.title, self.rows])), *self.notes]
+        parts = [*self.lead, ": ".join(filter(None, [self.title, self.rows])), *self.notes]
         parts += ["times are in the model's own unit"] * self.in_model_time
         return " ".join(f"{each[0].upper()}{each[1:]}." for each in parts if each)
 

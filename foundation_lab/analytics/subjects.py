@@ -9,7 +9,7 @@ useful result.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 import polars as pl
@@ -33,6 +33,14 @@ from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.rows import TIME_UNIT
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.events.simpy import is_simpy_model
+
+TAKE_RUNS: Final = (
+    "percentiles", "trend", "trends", "correlations", "lag_correlation", "anomalies", "cdf",
+    "red_metrics", "tumbling",
+)  # fmt: skip
+"""The analyses that take a dict of runs; see `foundation_lab.analytics.runs`."""
+
+_NOT_OF_REQUESTS: Final = "so the figures are not those of the requests"
 
 _LEVELS: Final = frozenset({"kind", "operation"})
 """Groups by these columns separate the calls that a service received from those that it made."""
@@ -140,9 +148,15 @@ def require_calls(source: object) -> None:
 
 
 def refuse_several(source: object) -> None:
-    """Raise a `TypeError` for the results of a sweep, and for a list of recordings."""
-    if isinstance(source, list) and source and isinstance(source[0], Recording):
-        raise TypeError("these are several recordings; give one, such as runs[0]")
+    """Raise a `TypeError` for the results of a sweep, and for several recordings."""
+    runs = list(source.values()) if isinstance(source, Mapping) else source
+    if isinstance(runs, list | tuple) and runs and isinstance(runs[0], Recording):
+        key = next(iter(source)) if isinstance(source, Mapping) else 0
+        raise TypeError(
+            f"these are several recordings; give one, such as runs[{key!r}]. To compare them, give "
+            "a dict such as {'before': first, 'after': second} to lab.plot, or to one of "
+            f"{', '.join(TAKE_RUNS)}"
+        )
     if callable(getattr(type(source), "recording", None)):
         raise TypeError(
             "these are the results of many runs; results.summary() compares them, and "
@@ -184,6 +198,21 @@ def warn_of_rows(source: object, groups: Sequence[str] = ()) -> tuple[str, ...]:
     if note := _mixture(source, groups) if isinstance(source, Recording) else None:
         warn(note)
     return (*filter(None, [note]), *note_on_overdue(source), *note_on_other_work(source))
+
+
+def mixes_requests(recording: Recording, groups: Sequence[str]) -> bool:
+    """Return whether the groups of a recording's calls hold requests together with other calls."""
+    if {"service", *_LEVELS} & set(groups):
+        return False
+    return bool(recording.calls["parent"].count()) or _has_work_on_messages(recording.calls)
+
+
+def for_several_runs(note: str) -> str:
+    """Return the note on nested calls with the remedy for a dict of runs; any other as it is."""
+    if _NOT_OF_REQUESTS not in note:
+        return note
+    remedy = "give {name: run.requests for name, run in runs.items()}"
+    return f"these are all calls, also the nested ones, {_NOT_OF_REQUESTS}; {remedy}"
 
 
 def note_on_overdue(source: object) -> list[str]:
@@ -334,18 +363,18 @@ def _overdue_in(recording: Recording) -> str | None:
 
 def _mixture(recording: Recording, groups: Sequence[str]) -> str | None:
     """Return which calls of a recording the groups mix, and the remedy."""
-    calls = recording.calls
-    is_nested = bool(calls["parent"].count())
-    if _LEVELS & set(groups) or not (is_nested or _has_work_on_messages(calls)):
+    if _LEVELS & set(groups):
         return None
-    if "service" not in groups:
-        what = "nested calls of" if is_nested else "spans of consumers and of"
-        return (
-            f"these are {len(calls):,} {what} "
-            f"{count_text(len(recording.requests), 'request')}, so the figures are not those of "
-            "the requests; give recording.requests, or analyse each service with by='service'"
-        )
+    calls = recording.calls
     inner = _inner_spans(calls)
+    if mixes_requests(recording, groups):
+        what = "nested calls of" if calls["parent"].count() else "spans of consumers and of"
+        rows = "analytics.incoming(recording) and " if inner else ""
+        return (
+            f"these are {len(calls):,} {what} {count_text(len(recording.requests), 'request')}, "
+            f"{_NOT_OF_REQUESTS}; give recording.requests, or analyse each service with "
+            f"{rows}by='service'"
+        )
     if not inner:
         return None
     return (

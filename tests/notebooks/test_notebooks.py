@@ -9,6 +9,7 @@ import pytest
 from nbclient import NotebookClient
 from nbclient.exceptions import CellTimeoutError, DeadKernelError
 
+from docs.notebook_pages import without_widgets
 from foundation_lab.reporting.figures.theme import notebook_style
 
 FOLDER = Path(__file__).parents[2] / "notebooks"
@@ -40,7 +41,7 @@ def displayed(notebook: nbformat.NotebookNode) -> list[dict[str, object]]:
         output["data"]
         for cell in notebook.cells
         if cell.cell_type == "code"
-        for output in cell.outputs
+        for output in without_widgets(cell.outputs, notebook)
         if any(output.get("data", {}).values())  # a finished progress bar leaves an empty output
         and output["data"].get("text/html") != notebook_style()  # the hidden theme of a figure
     ]
@@ -95,6 +96,8 @@ def check_what_if(notebook: nbformat.NotebookNode) -> None:
     }
     table = str(displayed(notebook)[-1]["text/html"])
     assert re.findall(r"<td>(\d)</td></tr>", table) == ["0", "0", "3"], "runs that recover"
+    under_slider = [each[FIGURE] for each in displayed(notebook) if FIGURE in each][-1]
+    assert {"no limit", "at most 20 wait"} <= {trace.get("name") for trace in under_slider["data"]}
 
 
 def check_tests_without_sleep(notebook: nbformat.NotebookNode) -> None:

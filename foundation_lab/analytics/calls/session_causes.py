@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.instants import passed
 from foundation_lab.recording.sessions.guessed_in_old_recordings import NO_RESULT
@@ -73,7 +72,7 @@ class Explanation(NamedTuple):
         sentences = [self.outcome]
         for kind, heading in _HEADINGS.items():
             if texts := [each.text for each in self.obstacles if each.kind == kind]:
-                sentences.append(f"{heading}: {_listed(texts)}.")
+                sentences.append(f"{heading}: {listed(texts)}.")
         if self.other_losses:
             lost = count_text(self.other_losses, "message")
             sentences.append(f"Meanwhile, its agents lost {lost} outside of any session.")
@@ -84,29 +83,22 @@ class Explanation(NamedTuple):
         return " ".join(sentences)
 
 
-def session_named(recording: Recording, session_id: str) -> Row:
-    """Return the session with an id; of several, the last that failed, or else the last.
-
-    Raises:
-        UnknownName: No session has this id.
-    """
-    every = sessions_of(recording).all
-    named = every.filter(session_id=session_id)
+def session_named(recording: Recording, name: str, column: str = "session_id") -> Row | None:
+    """Return the session with an id, if any; of several, the last that failed, or else the last."""
+    named = sessions_of(recording).all.filter(pl.col(column) == name)
     if named.is_empty():
-        raise UnknownName.among("session", session_id, every["session_id"].unique().sort())
+        return None
     failed = named.filter(pl.col("outcome") != "ok")
     return (named if failed.is_empty() else failed).row(-1, named=True)
 
 
-def events_behind(recording: Recording, found: Explanation) -> pl.DataFrame:
-    """Return the first and the last event of a session and its obstacles, each with a `detail`."""
+def details_of(found: Explanation) -> dict[int, str]:
+    """Return a text for the first and the last event of a session and for its obstacles."""
     details = {found.session["opened"]: f"{found.session['session_id']} begins"}
     details |= {each.sequence: f"{_HEADINGS[each.kind]}: {each.text}" for each in found.obstacles}
     is_open = found.session["outcome"] is None
     details[found.session["opened" if is_open else "sequence"]] = found.outcome
-    rows = recording.lazy().filter(pl.col("sequence").is_in(list(details))).collect()
-    detail = pl.col("sequence").replace_strict(details, return_dtype=pl.String).alias("detail")
-    return rows.insert_column(rows.columns.index("event"), rows.select(detail).to_series())
+    return details
 
 
 def explain(recording: Recording, session: Row) -> Explanation:
@@ -155,6 +147,13 @@ def absences(recording: Recording) -> pl.DataFrame:
     return periods.filter(pl.col("state").is_in(ABSENT))
 
 
+def listed(texts: list[str]) -> str:
+    """Return the first texts as a list in words, in which equal ones are counted."""
+    counted = [text if n == 1 else f"{text} ({n} times)" for text, n in Counter(texts).items()]
+    more = len(counted) - _MOST_NAMED
+    return ", ".join(counted[:_MOST_NAMED]) + (f" and {more:,} more" if more > 0 else "")
+
+
 # -- Private ---------------------------------------------------------------------------------------
 
 
@@ -181,7 +180,7 @@ def _outcome(recording: Recording, session: Row, answered: str) -> str:
         session_id=session["session_id"],
     )
     tally = [f"{count:,} for {choice}" for choice, count in Counter(votes["choice"]).most_common()]
-    return f"{text} ({_listed(tally)})." if tally else f"{text}."
+    return f"{text} ({listed(tally)})." if tally else f"{text}."
 
 
 def _expects_answers(every: Sessions, session: Row) -> bool:
@@ -202,7 +201,7 @@ def _contradictions(recording: Recording, session: Row) -> str:
         end = f"the result {result!r}" if error is None else f"the error {error!r}"
         texts.append(f"with {end} at {recording.clock.text(time)}")
     first = f"Its result was {session['result']!r}, but it" if session["error"] is None else "It"
-    return f" {first} was ended again {_listed(texts)}." if texts else ""
+    return f" {first} was ended again {listed(texts)}." if texts else ""
 
 
 def _other_losses(every: Sessions, session: Row, agents: list[str]) -> int:
@@ -295,9 +294,3 @@ def _silent(
         elif agent not in asked and state != "idle":
             obstacles.append(Obstacle("busy", agent, change, f"{agent} ({state})"))
     return obstacles
-
-
-def _listed(texts: list[str]) -> str:
-    counted = [text if n == 1 else f"{text} ({n} times)" for text, n in Counter(texts).items()]
-    more = len(counted) - _MOST_NAMED
-    return ", ".join(counted[:_MOST_NAMED]) + (f" and {more:,} more" if more > 0 else "")

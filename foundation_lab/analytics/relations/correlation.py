@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 import numpy as np
@@ -19,6 +20,7 @@ from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.floats import Numbers, rescaled, without_mean
 from foundation_lab.analytics.frames import Frame, Rows, Timed, as_polars
 from foundation_lab.analytics.ranks import ranked
+from foundation_lab.analytics.runs import RUN, Runs, for_each_run
 from foundation_lab.analytics.series.windows import tumbled
 from foundation_lab.formatting import duration_text
 from foundation_lab.quantities import seconds
@@ -51,7 +53,7 @@ class BestLag(NamedTuple):
 
 @explains_keywords
 def lag_correlation(
-    frame: Rows[Frame],
+    frame: Rows[Frame] | Runs[Frame],
     first: str,
     second: str,
     *,
@@ -75,6 +77,7 @@ def lag_correlation(
 
     Args:
         frame: Rows with two numeric columns, for example from `align`; of polars or pandas.
+            A dict of runs gives the result of each, with its key in a first column `run`.
         first: Column that may lead.
         second: Column that may follow.
         window: Length of a window and step between lags, in seconds or as text: ``"5m"``.
@@ -100,6 +103,18 @@ def lag_correlation(
         >>> best.lag, round(best.correlation, 6), best.pairs
         (1.0, 1.0, 4)
     """
+    if isinstance(frame, Mapping):
+        return for_each_run(
+            lag_correlation,
+            frame,
+            first,
+            second,
+            window=window,
+            max_lag=max_lag,
+            min_pairs=min_pairs,
+            time=time,
+            width=width,
+        )
     length, max_lag = window_length(window, width), seconds(max_lag, "max_lag")
     first, second = column_name(first), column_name(second)
     timed = Timed.of(frame, time).with_numbers(frame, "first", first)
@@ -150,6 +165,8 @@ def best_lag(correlations: Any, method: Literal["pearson", "spearman"] = "pearso
             "these are not the correlations of two series at several lags; give the result of "
             "lag_correlation, or use correlations, which finds the best lag of each pair"
         )
+    if RUN in lags.columns and lags[RUN].n_unique() > 1:
+        raise ValueError("these are the correlations of several runs; filter by run first")
     require_columns(lags, "method", [method])
     known = lags.filter(pl.col(method).cast(pl.Float64).is_not_nan())
     if known.is_empty():

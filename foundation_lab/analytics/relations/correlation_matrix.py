@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -24,6 +24,7 @@ from foundation_lab.analytics.relations.correlation_significance import (
     deviations,
     p_values,
 )
+from foundation_lab.analytics.runs import Runs, for_each_run
 from foundation_lab.analytics.series.windows import (
     align,
     every_window,
@@ -68,7 +69,7 @@ _SCHEMA = {
 
 @explains_keywords
 def correlations(
-    frame: Rows[Frame],
+    frame: Rows[Frame] | Runs[Frame],
     column: str | Sequence[str] | None = None,
     by: str | Sequence[str] | None = None,
     window: float | str | None = None,
@@ -97,6 +98,7 @@ def correlations(
 
     Args:
         frame: Rows in any order; a frame of polars or pandas.
+            A dict of runs gives the result of each, with its key in a first column `run`.
         column: With `by`, the numeric column to average. If it is omitted, rows are counted in the
             given `window`; without one, `value` or `duration` is averaged. Without `by`, the
             columns to compare; if omitted, all with numbers or durations, except identifiers.
@@ -123,6 +125,8 @@ def correlations(
         >>> correlations(load, max_lag=5).select("first", "second", "lag", "pairs").rows()
         [('web', 'db', 2.0, 62)]
     """
+    if isinstance(frame, Mapping):
+        return for_each_run(correlations, frame, column, by, window, max_lag=max_lag, time=time)
     require_calls(frame)
     if by is not None and not (column is None or isinstance(column, str)):
         raise ValueError(f"column={column!r}: with `by`, give one column")

@@ -10,7 +10,8 @@ import polars as pl
 
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.analytics.arguments import require_columns
-from foundation_lab.analytics.calls.session_causes import events_behind, explain, session_named
+from foundation_lab.analytics.calls.request_causes import Account, explain_call, explain_request
+from foundation_lab.analytics.calls.session_causes import details_of, explain, session_named
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import (
     Frame,
@@ -21,7 +22,7 @@ from foundation_lab.analytics.frames import (
     require_recording,
 )
 from foundation_lab.analytics.subjects import in_model_time, lack_of_calls
-from foundation_lab.errors import warn
+from foundation_lab.errors import UnknownName, nearest, warn
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.calls import IMPORTED
 from foundation_lab.recording.dataframes import is_frame
@@ -169,7 +170,12 @@ def journeys(events: Rows[Frame]) -> Frame:
 
 @explains_keywords
 def causes(events: Rows[Frame], sequence: int | str) -> Frame:
-    """Return the chain of events that led to an event, or why a session of agents ended as it did.
+    """Return why a request or a session of agents ended as it did, or what led to an event.
+
+    For a request, the answer names the call in which the failure began, what a call that timed
+    out was waiting for, and the faults that the request met. It says "because" only if each caller
+    passed the failure on at once, and otherwise "after". For a request that succeeded, it says
+    where the time went.
 
     The cause of an event is mostly the step before it in the same process. So a chain has no event
     that failed to happen, such as the arrival of a lost vote, and it runs back through all earlier
@@ -178,16 +184,18 @@ def causes(events: Rows[Frame], sequence: int | str) -> Frame:
     Args:
         events: A recording; for an event also `Recording.events`, or any frame of polars or pandas
             with `sequence` and `cause`.
-        sequence: The `sequence` of the event, or a `session_id` of `Recording.sessions`.
+        sequence: A `correlation_id` of `Recording.requests`, a `session_id` of
+            `Recording.sessions`, or the `sequence` of an event.
 
     Returns:
-        The rows of the first cause, of what it led to, and so on, up to the event itself. For a
+        For an event, the rows of the first cause, of what it led to, and so on, up to the event
+        itself. For a request, the events of its failed calls, of its faults and of its end. For a
         session, the events of its beginning and its end, of its lost and late messages, and of the
-        agents that were down, busy or silent; the further column `detail` says each in words. A
-        notebook shows the answer as sentences above them.
+        agents that were down, busy or silent. The last two have a further column `detail`, which
+        says each event in words, and a notebook shows the answer as sentences above them.
 
     Raises:
-        ValueError: A column is missing, or there is no such event or session.
+        ValueError: A column is missing, or there is no such event, request or session.
 
     Examples:
         >>> import polars as pl
@@ -196,9 +204,9 @@ def causes(events: Rows[Frame], sequence: int | str) -> Frame:
         [0, 2, 3]
     """
     if isinstance(sequence, str):
-        return cast("Frame", _causes_of_session(events, sequence))
+        return cast("Frame", _causes_of_work(events, sequence))
     if is_frame(sequence) or isinstance(sequence, dict):
-        raise TypeError("give one value, not rows: a session_id, or the sequence of an event")
+        raise TypeError("give one value, not rows: a session_id, a correlation_id or a sequence")
     rows, back = as_polars(events_of(events))
     cause_of = _cause_of(rows, sequence)
     chain: list[int] = []
@@ -209,6 +217,7 @@ def causes(events: Rows[Frame], sequence: int | str) -> Frame:
     found = rows.filter(pl.col("sequence").is_in(chain)).sort("sequence")
     about = _about_events(f"Events that led to event {sequence}", found)
     of_session = _notes_on_session(events, found)
+    about = replace(about, lead=_notes_on_request(events, sequence))
     return described(back(found), replace(about, notes=of_session or about.notes))
 
 
@@ -252,11 +261,40 @@ def _about_events(title: str, events: pl.DataFrame) -> About:
     return replace(about, in_model_time=is_simpy_model(map(str, names)))
 
 
-def _causes_of_session(recording: Any, session_id: str) -> pl.DataFrame:
+def _causes_of_work(recording: Any, name: str) -> pl.DataFrame:
+    """Return the events that explain a request or a session, each with a `detail`."""
     require_recording(recording)
-    found = explain(recording, session_named(recording, session_id))
-    about = About("causes", main_columns=("time", "detail"), notes=(found.text.removesuffix("."),))
-    return described(events_behind(recording, found), about)
+    text, details = _account_of(recording, name)
+    rows = recording.lazy().filter(pl.col("sequence").is_in(list(details))).collect()
+    detail = rows["sequence"].replace_strict(details, return_dtype=pl.String).alias("detail")
+    found: pl.DataFrame = rows.insert_column(rows.columns.index("event"), detail)
+    about = About("causes", main_columns=("time", "detail"), notes=(text.removesuffix("."),))
+    return described(found, about)
+
+
+def _account_of(recording: Recording, name: str) -> Account:
+    session = session_named(recording, name)
+    if session is None and (account := explain_request(recording, name)):
+        return account
+    if session := session or session_named(recording, name, _KEY):
+        found = explain(recording, session)
+        return Account(found.text, details_of(found))
+    sessions = sessions_of(recording).all["session_id"].unique().sort()
+    if nearest(name, sessions):
+        raise UnknownName.among("session", name, sessions)
+    raise UnknownName(
+        f"unknown session or request {name!r}; give a whole correlation_id of recording.requests "
+        "or a session_id of recording.sessions, or for other work its sequence as a number"
+    )
+
+
+def _notes_on_request(source: object, sequence: int) -> tuple[str, ...]:
+    """Explain the request that an event ends, if any. The lines of a log have no other id."""
+    if not isinstance(source, Recording):
+        return ()
+    if source.calls.filter(pl.col("parent").is_null(), sequence=sequence).is_empty():
+        return ()
+    return (explain_call(source, sequence).text.removesuffix("."),)
 
 
 def _notes_on_session(source: object, chain: pl.DataFrame) -> tuple[str, ...]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final, cast
 
@@ -21,13 +21,16 @@ from foundation_lab.analytics.frames import (
     sorted_by_time,
     values_of,
 )
+from foundation_lab.analytics.runs import Runs, for_each_run
 from foundation_lab.analytics.samples.intervals import clustered_interval, is_too_short
-from foundation_lab.analytics.subjects import messages_instead
+from foundation_lab.analytics.subjects import messages_instead, mixes_requests
+from foundation_lab.formatting import count_text, duration_text
+from foundation_lab.recording.recording import Recording
 
 
 @explains_keywords
 def percentiles(
-    frame: Rows[Frame],
+    frame: Rows[Frame] | Runs[Frame],
     column: str = "duration",
     by: str | Sequence[str] = (),
     q: float | Sequence[float] = (0.5, 0.9, 0.95, 0.99),
@@ -40,8 +43,12 @@ def percentiles(
     counted from 0. This is definition 7 of Hyndman and Fan, "Sample Quantiles in Statistical
     Packages", The American Statistician 50 (1996), and numpy's default. Null and NaN are ignored.
 
+    A recording stands for all its calls. If they are nested, the caption begins with the
+    percentiles of the requests; to have these in the frame, give `recording.requests`.
+
     Args:
         frame: Rows to summarise, in any order; a frame of polars or pandas.
+            A dict of runs gives the result of each, with its key in a first column `run`.
         column: Numeric column to summarise.
         by: Columns to group by; without any, the whole frame is one group.
         q: One or several quantiles between 0 and 1.
@@ -70,6 +77,8 @@ def percentiles(
         >>> percentiles(calls, by="service", q=(0.5, 0.9)).row(0)
         ('db', 5, 3.0, 1.0, 5.0, 3.0, 4.6)
     """
+    if isinstance(frame, Mapping):
+        return for_each_run(percentiles, frame, column, by, q, confidence=confidence)
     frame = messages_instead(frame, by, column)
     rows, column, back = values_of(frame, column)
     q = as_quantiles(q)
@@ -114,7 +123,26 @@ def percentiles(
             "narrow; make the run longer, or use several seeds"
         )
         about = replace(about, notes=(*about.notes, note))
+    if isinstance(frame, Recording) and column == "duration" and mixes_requests(frame, groups):
+        about = replace(about, lead=_figures_of_requests(frame.requests, q))
     return back(found, about)
+
+
+def _figures_of_requests(requests: pl.DataFrame, q: Sequence[float]) -> tuple[str, ...]:
+    """Return the percentiles of all requests in words, then those that a run's summary shows."""
+
+    def figures(rows: pl.DataFrame) -> str:
+        values = measured(rows, "duration")
+        found = values.to_frame().select(quantiles(values, q)).row(0, named=True)
+        return ", ".join(f"{name} {duration_text(value)}" for name, value in found.items())
+
+    if requests.is_empty():
+        return ()
+    text = f"the {count_text(len(requests), 'request')} took {figures(requests)}"
+    successful = requests.filter(outcome="ok")
+    if 0 < len(successful) < len(requests):
+        text += f"; the {len(successful):,} that succeeded took {figures(successful)}"
+    return (text,)
 
 
 _SORTED: Final = "__sorted"

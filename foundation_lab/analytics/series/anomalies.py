@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left, insort
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 
 import numpy as np
@@ -20,6 +20,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.floats import Numbers, tick_count, ticks
 from foundation_lab.analytics.frames import Frame, Rows, Timed
+from foundation_lab.analytics.runs import Runs, for_each_run
 from foundation_lab.analytics.series.anomaly_scores import may_be_anomalies
 from foundation_lab.analytics.series.unusual_periods import (
     NORMAL_MAD,
@@ -35,7 +36,7 @@ _TICK, _ROW = "__tick", "__row"
 
 @explains_keywords
 def anomalies(
-    frame: Rows[Frame],
+    frame: Rows[Frame] | Runs[Frame],
     column: str | None = None,
     window: float | str | None = None,
     *,
@@ -81,6 +82,7 @@ def anomalies(
     Args:
         frame: A polars or pandas frame with rows in any order. If the rows of a group are not in
             time order, the rows are sorted by time. Rows with null or NaN in `column` are ignored.
+            A dict of runs gives the result of each, with its key in a first column `run`.
         column: Numeric column whose single values are checked; by default `duration`.
         window: Length of the trailing window in seconds, or as text: ``"1h"``. The default is
             300 s. If 300 s would typically contain fewer than `min_points` rows, the default is 100
@@ -132,6 +134,19 @@ def anomalies(
         >>> found.select("time", "queue", "baseline", pl.col("score").round(3), "is_start").rows()
         [(5.0, 20, 10.0, 6.745, True)]
     """
+    if isinstance(frame, Mapping):
+        return for_each_run(
+            anomalies,
+            frame,
+            column,
+            window,
+            threshold=threshold,
+            refractory=refractory,
+            by=by,
+            min_points=min_points,
+            min_deviation=min_deviation,
+            time=time,
+        )
     options = (column, window, threshold, refractory, min_points, min_deviation)
     defaults = (None, None, _THRESHOLD, 0.0, _MIN_POINTS, _MIN_DEVIATION)
     if options == defaults and holds_calls(frame):

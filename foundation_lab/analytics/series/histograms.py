@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Literal, get_args
 
 import numpy as np
@@ -24,6 +24,7 @@ from foundation_lab.analytics.frames import (
     in_order,
     values_of,
 )
+from foundation_lab.analytics.runs import Runs, for_each_run
 from foundation_lab.analytics.series.windows import every_window, numbered
 from foundation_lab.analytics.subjects import messages_instead
 
@@ -140,12 +141,15 @@ def with_bins(rows: pl.DataFrame, edges: np.ndarray[Any, Any]) -> pl.DataFrame:
 
 
 @explains_keywords
-def cdf(frame: Rows[Frame], column: str = "duration", by: str | Sequence[str] = ()) -> Frame:
+def cdf(
+    frame: Rows[Frame] | Runs[Frame], column: str = "duration", by: str | Sequence[str] = ()
+) -> Frame:
     """Return the empirical cumulative distribution function (CDF) of a column.
 
     Args:
         frame: Rows in any order; a frame of polars or pandas. Null, NaN and infinite values are
             ignored.
+            A dict of runs gives the result of each, with its key in a first column `run`.
         column: Numeric column.
         by: Columns to group by; without any, the whole frame is one group.
 
@@ -163,6 +167,8 @@ def cdf(frame: Rows[Frame], column: str = "duration", by: str | Sequence[str] = 
         >>> cdf(pl.DataFrame({"duration": [2.0, 1.0, 2.0, 5.0]})).rows()
         [(1.0, 0.25), (2.0, 0.75), (5.0, 1.0)]
     """
+    if isinstance(frame, Mapping):
+        return for_each_run(cdf, frame, column, by)
     frame = messages_instead(frame, by, column)
     given, column, back = values_of(frame, column)
     groups = group_columns(given, by, reserved=["value", "share"], given=frame)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import astuple, dataclass, fields
-from typing import Any, Literal
+from typing import Any, Literal, overload
 
 import numpy as np
 import polars as pl
@@ -19,6 +19,7 @@ from foundation_lab.analytics.display import About, Described, about_of, as_sent
 from foundation_lab.analytics.floats import DURATION_DIGITS, Numbers
 from foundation_lab.analytics.frames import Frame, Rows, Timed, finite_rows, parts
 from foundation_lab.analytics.ranks import kendall_test, median_slope, ranked
+from foundation_lab.analytics.runs import Runs, for_each_run
 from foundation_lab.analytics.subjects import messages_instead, require_calls, unmixed
 from foundation_lab.formatting import value_text
 
@@ -65,10 +66,22 @@ class Trend(Described):
         return as_sentence(f"{course_text(self, about)} ({evidence_text(self, about)}).", about)
 
 
+@overload
+def trend(
+    frame: Rows[Frame], column: str = "value", confidence: float = 0.95, *, time: str = "time"
+) -> Trend: ...
+
+
+@overload
+def trend(
+    frame: Runs[Frame], column: str = "value", confidence: float = 0.95, *, time: str = "time"
+) -> Frame: ...
+
+
 @explains_keywords
 def trend(
     frame: Any, column: str = "value", confidence: float = 0.95, *, time: str = "time"
-) -> Trend:
+) -> Any:
     """Test a series for a monotonic trend and estimate its slope; both are robust to outliers.
 
     The test is Mann-Kendall: Kendall's tau between value and time. The p-value is exact for small
@@ -86,7 +99,7 @@ def trend(
 
     Args:
         frame: Rows in any order; a frame of polars or pandas. Null, NaN and infinite values in
-            `column` are ignored.
+            `column` are ignored. A dict of runs gives the frame of `trends`, with a row for each.
         column: Numeric column to test; without a column `value`, the default is `duration`. Of a
             recording, the default is the duration of its requests.
         confidence: Confidence level of the slope's interval; the significance level of the test is
@@ -104,6 +117,8 @@ def trend(
         >>> leak.direction, round(leak.tau, 12), leak.slope_per_second
         ('increasing', 1.0, 0.2)
     """
+    if isinstance(frame, Mapping):
+        return trends(frame, column, confidence=confidence, time=time)
     confidence = require_confidence(confidence)
     require_calls(frame)
     frame = messages_instead(frame, column=column)
@@ -116,7 +131,7 @@ def trend(
 
 @explains_keywords
 def trends(
-    frame: Rows[Frame],
+    frame: Rows[Frame] | Runs[Frame],
     column: str = "value",
     by: str | Sequence[str] = (),
     *,
@@ -130,6 +145,7 @@ def trends(
 
     Args:
         frame: Rows in any order; a frame of polars or pandas.
+            A dict of runs gives the result of each, with its key in a first column `run`.
         column: Numeric column to test, as in `trend`. Of a recording by service, the default is the
             duration of the calls that each service received.
         by: Columns to group by; without any, the whole frame is one group.
@@ -153,6 +169,8 @@ def trends(
         >>> trends(memory, "mib", by="host").select("host", "direction", "slope_per_second").rows()
         [('a', 'increasing', 1.0), ('b', 'none', 0.0)]
     """
+    if isinstance(frame, Mapping):
+        return for_each_run(trends, frame, column, by, confidence=confidence, time=time)
     confidence = require_confidence(confidence)
     frame = messages_instead(frame, by, column)
     timed: Timed[Frame] = Timed.of(unmixed(frame, by) if column == "value" else frame, time, column)
@@ -171,7 +189,9 @@ def trends(
     table = pl.DataFrame(found, schema=schema, orient="row")
     counts = {each: (table["direction"] == each).sum() for each in ("increasing", "decreasing")}
     named = [f"{each}: {count:,} of {len(table):,}" for each, count in counts.items() if count]
-    if table["direction"].count():
+    if not groups and table["direction"].count():
+        timed = timed.noting(f"{column} {_course(Trend(*table.row(0)), timed.about)}")
+    elif table["direction"].count():
         timed = timed.noting("; ".join(named) or "no trend is significant")
     slopes = ["slope_per_second", "low", "high"] if timed.about.is_seconds else []
     return timed.converted(table, seconds=slopes)
@@ -181,14 +201,18 @@ def course_text(found: Trend, about: About) -> str:
     """Return a trend in words, such as "Duration rises by 1.1 ms a minute"."""
     subject = about.column or "value"
     subject = subject.capitalize() if subject in {"duration", "value"} else subject
+    return f"{subject} {_course(found, about)}"
+
+
+def _course(found: Trend, about: About) -> str:
     if found.direction == "none":
-        return f"{subject} has no steady trend"
+        return "has no steady trend"
     verb = "rises" if found.direction == "increasing" else "falls"
     if not found.slope_per_second:  # most values are equal
-        return f"{subject} {verb} in a minority of the values"
+        return f"{verb} in a minority of the values"
     slope = abs(found.slope_per_second) * about.period.seconds
     size = value_text(slope, is_seconds=about.is_seconds)
-    return f"{subject} {verb} by {size} per {about.period.name}"
+    return f"{verb} by {size} per {about.period.name}"
 
 
 def evidence_text(found: Trend, about: About) -> str:

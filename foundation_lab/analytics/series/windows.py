@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from fractions import Fraction
 from typing import Any, Final
 
@@ -22,6 +22,7 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.calls.call_trees import TREE, incoming
 from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Rows, Timed
+from foundation_lab.analytics.runs import Runs, for_each_run
 from foundation_lab.analytics.samples.percentiles import VALUE, as_quantiles, measured, quantiles
 from foundation_lab.analytics.subjects import messages_instead, unmixed, warn_of_rows
 from foundation_lab.clock import Moment
@@ -46,7 +47,7 @@ _ROUND_WINDOWS: Final = (15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 10_800, 2
 
 @explains_keywords
 def tumbling(
-    frame: Rows[Frame],
+    frame: Rows[Frame] | Runs[Frame],
     window: float | str | None = None,
     column: str | None = None,
     by: str | Sequence[str] = (),
@@ -68,6 +69,7 @@ def tumbling(
 
     Args:
         frame: Rows in any order; a frame of polars or pandas.
+            A dict of runs gives the result of each, with its key in a first column `run`.
         window: Length of a window in seconds, or as text: ``"5m"``. The default is a round length
             that gives at most 120 windows; a recording then stands for its requests, or by service
             for the calls that each service received.
@@ -105,6 +107,20 @@ def tumbling(
         >>> windows.select("start", "count", "rate", "mean").rows()
         [(0.0, 2, 0.2, 3.0), (10.0, 1, 0.1, 5.0), (20.0, 0, 0.0, None), (30.0, 1, 0.1, 7.0)]
     """
+    if isinstance(frame, Mapping):
+        return for_each_run(
+            tumbling,
+            frame,
+            window,
+            column,
+            by,
+            start=start,
+            end=end,
+            q=q,
+            fill=fill,
+            time=time,
+            width=width,
+        )
     frame = messages_instead(frame, by, column)
     chooses = window is None and width is None
     timed: Timed[Frame] = Timed.of(
@@ -382,7 +398,7 @@ _TEXT: Final = (pl.String, pl.Categorical, pl.Enum)
 
 @explains_keywords
 def red_metrics(
-    frame: Rows[Frame],
+    frame: Rows[Frame] | Runs[Frame],
     column: str = "duration",
     window: float | str = 60.0,
     by: str | Sequence[str] = (),
@@ -401,6 +417,7 @@ def red_metrics(
 
     Args:
         frame: Calls in any order, such as `recording.calls`; a frame of polars or pandas.
+            A dict of runs gives the result of each, with its key in a first column `run`.
         column: Numeric column with the duration.
         window: Length of a window in seconds, or as text: ``"5m"``.
         by: Columns to group by, such as ``"service"``; without any, the whole frame is one group.
@@ -426,6 +443,10 @@ def red_metrics(
         >>> red_metrics(calls, window=10.0, q=[0.5]).rows()
         [(0.0, 2, 0.2, 0.5, 0.2, 0.2)]
     """
+    if isinstance(frame, Mapping):
+        return for_each_run(
+            red_metrics, frame, column, window, by, q=q, outcome=outcome, success=success, time=time
+        )
     length = window_length(window, None)
     warn_of_sample(dataframes.sample_rate_of(frame))
     frame = messages_instead(frame, by, column)

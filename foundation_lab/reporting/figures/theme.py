@@ -12,8 +12,9 @@ from typing import Final
 from foundation_lab.reporting.palette import IN_DARK_THEME, SOFT, WHITE
 
 _MARK: Final = "fl-figure-theme"
-_STYLE_OUTPUT: Final = f".jp-OutputArea-child:has(.{_MARK})"
-_FIGURE_OUTPUT: Final = f".jp-OutputArea-child:has(+ * .{_MARK})"
+_STYLE_OUTPUT: Final = f".jp-OutputArea-child:has(> * > .{_MARK})"
+_FIGURE_OUTPUT: Final = f".jp-OutputArea-child:has(+ * > * > .{_MARK})"
+"""Both name the exact depth, because a widget nests its outputs within an output of the cell."""
 
 
 def notebook_style() -> str:

@@ -17,8 +17,8 @@ from foundation_lab.recording.traces.attributes import shown_calls
 from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
-from foundation_lab.reporting.drawing.marks import Bars
-from foundation_lab.reporting.drawing.texts import call_name
+from foundation_lab.reporting.drawing.marks import Bars, Marker, Points
+from foundation_lab.reporting.drawing.texts import call_name, shortened
 from foundation_lab.reporting.palette import OUTCOME_COLOURS, outcome_style
 from foundation_lab.reporting.views.examples import Example, in_tree_order
 from foundation_lab.reporting.views.waterfalls import by_importance
@@ -29,11 +29,15 @@ MAX_CALLS = 200
 _CALL_WIDTH = 0.3
 _PATH_WIDTH = 0.8
 
+_THINNEST_BAR = 0.003
+"""A bar with this share of the request's time is about two pixels wide."""
+
 
 def waterfall(recording: Calls, correlation_id: str | None = None) -> Chart:
     """Return the calls of one request over time, coloured by outcome.
 
-    Thick parts are the critical path: what the request waited for. Of more than 200 calls, those
+    Thick parts are the critical path: what the request waited for. A call that is too short for a
+    bar, such as one that was rejected at once, is a diamond. Of more than 200 calls, those
     that failed or were waited for longest are shown, with their callers.
 
     Args:
@@ -56,7 +60,7 @@ def waterfall(recording: Calls, correlation_id: str | None = None) -> Chart:
         return empty_chart(title, "No call ended in this recording.")
     calls = shown_calls(recording, request_calls(served_calls(recording), correlation_id))
     path = follow_request(calls)
-    if path.is_empty():
+    if path.is_empty() and (calls["outcome"] == "ok").all():
         return empty_chart(title, "The request took no time, or its duration is unknown.")
     calls = calls.with_columns(pl.col("duration").fill_null(0))
     children = by_parent(calls.sort("start", "sequence", descending=[False, True]))
@@ -65,21 +69,29 @@ def waterfall(recording: Calls, correlation_id: str | None = None) -> Chart:
     shown = [rows[row] for row in sorted(ranking[:MAX_CALLS])]
     place = {call["sequence"]: row for row, call in enumerate(shown)}
     begin = min(call["start"] for call in rows)
-    unit = unit_of(max(call["time"] for call in rows) - begin)
+    length = max(call["time"] for call in rows) - begin
+    unit = unit_of(length)
     canvas = Canvas(
         title,
-        Axis(f"time since the start ({unit.symbol})"),
+        Axis(f"time since the start ({unit.symbol})", ticks=() if length else [0]),
         Axis(ticks=range(len(shown)), tick_labels=list(map(call_name, shown)), is_reversed=True),
         panel_height=_panel_height(len(shown)),
     )
     steps = [step for step in path.iter_rows(named=True) if step["sequence"] in place]
+    brief = [call for call in shown if call["duration"] <= _THINNEST_BAR * length]
     for outcome in OUTCOME_COLOURS:
         for spans, width in ((shown, _CALL_WIDTH), (steps, _PATH_WIDTH)):
             if own := [span for span in spans if span["outcome"] == outcome]:
                 canvas.add(_bars(own, place, begin, unit, width, facts=recording.facts))
+        if own := [call for call in brief if call["outcome"] == outcome]:
+            canvas.add(_diamonds(own, place, begin, unit, facts=recording.facts))
     clock = recording.clock
     moment = f"{clock.text(begin)} {clock.zone}".rstrip() if clock.start else moment_text(begin)
-    canvas.notes += [f"began at {moment}", "thick: what the request waited for"]
+    canvas.notes.append(f"began at {moment}")
+    if steps:
+        canvas.notes.append("thick: what the request waited for")
+    if brief:
+        canvas.notes.append("diamond: too short for a bar")
     if len(shown) < len(rows):
         canvas.notes.append(f"the main {len(shown)} of {len(rows):,} calls")
     return canvas.finish(bars="overlay")
@@ -114,7 +126,24 @@ def _bars(
     )
 
 
+def _diamonds(
+    calls: list[dict[str, Any]], rows: dict[int, int], begin: float, unit: Unit, *, facts: Facts
+) -> Points:
+    """Return calls of one outcome as markers at their starts."""
+    name, colour = outcome_style(calls[0]["outcome"], facts)
+    return Points(
+        name,
+        [(call["start"] - begin) / unit.seconds for call in calls],
+        [rows[call["sequence"]] for call in calls],
+        colour,
+        marker=Marker(10, "diamond"),
+        texts=[_text(call, begin) for call in calls],
+        shows_values=False,
+    )
+
+
 def _text(bar: dict[str, Any], begin: float) -> str:
     name = call_name(bar, 200)
     after = duration_text(bar["start"] - begin)
-    return f"{name}: {bar['outcome']}, {duration_text(bar['duration'])} from {after} on"
+    error = f" ({shortened(bar['error'])})" if bar.get("error") else ""
+    return f"{name}: {bar['outcome']}{error}, {duration_text(bar['duration'])} from {after} on"

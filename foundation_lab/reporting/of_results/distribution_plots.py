@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.frames import in_order
+from foundation_lab.analytics.runs import RUN
 from foundation_lab.formatting import duration_text, number_text
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas
 from foundation_lab.reporting.drawing.chart import Axis
@@ -79,6 +81,7 @@ def windows(rows: pl.DataFrame, about: About) -> Chart:
 
 def percentiles(rows: pl.DataFrame, about: About) -> Chart:
     """Return the percentiles of each group, with their intervals."""
+    rows, about = _with_runs_adjacent(rows, about)
     measures = _measures(rows)
     shown = rows.head(MOST_ROWS)
     x = ValueAxis(about, *shown.select(measures))
@@ -183,6 +186,7 @@ def comparison(rows: pl.DataFrame, about: About) -> Chart:
 
 def trends(rows: pl.DataFrame, about: About) -> Chart:
     """Return the slopes of the groups with their intervals."""
+    rows, about = _with_runs_adjacent(rows, about)
     per_period = pl.col("low", "high") * about.period.seconds
     rows = rows.with_columns(per_period, estimate=pl.col("slope_per_second") * about.period.seconds)
     x = ValueAxis(about, *rows.select(_ENDS), name=f"change per {about.period.name}")
@@ -201,6 +205,14 @@ def means(rows: pl.DataFrame, about: About) -> Chart:
 
 
 # -- private ---------------------------------------------------------------------------------------
+
+
+def _with_runs_adjacent(rows: pl.DataFrame, about: About) -> tuple[pl.DataFrame, About]:
+    """Return the rows group by group, so that the runs of a group can be compared."""
+    if about.groups[:1] != (RUN,):
+        return rows, about
+    groups = about.groups[1:]
+    return in_order(rows, rows, groups), replace(about, groups=(*groups, RUN))
 
 
 def _rate_name(counted: str, about: About) -> str:

@@ -10,6 +10,7 @@ import polars as pl
 
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import holds_seconds
+from foundation_lab.analytics.runs import RUN
 from foundation_lab.analytics.subjects import measures_of
 from foundation_lab.recording.work.kinds import kind_of_rows
 
@@ -82,6 +83,8 @@ def groups(rows: pl.DataFrame, time: str) -> tuple[str, ...]:
         return tuple(rows.columns[: rows.columns.index("window")])
     if {"metric", "labels"} <= set(rows.columns):  # imported samples
         return ("metric", "labels")
+    if rows.columns[0] == RUN and "is_start" in rows.columns:  # the anomalies of several runs
+        return (RUN,)
     texts = rows.drop(time).select(pl.col(pl.String, pl.Categorical, pl.Enum))
     has_groups = texts.width == 1 and texts.n_unique() < len(rows)
     return tuple(texts.columns) if has_groups else ()

@@ -10,6 +10,7 @@ from typing import Final
 
 import polars as pl
 
+from foundation_lab.analytics.runs import RUN
 from foundation_lab.formatting import count_text
 
 _COUNTS: Final = ("count", "rate")
@@ -29,6 +30,11 @@ def without_doubtful_rate(rows: pl.DataFrame, column: str | None) -> tuple[pl.Da
     is_analysed = bool(names & {"expected", "is_start"})  # its rows are findings on the windows
     if not (is_tumbling or is_red) or is_analysed or column not in {None, *_COUNTS}:
         return rows, []
+
+    if RUN in names and rows[RUN].n_unique() > 1:  # each run has its own last window
+        runs = [without_doubtful_rate(own, column) for own in rows.partition_by(RUN)]
+        note = "the count of a last window that may be incomplete is not drawn"
+        return pl.concat(own for own, _ in runs), [note] if any(own for _, own in runs) else []
 
     start = "start" if is_tumbling else "time"
     totals = rows.group_by(start).agg(pl.col(*_COUNTS).sum()).sort(start).tail(2).to_dicts()

@@ -10,11 +10,13 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.display import About
+from foundation_lab.analytics.runs import RUN
 from foundation_lab.analytics.series.unusual_periods import IS_OK
 from foundation_lab.formatting import count_text, number_text, share_text
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import (
+    Box,
     Label,
     Line,
     Marker,
@@ -26,12 +28,15 @@ from foundation_lab.reporting.drawing.marks import (
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import TimeColumn
 from foundation_lab.reporting.of_results.parts import (
+    MOST_LINES,
+    Group,
     ValueAxis,
     add_line,
     floats,
     group_name,
     groups_of,
     over_time,
+    parts_of,
 )
 from foundation_lab.reporting.palette import BLACK, BLUE, FAULT_COLOUR, GREY, RED, translucent
 
@@ -47,6 +52,9 @@ _LABEL_WIDTH: Final = 0.2
 _SHADE: Final = translucent(FAULT_COLOUR, 0.2)
 _HEIGHT: Final = 360
 
+_BAR: Final = 0.5
+"""The share of its row that the bar of a period fills."""
+
 _MOST_PERIODS: Final = 200
 """The clearest periods that are shaded. More would merge, and make the figure slow to draw."""
 
@@ -58,13 +66,14 @@ def unusual_periods(found: pl.DataFrame, about: About) -> Chart:
     calls = about.series if about.series is not None and "outcome" in about.series else None
     windows = found if calls is None else _summarise(calls, found, about)
     most_failed = 100 * float(floats(windows["error_ratio"]).max())
-    panels = range(2 if most_failed else 1)
+    are_runs = RUN in about.groups
+    panels = range(1 + bool(most_failed) + are_runs)
     times = pl.concat([windows["time"], found["end"].cast(windows["time"].dtype)])
     canvas, time = over_time(
         "Unusual periods",
         times,
         headings=[""] * len(panels),
-        panel_height=_HEIGHT // len(panels),
+        panel_height=_HEIGHT // min(len(panels), 2),
         in_model_time=about.in_model_time,
     )
     y = ValueAxis(about, windows["duration"], name="duration")
@@ -73,7 +82,8 @@ def unusual_periods(found: pl.DataFrame, about: About) -> Chart:
         canvas.set_axes(1, y=Axis("failed (%)", from_zero=True))
     if calls is not None and not about.groups:
         canvas.add(_dots(calls, time, y))
-    for name, rows, colour in groups_of(canvas, windows, about.groups):
+    groups = groups_of(canvas, windows, about.groups)
+    for name, rows, colour in groups:
         x, failed = time.at(rows["time"]), 100 * floats(rows["error_ratio"])
         medians = Line(name or "median", x, y.at(rows["duration"]), unit=y.unit, width=2)
         add_line(canvas, replace(medians, colour=colour if name else BLUE))
@@ -81,9 +91,12 @@ def unusual_periods(found: pl.DataFrame, about: About) -> Chart:
             failures = Line(name or "failed", x, failed, panel=1, unit="%", width=2)
             add_line(canvas, replace(failures, colour=colour if name else RED))
     clearest = found.sort("score", descending=True, maintain_order=True).head(_MOST_PERIODS)
-    _shade_periods(canvas, time, clearest, panels)
-    _label_periods(canvas, time, clearest, about, room=_LABEL_WIDTH * np.ptp(time.at(times)))
-    if len(found) <= 1 and about.notes:
+    if are_runs:
+        _periods_in_rows(canvas, time, dict(parts_of(clearest, about.groups)), groups, panels[-1])
+    else:
+        _shade_periods(canvas, time, clearest, panels)
+        _label_periods(canvas, time, clearest, about, room=_LABEL_WIDTH * np.ptp(time.at(times)))
+    if len(found) <= 1 and about.notes and not are_runs:
         canvas.notes.append(about.notes[0])
     else:
         canvas.notes.append(count_text(len(found), "unusual period"))
@@ -116,6 +129,8 @@ def _summarise(calls: pl.DataFrame, found: pl.DataFrame, about: About) -> pl.Dat
     )
     if not about.groups:
         return windows
+    if about.groups == (RUN,) and calls[RUN].n_unique() <= MOST_LINES:
+        return windows  # each run keeps the colour that it has in other plots
     scores = found.group_by(about.groups).agg(__score=pl.max("score"))
     ranked = windows.join(scores, about.groups, "left", nulls_equal=True, maintain_order="left")
     return ranked.sort("__score", descending=True, nulls_last=True, maintain_order=True)
@@ -128,6 +143,24 @@ def _dots(calls: pl.DataFrame, time: TimeColumn, y: ValueAxis) -> Points:
     name = "successes" if len(shown) == len(successes) else "a sample of the successes"
     places = time.at(shown["time"]), y.at(shown["duration"])
     return Points(name, *places, translucent(GREY, 0.5), marker=Marker(3), unit=y.unit)
+
+
+def _periods_in_rows(
+    canvas: Canvas, time: TimeColumn, found: dict[str, pl.DataFrame], runs: list[Group], panel: int
+) -> None:
+    """Draw the periods of each run in a row of its own. A shade would seem to concern all runs."""
+    names = [run.name for run in runs]
+    rows = Axis("unusual periods", ticks=range(len(runs)), tick_labels=names)
+    canvas.set_axes(panel, y=replace(rows, range=(len(runs) - 0.5, -0.5), is_fixed=True))
+    for place, (name, windows, colour) in enumerate(runs):
+        whole = time.at(windows["time"].sort()[[0, -1]])
+        canvas.add(Line(name, whole, [place] * 2, colour, panel=panel, width=1, shows_values=False))
+        if name not in found:
+            continue
+        starts, ends = time.at(found[name]["time"]), time.at(found[name]["end"])
+        for start, end in zip(starts, ends, strict=True):
+            corners = Position(start, place - _BAR / 2), Position(end, place + _BAR / 2)
+            canvas.annotate(Box(*corners, colour, outline=colour, panel=panel))
 
 
 def _shade_periods(canvas: Canvas, time: TimeColumn, found: pl.DataFrame, panels: range) -> None:

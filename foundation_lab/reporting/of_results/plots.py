@@ -6,13 +6,13 @@ from elsewhere, `guesses` makes one from the names of its columns.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, replace
 from typing import Any, Final, TypeVar
 
 import polars as pl
 
-from foundation_lab.analytics import Changes, Investigation, QuantileDifference, Trend
+from foundation_lab.analytics import Changes, Investigation, QuantileDifference, Trend, tumbling
 from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.display import About, about_of
 from foundation_lab.analytics.frames import (
@@ -22,17 +22,20 @@ from foundation_lab.analytics.frames import (
     time_column,
     time_index,
 )
-from foundation_lab.analytics.subjects import in_model_time, unmixed
+from foundation_lab.analytics.runs import RUN, stacked
+from foundation_lab.analytics.subjects import TAKE_RUNS, in_model_time, refuse_several, unmixed
 from foundation_lab.clock import Clock
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.dates import dated
 from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import REQUESTS, main_work
 from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.drawing.marks import Points
 from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
 from foundation_lab.reporting.impact.result import Impact
+from foundation_lab.reporting.of_recordings.comparison import comparison
 from foundation_lab.reporting.of_recordings.impact_chart import impact_chart
 from foundation_lab.reporting.of_recordings.investigation_chart import investigation
 from foundation_lab.reporting.of_results import (
@@ -47,6 +50,7 @@ from foundation_lab.reporting.of_results import (
     usage_plots,
 )
 from foundation_lab.reporting.of_results.parts import uncovered
+from foundation_lab.telemetry import events
 
 Rows = TypeVar("Rows", pl.DataFrame, pl.DataFrame | None)
 
@@ -106,7 +110,8 @@ def plot(
     Args:
         result: What an analysis returned: a frame of polars or pandas, a `Trend`, a
             `QuantileDifference`, `Changes` or an `Investigation`. Other frames, and series, are
-            drawn as lines.
+            drawn as lines. A dict of runs gives their rates and latencies over time, and a dict
+            of results is drawn as the result for a dict of runs.
         series: The frame that was analysed, as background of `change_points`, `anomalies` and
             `trend`.
         column: The column that was analysed; needed if there are several numeric columns and none
@@ -128,6 +133,8 @@ def plot(
         'Percentiles of duration by service'
     """
     column = None if column is None else dataframes.column_name(column)
+    if isinstance(result, Mapping):
+        return _of_runs(result, column, by, time)
     if isinstance(result, Investigation):
         return investigation(result)
     if isinstance(result, Impact):
@@ -145,10 +152,36 @@ def plot(
         rows = unmixed(result) if isinstance(result, Recording) else result
         chart = _of_frame(rows, about, series, column, time)
     else:
+        refuse_several(result)
         remedy = "call its method plot()" if hasattr(result, "plot") else "show it as it is"
         raise TypeError(f"{type(result).__name__} is not a frame, and has no figure; {remedy}")
     sample = text_of_sample_rate(dataframes.sample_rate_of(result))
+    if RUN in about.groups:  # the list of the runs must not push the other notes out of sight
+        notes = [sample, *chart.notes, shortened(about.rows, LONGEST_TITLE)]
+        return replace(chart, notes=tuple(filter(None, notes)))
     return replace(chart, notes=(*filter(None, [sample, about.rows]), *chart.notes))
+
+
+def _of_runs(
+    runs: Mapping[Any, Any], column: str | None, by: str | Sequence[str] | None, time: str
+) -> Chart:
+    """Return the figure of several runs, or of a result for each."""
+    if runs and all(map(_can_be_stacked, runs.values())):
+        return plot(stacked(runs), column=column, time=time)
+    if runs and all(map(_has_mainly_requests, runs.values())) and column is None and by is None:
+        return uncovered(comparison({str(name): run for name, run in runs.items()}))
+    return plot(tumbling(runs, column=column or "value", by=by or (), time=time))
+
+
+def _can_be_stacked(result: object) -> bool:
+    return dataframes.is_frame(result) and (about_of(result) or About()).analysis in TAKE_RUNS
+
+
+def _has_mainly_requests(run: object) -> bool:
+    if not isinstance(run, Recording) or events.request.Finished.event_name not in run.counts:
+        return False
+    main = main_work(run)
+    return main is not None and main.kind == REQUESTS
 
 
 def _of_frame(result: Any, about: About, series: Any, column: str | None, time: str) -> Chart:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Final
+from dataclasses import replace
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 import polars as pl
@@ -10,6 +11,7 @@ import polars as pl
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.relations.correlation_matrix import SIGNIFICANT
+from foundation_lab.analytics.runs import RUN
 from foundation_lab.formatting import (
     duration_text,
     event_text,
@@ -26,7 +28,13 @@ from foundation_lab.reporting.drawing.marks import (
 )
 from foundation_lab.reporting.drawing.texts import call_name, shortened
 from foundation_lab.reporting.drawing.timeline import TimeColumn
-from foundation_lab.reporting.of_results.parts import MOST_ROWS, PANEL_HEIGHT, floats, in_rows
+from foundation_lab.reporting.of_results.parts import (
+    MOST_ROWS,
+    PANEL_HEIGHT,
+    floats,
+    groups_of,
+    in_rows,
+)
 from foundation_lab.reporting.palette import (
     BLUE,
     ORANGE,
@@ -45,46 +53,28 @@ _CORRELATION_COLOURS: Final = (
 
 def correlations(pairs: pl.DataFrame, about: About) -> Chart:
     """Return the matrix of correlations; only the significant ones have a colour."""
+    if RUN in pairs.columns:
+        return _correlations_by_run(pairs, about)
     names = list(dict.fromkeys([*pairs["first"], *pairs["second"]]))
     places = {name: place for place, name in enumerate(names)}
-    shown = [shortened(name) for name in names]
-    matrix = np.full((len(names), len(names)), np.nan)
-    tooltips = np.full(matrix.shape, "", dtype=object)
-    labels = np.where(np.eye(len(names)), "", "—").astype(object)
+    cells = {(place, place): _Cell() for place in places.values()}
     for pair in pairs.drop_nulls("correlation").iter_rows(named=True):
-        value, lag = pair["correlation"], pair["lag"] or 0
-        first, second = places[pair["first"]], places[pair["second"]]
-        for row, column, delay in ((first, second, lag), (second, first, -lag)):
-            relation = f"{shown[column]} follows {shown[row]} by {delay:.3g} {_unit(about)}"
-            tooltips[row, column] = f"{relation}: {value:.2f}"
-            is_significant = pair["p_value"] < SIGNIFICANT
-            labels[row, column] = f"{value:.2f}" if is_significant else f"({value:.2f})"
-            matrix[row, column] = value if is_significant else 0.0
-    x = Axis(scale="category", grid=None)
-    y = Axis(scale="category", grid=None, is_reversed=True)
-    canvas = Canvas("Correlations", x, y, panel_height=80 + 36 * len(names))
-    canvas.notes.append(f"in brackets: may be chance (p ≥ {SIGNIFICANT})")
-    if pairs.filter(pl.col("p_value") < SIGNIFICANT)["lag"].ne(0).any():
-        canvas.notes.append("each pair at its best lag")
-    heat = Heat(
-        "",
-        shown,
-        shown,
-        matrix,
-        _CORRELATION_COLOURS,
-        lowest=-1,
-        highest=1,
-        labels=labels,
-        cell_texts=tooltips,
-    )
-    canvas.add(heat)
-    return canvas.finish()
+        first, second = pair["first"], pair["second"]
+        mirrored = pair | {"first": second, "second": first, "lag": -(pair["lag"] or 0)}
+        cells[places[first], places[second]] = _cell(pair, about)
+        cells[places[second], places[first]] = _cell(mirrored, about)
+    shown = [shortened(name) for name in names]
+    return _grid(pairs, shown, shown, cells).finish()
 
 
 def lags(rows: pl.DataFrame, about: About) -> Chart:
-    """Return the correlation at each lag."""
+    """Return the correlation at each lag; of several runs, only Pearson's."""
     x, y = Axis(f"lag ({_unit(about)})"), Axis("correlation", range=(-1.05, 1.05))
     canvas = Canvas("Correlation by lag", x, y, panel_height=PANEL_HEIGHT)
+    if RUN in rows.columns:
+        for name, own, colour in groups_of(canvas, rows, [RUN]):
+            canvas.add(Line(name, floats(own["lag"]), floats(own["pearson"]), colour))
+        return canvas.finish(has_joint_tooltip=True)
     for name, colour in (("pearson", BLUE), ("spearman", ORANGE)):
         if name in rows.columns:
             canvas.add(Line(name, floats(rows["lag"]), floats(rows[name]), colour))
@@ -148,6 +138,61 @@ def self_times(calls: pl.DataFrame, _about: About) -> Chart:
 
 
 # -- private ---------------------------------------------------------------------------------------
+
+
+class _Cell(NamedTuple):
+    """A cell of a matrix of correlations; `shade` sets its colour."""
+
+    shade: float = np.nan
+    label: str = ""
+    tooltip: str = ""
+
+
+def _correlations_by_run(pairs: pl.DataFrame, about: About) -> Chart:
+    """Return a row for each pair, the most significant first, and a column for each run."""
+    runs = pairs[RUN].unique(maintain_order=True).to_list()
+    places: dict[tuple[str, ...], int] = {}
+    cells = {}
+    for pair in pairs.sort("p_value", nulls_last=True, maintain_order=True).iter_rows(named=True):
+        # The order within a pair is that of first appearance, which differs among runs.
+        row = places.setdefault(tuple(sorted([pair["first"], pair["second"]])), len(places))
+        if pair["correlation"] is not None:
+            cells[row, runs.index(pair[RUN])] = _cell(pair, about)
+    names = [" with ".join(map(shortened, pair)) for pair in list(places)[:MOST_ROWS]]
+    canvas = _grid(pairs, names, [shortened(str(run)) for run in runs], cells)
+    if len(names) < len(places):
+        canvas.notes.append(f"the first {len(names)} of {len(places):,} pairs")
+    return canvas.finish()
+
+
+def _cell(pair: dict[str, Any], about: About) -> _Cell:
+    value, lag = pair["correlation"], pair["lag"] or 0
+    order = f"{shortened(pair['second'])} follows {shortened(pair['first'])}"
+    tooltip = f"{order} by {lag:.3g} {_unit(about)}: {value:.2f}"
+    if pair["p_value"] < SIGNIFICANT:
+        return _Cell(value, f"{value:.2f}", tooltip)
+    return _Cell(0.0, f"({value:.2f})", tooltip)
+
+
+def _grid(
+    pairs: pl.DataFrame, rows: list[str], columns: list[str], cells: dict[tuple[int, int], _Cell]
+) -> Canvas:
+    """Return a canvas with cells by row and column; a dash marks those that are missing."""
+    shades = np.full((len(rows), len(columns)), np.nan)
+    labels = np.full(shades.shape, "—", dtype=object)
+    tooltips = np.full(shades.shape, "", dtype=object)
+    for place, cell in cells.items():
+        if place[0] < len(rows):
+            shades[place], labels[place], tooltips[place] = cell
+    x = Axis(scale="category", grid=None)
+    y = Axis(scale="category", grid=None, is_reversed=True)
+    canvas = Canvas("Correlations", x, y, panel_height=80 + 36 * len(rows))
+    canvas.notes.append(f"in brackets: may be chance (p ≥ {SIGNIFICANT})")
+    if pairs.filter(pl.col("p_value") < SIGNIFICANT)["lag"].ne(0).any():
+        canvas.notes.append("each pair at its best lag")
+    heat = Heat("", columns, rows, shades, _CORRELATION_COLOURS, lowest=-1, highest=1)
+    canvas.add(replace(heat, labels=labels, cell_texts=tooltips))
+    return canvas
 
 
 def _unit(about: About) -> str:

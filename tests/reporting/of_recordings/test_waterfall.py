@@ -2,7 +2,17 @@
 
 import pytest
 
-from foundation_lab import Backend, Retry, Simulation, fixed_backoff, formats, request
+from foundation_lab import (
+    Backend,
+    CircuitBreaker,
+    Retry,
+    Simulation,
+    Workload,
+    constant_rate,
+    fixed_backoff,
+    formats,
+    request,
+)
 from foundation_lab.errors import BackendError
 from foundation_lab.reporting import charts
 
@@ -32,6 +42,27 @@ def test_each_call_is_a_row_below_its_caller(recording):
     bars = {(bar.y[n], bar.base[n], bar.x[n]) for bar in figure.data for n in range(len(bar.y))}
     assert {(0, 0, 4), (1, 0, 1), (2, 0, 1), (3, 3, 1), (4, 3, 1)} <= bars
     assert (0, 1, 2) in bars  # the client waited between the attempts
+
+
+@pytest.mark.parametrize("before", [0, 2])
+def test_a_call_that_is_rejected_at_once_is_a_diamond(before):
+    sim = Simulation(seed=1)
+    breaker = CircuitBreaker(sim, "guard", failure_threshold=1)
+
+    def fail():
+        raise BackendError
+
+    def page():
+        yield before
+        yield from breaker.call(fail)
+
+    Workload(sim, "web", constant_rate(1), page)
+    sim.run(until=6)
+    figure = charts.waterfall(sim.recording, sim.recording.requests["correlation_id"][-1])
+    (diamonds,) = figure.select_traces({"type": "scatter"})
+    assert diamonds.name == "rejected"
+    assert (diamonds.x[-1], diamonds.y[-1]) == (before, 1)
+    assert "CircuitOpen" in figure.to_json()
 
 
 def test_request_can_be_selected_and_must_exist(recording):

@@ -1,0 +1,327 @@
+"""Why a request ended as it did: the call in which its failure began, and the faults that it met.
+
+A recording does not say which exception caused which. So the explanation says "because" only if
+each caller passed the failure on at once. Otherwise it says "after", which claims only the order.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from typing import Any, Final, NamedTuple
+
+import polars as pl
+
+from foundation_lab.analytics.calls.call_trees import add_inner_calls, by_parent, path_steps
+from foundation_lab.analytics.calls.session_causes import explain, listed
+from foundation_lab.errors import TimedOut
+from foundation_lab.formatting import count_text, duration_text, event_text
+from foundation_lab.instants import passed
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.recording.traces.attributes import shown_calls
+from foundation_lab.recording.traces.placed import served_calls
+from foundation_lab.telemetry import events
+
+Row = dict[str, Any]
+Children = dict[int | None, list[Row]]
+
+_ENDINGS: Final = {
+    "ok": "succeeded",
+    "error": "failed",
+    "timeout": "timed out",
+    "rejected": "was rejected",
+    "cancelled": "was cancelled",
+}
+_FAILED: Final = ("error", "timeout", "rejected")
+"""A cancelled call is the effect of its caller's decision, so it explains nothing."""
+
+_GAVE_UP: Final = ("timeout", "cancelled")
+
+_RELAYS: Final = ("client", "retry", "hedge", "timeout", "circuit_breaker")
+"""These kinds of simulated calls do no work, so time that seems to be theirs went elsewhere."""
+
+
+class Account(NamedTuple):
+    """The explanation in sentences, and a text for each event that it rests on, by `sequence`."""
+
+    text: str
+    details: dict[int, str]
+
+
+def explain_request(recording: Recording, correlation_id: str) -> Account | None:
+    """Return the account of the request with an id, if there is one; of several, a failed one."""
+    own = recording.calls.filter(pl.col("parent").is_null(), correlation_id=correlation_id)
+    requests = own.filter(pl.col("sequence").is_in(recording.requests["sequence"].implode()))
+    if requests.is_empty():
+        still_open = recording.open_requests().filter(correlation_id=correlation_id)
+        if len(still_open):
+            return _explain_open(recording, still_open.row(0, named=True))
+    if own.is_empty():
+        return None
+    ranked = (requests if len(requests) else own).sort(pl.col("outcome") != "ok", "duration")
+    return explain_call(recording, ranked["sequence"][-1])
+
+
+def explain_call(recording: Recording, sequence: int) -> Account:
+    """Return the account of the outermost call that the event with this `sequence` ended."""
+    every = served_calls(recording)
+    outermost = every.filter(sequence=sequence)
+    correlation_id = outermost["correlation_id"][0]
+    is_related = pl.col("correlation_id").eq_missing(pl.lit(correlation_id, pl.String))
+    tree = add_inner_calls(outermost, every.filter(is_related, pl.col("sequence") != sequence))
+    is_relay = pl.col("kind").is_in(_RELAYS) & (not recording.facts.files)
+    calls = shown_calls(recording, tree).with_columns(is_relay=is_relay)
+    request = calls.row(0, named=True)
+    children = by_parent(calls.with_columns(pl.col("duration").fill_null(0)))
+
+    chain = _failure_chain(request, children)
+    origin = chain[-1]
+    failed = [call for call in calls[1:].to_dicts() if call["outcome"] in _FAILED]
+    context = (
+        _breaker_opening(recording, origin)
+        | _failed_sessions(recording, correlation_id)
+        | _faults(recording, request, set(calls["service"]))
+    )
+    sentences = [
+        _main_sentence(recording, chain, children),
+        *_attempts(chain),
+        *(_longest_step(recording, request, children) if _is_about_time(origin) else ()),
+        *_other_failures(failed, chain),
+        *context.values(),
+    ]
+    details = {call["sequence"]: _ending(call) for call in failed} | context
+    return _account(sentences, details, sequence)
+
+
+def _explain_open(recording: Recording, request: Row) -> Account:
+    clock, end = recording.clock, float(recording.horizon[1])
+    correlation_id = request["correlation_id"]
+    own = recording.lazy().filter(correlation_id=correlation_id).collect()
+    span = {"correlation_id": correlation_id, "start": request["since"], "time": end}
+    faults = _faults(recording, span, set(request["services"]))
+    sentence = (
+        f"The request of {request['client']}, begun at {clock.text(request['since'])}, was still "
+        f"open at the end, after {duration_text(end - request['since'])}; its last event was "
+        f"{event_text(request['last_event'])} at {clock.text(request['last_time'])}."
+    )
+    return _account([sentence, *faults.values()], faults, own["sequence"][-1])
+
+
+def _account(sentences: list[str], details: dict[int, str], last_event: int) -> Account:
+    """Return an account whose last event has the whole text, since a script shows no caption."""
+    texts = details | {last_event: " ".join(sentences)}
+    texts = {sequence: without_secrets(text) for sequence, text in texts.items()}
+    return Account(texts[last_event], texts)
+
+
+# -- Where the failure began -----------------------------------------------------------------------
+
+
+def _failure_chain(request: Row, children: Children) -> list[Row]:
+    """Return the request, its failed call, the failed call within that one, and so on."""
+    chain = [request]
+    while inner := _failed_within(chain[-1], children.get(chain[-1]["sequence"], [])):
+        chain.append(inner)
+    return chain
+
+
+def _failed_within(call: Row, inner: list[Row]) -> Row | None:
+    """Return the last failure within a failed call, unless the call went on after it."""
+    failed = [each for each in inner if each["outcome"] in _FAILED and not _outlasts(each, call)]
+    if call["outcome"] not in _FAILED or not failed:
+        return None
+    last = max(failed, key=_end)
+    went_on = any(
+        _end(each) > _end(last) and not passed(each["start"], last["time"]) for each in inner
+    )
+    has_own_timeout = call["outcome"] == "timeout" and not _passes_on(call, last)
+    return None if went_on or has_own_timeout else last
+
+
+def _passes_on(call: Row, inner: Row) -> bool:
+    """Return whether a call ended at once with the error of an inner one."""
+    # A server answers with an error of its own, and some events do not name their error.
+    is_same = call["kind"] == "server" or inner["error"] in {None, call["error"]}
+    return is_same and not _outlasts(call, inner)
+
+
+def _awaited(call: Row, children: Children) -> Row | None:
+    """Return the innermost call that was in progress when a call gave up."""
+    found = call
+    while pending := [
+        each
+        for each in children.get(found["sequence"], ())
+        if not passed(call["time"], each["start"]) and not _outlasts(call, each)
+    ]:
+        found = max(pending, key=_end)
+    return None if found is call or found["is_relay"] else found
+
+
+def _is_about_time(call: Row) -> bool:
+    return call["outcome"] in {"ok", *_GAVE_UP}
+
+
+def _outlasts(call: Row, other: Row) -> bool:
+    return passed(other["time"], call["time"])
+
+
+def _end(call: Row) -> tuple[float, int]:
+    return call["time"], call["sequence"]
+
+
+# -- Sentences on the calls ------------------------------------------------------------------------
+
+
+def _main_sentence(recording: Recording, chain: list[Row], children: Children) -> str:
+    request, origin = chain[0], chain[-1]
+    whose = f"{'of' if request['kind'] == 'client' else 'to'} {request['service']}"
+    text = f"The request {whose} {_outcome(recording, request)}"
+    text += f" at {recording.clock.text(request['time'])}"
+    if request["duration"]:
+        text += f", {duration_text(request['duration'])} after it began"
+    if origin is not request:
+        link = "because" if all(map(_passes_on, chain, chain[1:])) else "after"
+        text += f", {link} {_ending(origin, known_error=request['error'])}"
+    if reason := _field(recording, origin, "reason"):
+        text += f" (reason: {str(reason).replace('_', ' ')})"
+    if origin["outcome"] in _GAVE_UP and (awaited := _awaited(origin, children)):
+        text += f" while waiting for {_name(awaited)}"
+    elif origin is request and request["outcome"] != "ok":
+        text += "; none of its recorded calls explains that"
+    return f"{text}."
+
+
+def _attempts(chain: list[Row]) -> list[str]:
+    repeated = [call for call in chain if (call["attempt"] or 0) > 1]
+    texts = [f"attempt {call['attempt']} of '{call['service']}'" for call in repeated]
+    return [f"That was {listed(texts)}."] if texts else []
+
+
+def _longest_step(recording: Recording, request: Row, children: Children) -> list[str]:
+    """Return a sentence on the service with the largest part of the critical path."""
+    if not request["duration"] or request["sequence"] not in children:
+        return []
+    steps: dict[str, list[Row]] = defaultdict(list)
+    for step in path_steps(request, children):
+        steps[_name(step)].append(step)
+    spent = {name: sum(each["time"] - each["start"] for each in own) for name, own in steps.items()}
+    if not spent:  # the clock of a trace may be too coarse for the duration
+        return []
+    name = max(spent, key=spent.__getitem__)
+    text = f"The largest part of its time, {duration_text(spent[name])}, was spent"
+    longest = max(steps[name], key=lambda step: step["duration"])
+    wait = _field(recording, longest, "wait")
+    if longest["is_relay"] and not wait:
+        return [f"{text} between calls, as in a backoff, or in a call whose end is not recorded."]
+    text += f" in {name}"
+    if wait:
+        text += f", where a call waited {duration_text(wait)} for its turn"
+        text += ", longer than the request lasted" if passed(request["duration"], wait) else ""
+    return [f"{text}."]
+
+
+def _other_failures(failed: list[Row], chain: list[Row]) -> list[str]:
+    """Return a sentence on the innermost failures that did not end the request."""
+    told = {call["sequence"] for call in chain} | {call["parent"] for call in failed}
+    others = Counter(
+        f"{_name(call)} ({call['error'] or call['outcome']})"
+        for call in failed
+        if call["sequence"] not in told
+    )
+    texts = [f"{count_text(count, 'call')} of {name}" for name, count in others.items()]
+    heading = "Failed within it" if len(chain) == 1 else "Also failed"
+    return [f"{heading}: {listed(texts)}."] if texts else []
+
+
+def _ending(call: Row, known_error: str | None = None) -> str:
+    """Return how a call ended, such as "the backend 'db' failed with BackendError"."""
+    error = "" if call["error"] == known_error else _error(call)
+    verb = "rejected the call" if call["outcome"] == "rejected" else _ENDINGS[call["outcome"]]
+    after = f" after {duration_text(call['duration'])}" if call["outcome"] == "timeout" else ""
+    return f"{_name(call)} {verb}{error}{after}"
+
+
+def _outcome(recording: Recording, request: Row) -> str:
+    if request["outcome"] == "ok" and recording.facts.unknown_outcomes:
+        return "ended without a known failure"
+    return _ENDINGS[request["outcome"]] + _error(request)
+
+
+def _error(call: Row) -> str:
+    return "" if call["error"] in {None, TimedOut.__name__} else f" with {call['error']}"
+
+
+def _name(call: Row) -> str:
+    if call["operation"] and call["operation"] != call["service"]:
+        return f"{call['service']} ({call['operation']})"
+    return f"the {(call['kind'] or 'service').replace('_', ' ')} '{call['service']}'"
+
+
+def _field(recording: Recording, call: Row, name: str) -> Any:
+    """Return a field of the event that ended a simulated call; ``None`` if it has no such field."""
+    if recording.facts.files:  # imported attributes may mean anything, and may be private
+        return None
+    event = recording.lazy().filter(sequence=call["sequence"]).select("event").collect().item()
+    rows = recording.lazy_frame(event).filter(sequence=call["sequence"]).collect()
+    return rows.row(0, named=True).get(name)
+
+
+# -- Sentences on other events, by their sequence --------------------------------------------------
+
+
+def _breaker_opening(recording: Recording, call: Row) -> dict[int, str]:
+    """Return why a breaker that rejected a call had last opened."""
+    if (call["kind"], call["outcome"]) != (events.circuit_breaker.CALLS.name, "rejected"):
+        return {}
+    openings = recording.frame(events.circuit_breaker.StateChange).filter(
+        pl.col("sequence") < call["sequence"], service_id=call["service"], to="open"
+    )
+    if openings.is_empty():
+        return {}
+    last = openings.row(-1, named=True)
+    text = f"The breaker had opened at {recording.clock.text(last['time'])} ({last['reason']})"
+    strikes = _strikes(recording, last["correlation_id"])
+    if faults := [_fault(each) for each in strikes if each["sequence"] < last["sequence"]]:
+        text += f", on a request that was struck by {listed(faults)}"
+    return {last["sequence"]: f"{text}."}
+
+
+def _failed_sessions(recording: Recording, correlation_id: str | None) -> dict[int, str]:
+    """Return the explanation of the last session of agents that failed within a request."""
+    failed = sessions_of(recording).ended.filter(pl.col("outcome") != "ok", _has_id(correlation_id))
+    return {each["sequence"]: explain(recording, each).text for each in failed.tail(1).to_dicts()}
+
+
+def _faults(recording: Recording, request: Row, services: set[str]) -> dict[int, str]:
+    """Return the faults that struck a request, and the others that its services had meanwhile."""
+    strikes = _strikes(recording, request["correlation_id"])
+    texts = {
+        each["sequence"]: f"The request was struck by {_fault(each)}."
+        for each in strikes
+        if not _outlasts(each, request)
+    }
+    cleared = recording.frame(events.fault.Cleared).filter(pl.col("time") <= request["start"])
+    others = recording.frame(events.fault.Injected).filter(
+        pl.col("service").is_in(list(services)),
+        pl.col("time") <= request["time"],
+        ~pl.col("fault_id").is_in([*cleared["fault_id"], *(each["fault_id"] for each in strikes)]),
+    )
+    for each in others.to_dicts():
+        since = recording.clock.text(each["time"])
+        texts[each["sequence"]] = f"Meanwhile, {_fault(each)} was active, from {since} on."
+    return texts
+
+
+def _strikes(recording: Recording, correlation_id: str | None) -> list[Row]:
+    """Return the first strike of each fault on a request."""
+    own = recording.frame(events.fault.Struck).filter(_has_id(correlation_id))
+    return own.unique("fault_id", keep="first", maintain_order=True).to_dicts()
+
+
+def _has_id(correlation_id: str | None) -> pl.Expr:
+    return pl.col("correlation_id") == pl.lit(correlation_id, pl.String)
+
+
+def _fault(event: Row) -> str:
+    return f"the fault {event['kind']} of {event['service']}"

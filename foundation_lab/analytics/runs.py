@@ -1,0 +1,203 @@
+"""Several runs in one result.
+
+Each run of a dict is analysed on its own, so its rows are those that the analysis gives for that
+run alone. The results are stacked, with the keys of the dict in a first column `run`.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+from numbers import Real
+from typing import Any, Final, TypeAlias, cast
+
+import polars as pl
+
+from foundation_lab.analytics.display import About, about_of, described
+from foundation_lab.analytics.frames import Frame, Rows
+from foundation_lab.analytics.subjects import for_several_runs
+from foundation_lab.errors import warn
+from foundation_lab.formatting import count_text
+from foundation_lab.recording import dataframes
+from foundation_lab.recording.overview import text_of_sample_rate
+from foundation_lab.recording.recording import Recording
+
+Runs: TypeAlias = Mapping[Any, Rows[Frame]]
+"""Recordings or frames by their names, or by the values of a parameter."""
+
+RUN: Final = "run"
+"""The column with the keys of the runs."""
+
+_MOST_DESCRIBED: Final = 6
+"""The runs on which a caption has sentences. With more, it would be longer than the table."""
+
+
+def for_each_run(
+    analysis: Callable[..., Any], runs: Runs[Frame], *arguments: Any, **keywords: Any
+) -> Frame:
+    """Return the stacked results of an analysis. Its errors and warnings name their run.
+
+    Raises:
+        ValueError: There is no run, or the results do not fit into one frame.
+        TypeError: A run is neither a recording nor a frame.
+    """
+    _require_runs(runs)
+    results, warned = {}, {}
+    for name, run in runs.items():
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            try:
+                results[name] = analysis(run, *arguments, **keywords)
+            except ValueError as error:
+                error.add_note(f"This concerns the run {name!r}.")
+                raise
+        warned[name] = caught
+    for category in dict.fromkeys(each.category for own in warned.values() for each in own):
+        texts = {
+            name: [str(each.message) for each in own if each.category is category]
+            for name, own in warned.items()
+        }
+        for text in _attributed(texts):
+            warn(text, category)
+    return cast("Frame", stacked(results))
+
+
+def stacked(results: Mapping[Any, Any]) -> Any:
+    """Return the results of one analysis of several runs as one result, in their library.
+
+    Raises:
+        ValueError: They are not results of the same analysis, or their units differ.
+    """
+    abouts = {name: _about_with_sample(result) for name, result in results.items()}
+    _require_alike(abouts)
+    keys = _keys(list(results))
+    rows = _stack(keys, map(dataframes.to_polars, results.values()))
+    about = _merged(abouts, keys)
+    if all(map(dataframes.is_pandas, results.values())):
+        return described(rows.to_pandas(), about)
+    is_lazy = all(isinstance(each, pl.LazyFrame) for each in results.values())
+    return described(rows.lazy() if is_lazy else rows, about)
+
+
+def _require_runs(runs: Mapping[Any, Any]) -> None:
+    example = "{'before': first, 'after': second}"
+    if not runs:
+        raise ValueError(f"the dict is empty; give runs by their names, such as {example}")
+    for name, run in runs.items():
+        if not (isinstance(run, Recording) or dataframes.is_frame(run)):
+            raise TypeError(
+                f"the dict is not a frame, and its entry {name!r} is a {type(run).__name__}; "
+                f"give a frame of polars or pandas, or runs by their names, such as {example}"
+            )
+
+
+def _require_alike(abouts: Mapping[Any, About]) -> None:
+    (first_name, first), *others = abouts.items()
+    for name, other in others:
+        pair = f"the runs {first_name!r} and {name!r}"
+        if other.in_model_time != first.in_model_time:
+            raise ValueError(
+                f"only one of {pair} has its times in seconds, since a SimPy model has its own "
+                "unit; analyse them one by one"
+            )
+        if (other.analysis, other.column) != (first.analysis, first.column):
+            raise ValueError(
+                f"{pair} give different kinds of results, {first.title!r} and {other.title!r}; "
+                "give the same kind of rows for each run"
+            )
+
+
+def _keys(names: Sequence[Any]) -> pl.Series:
+    """Return the values of the column `run`. Numbers stay numbers, so that they can be sorted."""
+    are_numbers = all(isinstance(name, Real) for name in names)
+    keys = pl.Series(RUN, names if are_numbers else list(map(str, names)), strict=False)
+    if keys.n_unique() < len(keys):
+        raise ValueError(f"two of the runs {names} have the same name as text; rename one")
+    return keys
+
+
+def _stack(keys: pl.Series, frames: Iterable[pl.DataFrame]) -> pl.DataFrame:
+    """Return the rows of all frames; a column that a frame lacks is null in its rows."""
+    named = []
+    types: dict[str, pl.DataType] = {}
+    for key, rows in zip(keys, frames, strict=True):
+        if RUN in rows.columns:
+            raise ValueError(f"the run {key!r} already has a column {RUN!r}; rename that column")
+        for column, dtype in rows.schema.items():
+            first = types.setdefault(column, dtype)
+            if _time_scale(dtype) != _time_scale(first):  # polars would turn dates into numbers
+                raise ValueError(
+                    f"column {column!r} holds {dtype} in the run {key!r}, and {first} in an "
+                    "earlier one; give the times of all runs in the same form"
+                )
+        named.append(rows.with_columns(pl.lit(key, keys.dtype).alias(RUN)))
+    return pl.concat(named, how="diagonal_relaxed").select(RUN, pl.exclude(RUN))
+
+
+def _time_scale(dtype: pl.DataType) -> object:
+    return (dtype.base_type(), getattr(dtype, "time_zone", None)) if dtype.is_temporal() else None
+
+
+# -- The caption -----------------------------------------------------------------------------------
+
+
+def _about_with_sample(result: object) -> About:
+    """Return the `About` of a result; its rows name their sample, which may differ among runs."""
+    about = about_of(result) or About()
+    sample = text_of_sample_rate(dataframes.sample_rate_of(result))
+    return replace(about, rows=f"{about.rows}, of {sample}") if sample else about
+
+
+def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
+    """Return the `About` of stacked results. It states a unit or a date only if all share it."""
+    every = list(abouts.values())
+    first = every[0]
+    series = [each.series for each in every if each.series is not None]
+    titles = dict.fromkeys(each.title for each in every)
+    shown = dict(list(abouts.items())[:_MOST_DESCRIBED])
+    rows = ", ".join(f"{name} ({about.rows})" for name, about in shown.items())
+    notes = _attributed({name: about.notes for name, about in abouts.items()}, _MOST_DESCRIBED)
+    if len(shown) < len(abouts):
+        rows += f" and {len(abouts) - len(shown):,} more"
+        notes.append(f"notes on single runs are given only for the first {len(shown)}")
+    return replace(
+        first,
+        title=f"{' / '.join(titles)} in {count_text(len(every), 'run')}",
+        rows=rows,
+        lead=tuple(
+            _attributed({name: about.lead for name, about in abouts.items()}, _MOST_DESCRIBED)
+        ),
+        notes=tuple(notes),
+        is_seconds=all(each.is_seconds for each in every),
+        seconds=[name for name in first.seconds if all(name in each.seconds for each in every)],
+        groups=(RUN, *first.groups),
+        main_columns=(RUN, *first.main_columns) if first.main_columns else (),
+        series=_stack(keys, series) if len(series) == len(every) else None,
+        start=first.start if all(each.start == first.start for each in every) else None,
+        span=max(each.span for each in every),
+    )
+
+
+def _attributed(texts: Mapping[Any, Sequence[str]], most: int | None = None) -> list[str]:
+    """Return the texts that only some runs have, of the first `most` runs, and then the others.
+
+    >>> _attributed({"a": ["it is slow", "all count"], "b": ["all count"]})
+    ["run 'a': it is slow", 'all count']
+    """
+    owners: dict[str, list[Any]] = {}
+    for name, own in texts.items():
+        for text in dict.fromkeys(map(for_several_runs, own)):
+            owners.setdefault(text, []).append(name)
+    common = [text for text, names in owners.items() if len(names) == len(texts)]
+    first_runs = list(texts)[:most]
+    particular = [
+        f"{'runs' if len(names) > 1 else 'run'} {', '.join(map(_quoted, names))}: {text}"
+        for text, names in owners.items()
+        if text not in common and names[0] in first_runs
+    ]
+    return [*particular, *common]
+
+
+def _quoted(name: object) -> str:
+    return f"'{name}'" if isinstance(name, str) else str(name)

@@ -1,0 +1,162 @@
+"""`causes` says why a request ended as it did, and blames nothing that it got over."""
+
+from contextlib import suppress
+
+import polars as pl
+import pytest
+
+from foundation_lab import (
+    Backend,
+    CapacityLoss,
+    CircuitBreaker,
+    ErrorRate,
+    Hang,
+    Retry,
+    Simulation,
+    Timeout,
+    Window,
+    analytics,
+    fixed_backoff,
+    formats,
+    inject,
+    request,
+)
+from foundation_lab.analytics.display import about_of
+from foundation_lab.errors import BackendError, Rejected, ServiceError, UnknownName
+from tests.analytics import kinds
+
+
+@pytest.fixture
+def world():
+    return Simulation(seed=1)
+
+
+def broken(sim, name, fault=None):
+    backend = Backend(sim, name, service_time=1)
+    inject(sim, backend, fault or ErrorRate(rate=1), when=Window(start=0, duration=100))
+    return backend
+
+
+def why(sim, action, requests=1, pause=0):
+    """Return the explanation of the last of some requests, of which the first begins at 1 s."""
+
+    def send(delay):
+        yield delay
+        with suppress(ServiceError):
+            yield from request(sim, "web", action)
+
+    for number in range(requests):
+        sim.process(send(1 + number * pause))
+    sim.run(until=50)
+    run = sim.recording
+    found = analytics.causes(run, run.frame("request.started")["correlation_id"][-1])
+    assert about_of(found).caption == found["detail"][-1]
+    return found["detail"][-1]
+
+
+def test_a_failure_is_followed_through_a_retry_to_its_fault(world):
+    db, retry = broken(world, "db"), Retry(world, "again", max_attempts=3, backoff=fixed_backoff(1))
+    broken(world, "unused")
+    assert why(world, lambda: retry.call(db.request)) == (
+        "The request of web failed with BackendError at 6 s, 5 s after it began, because the "
+        "backend 'db' failed. That was attempt 3 of 'again'. Also failed: 2 calls of the backend "
+        "'db' (error). The request was struck by the fault error_rate of db."
+    )
+
+
+def test_a_rejection_says_why_the_breaker_was_open(world):
+    db, breaker = broken(world, "db"), CircuitBreaker(world, "guard", failure_threshold=2)
+    text = why(world, lambda: breaker.call(db.request), requests=3, pause=2)
+    assert "because the circuit breaker 'guard' rejected the call" in text
+    assert "opened at 4 s (2 failures in a row), on a request that was struck by" in text
+
+
+def test_a_timeout_names_what_it_waited_for_and_where_the_time_went(world):
+    cache, limit = broken(world, "cache"), Timeout(world, "limit", 7.5)
+    db = Backend(world, "db", concurrency=1, service_time=3)
+    mail = Backend(world, "mail", service_time=1)
+
+    def page():
+        with suppress(BackendError):
+            yield from cache.request()
+        yield from db.request()
+        yield from mail.request()
+
+    text = why(world, lambda: limit.call(page), requests=2)
+    assert "'limit' timed out after 7.5 s while waiting for the backend 'mail'" in text
+    assert "was spent in the backend 'db', where a call waited" in text
+
+
+def test_a_timeout_in_a_backoff_is_not_blamed_on_the_failed_attempt(world):
+    db, limit = broken(world, "db"), Timeout(world, "limit", 4)
+    retry = Retry(world, "again", max_attempts=2, backoff=fixed_backoff(9))
+    text = why(world, lambda: limit.call(lambda: retry.call(db.request)))
+    assert "because the timeout 'limit' timed out after 4 s." in text
+    assert "3 s, was spent between calls" in text
+
+
+@pytest.mark.parametrize(
+    ("goes_on", "error", "expected"),
+    [
+        (True, BackendError, "none of its recorded calls explains that"),
+        (False, BackendError, ", after the backend 'cache' failed"),
+        (True, None, "succeeded"),
+    ],
+)
+def test_a_handled_failure_is_not_called_the_cause(world, goes_on, error, expected):
+    cache, db = broken(world, "cache"), Backend(world, "db", service_time=1)
+
+    def page():
+        with suppress(BackendError):
+            yield from cache.request()
+        yield 1
+        if goes_on:
+            yield from db.request()
+        if error:
+            raise error
+
+    text = why(world, page)
+    assert expected in text
+    assert "because" not in text
+
+
+def test_an_error_of_the_callers_own_only_comes_after_an_inner_one(world):
+    cache, breaker = broken(world, "cache"), CircuitBreaker(world, "guard")
+
+    def page():
+        with suppress(BackendError):
+            yield from breaker.call(cache.request)
+        raise Rejected
+
+    assert ", after the backend 'cache' failed" in why(world, page)
+
+
+def test_an_open_request_names_the_fault_that_holds_it(world):
+    text = why(world, broken(world, "db", Hang()).request)
+    assert "still open at the end, after 49 s" in text
+    assert "struck by the fault hang of db" in text
+
+
+def test_a_fault_that_strikes_no_request_is_named_only_while_it_lasts(world):
+    db = Backend(world, "db", concurrency=4, service_time=1)
+    for start in (0, 1.5, 9):
+        inject(world, db, CapacityLoss(share=0.5), when=Window(start=start, duration=0.75))
+    text = why(world, db.request)
+    assert text.split("Meanwhile, ")[1:] == [
+        "the fault capacity_loss of db was active, from 1.5 s on."
+    ]
+
+
+@pytest.mark.parametrize("kind", ["nested", "traces", "broker", "agents"])
+def test_the_id_of_any_row_of_the_requests_is_explained(kind):
+    run = kinds.KINDS[kind]()
+    caption = about_of(analytics.causes(run, run.requests["correlation_id"][-1])).caption
+    assert caption.startswith("The vote" if kind == "agents" else "The request")
+    with pytest.raises(UnknownName, match=r"correlation_id of recording\.requests"):
+        analytics.causes(run, "nothing")
+
+
+def test_a_request_without_an_id_or_a_status_is_not_called_a_success():
+    run = formats.read_calls(pl.DataFrame({"time": [1, 2], "duration": 0.5}), unit="s")
+    found = analytics.causes(run, run.requests["sequence"][0])
+    assert "ended without a known failure" in about_of(found).caption

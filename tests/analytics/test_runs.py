@@ -1,0 +1,190 @@
+"""The analyses of a dict of runs, and their plots."""
+
+from functools import partial
+
+import pandas as pd
+import polars as pl
+import pytest
+from polars.testing import assert_frame_equal
+
+from foundation_lab import (
+    Backend,
+    ErrorRate,
+    Simulation,
+    Window,
+    Workload,
+    analytics,
+    exponential,
+    inject,
+    lab,
+    poisson,
+)
+from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.subjects import TAKE_RUNS
+from foundation_lab.formatting import duration_text
+from foundation_lab.reporting.drawing.marks import Box
+from foundation_lab.reporting.of_results.plots import plot
+from foundation_lab.reporting.picture.page import picture
+from tests.analytics import kinds
+
+OPTIONS = {
+    "lag_correlation": {"first": "start", "second": "duration", "window": 1, "max_lag": 2},
+    "red_metrics": {"window": 5, "q": 0.8},
+    "percentiles": {"by": "outcome", "confidence": 0.9},
+}
+SERIES = pl.DataFrame({"time": range(100), "value": [1.0, 2.0, 3.0, 2.0] * 25})
+
+
+def run_with(fault_at, service_time, until=60):
+    sim = Simulation(seed=1)
+    db = Backend(sim, "db", concurrency=8, service_time=exponential(mean=service_time))
+
+    def page():
+        yield 1
+        yield from db.request()
+
+    Workload(sim, "web", poisson(rate=10), page)
+    inject(sim, db, ErrorRate(rate=1), when=Window(start=fault_at, duration=10))
+    return lab.run(sim, until=until)
+
+
+@pytest.fixture(scope="module")
+def runs():
+    return {"late": run_with(41, 0.01), "well": run_with(99, 0.02, 42), "early": run_with(11, 0.04)}
+
+
+@pytest.fixture(scope="module")
+def requests(runs):
+    return {name: run.requests for name, run in runs.items()}
+
+
+@pytest.mark.parametrize("name", [name for name in TAKE_RUNS if name != "trend"])
+def test_each_run_has_the_rows_that_it_has_alone_and_is_named_in_the_plot(runs, requests, name):
+    given = runs if name == "resource_usage" else requests
+    analysis = partial(getattr(analytics, name), **OPTIONS.get(name, {}))
+    found = analysis(given)
+    assert found.columns[0] == "run"
+    for key, rows in given.items():
+        assert_frame_equal(found.filter(run=key).drop("run"), analysis(rows))
+    for result in (found, found.filter(pl.col("run") != "well")):
+        chart = plot(result)
+        drawn = picture(chart).replace(chart.subtitle, "")
+        assert "late" in drawn.replace("translate", "")
+        assert "early" in drawn
+
+
+def test_the_trend_of_several_runs_is_a_frame_whose_caption_names_the_rising_one():
+    found = analytics.trend({"flat": SERIES, "leak": SERIES.with_columns(value=2 * pl.col("time"))})
+    assert found.select("run", "slope_per_second").rows() == [("flat", 0), ("leak", 2)]
+    assert "Run 'leak': value rises by 120 per minute." in about_of(found).caption
+
+
+@pytest.mark.parametrize(
+    ("keys", "column"), [([10, 2], [10, 2]), ([1, 0.5], [1, 0.5]), ([None, 5], ["None", "5"])]
+)
+def test_keys_keep_their_order_and_stay_numbers_if_all_are(keys, column):
+    found = analytics.percentiles(dict.fromkeys(keys, SERIES), "value")
+    assert found["run"].to_list() == column
+    assert list(plot(found).marks[0].y) == list(map(str, found["run"]))
+
+
+def test_frames_of_pandas_give_a_frame_of_pandas(runs):
+    found = analytics.anomalies({name: run.to_pandas("requests") for name, run in runs.items()})
+    assert isinstance(found, pd.DataFrame)
+    assert list(found["run"]) == ["late", "early"]
+    assert "2 unusual periods" in picture(plot(found))
+
+
+def test_the_caption_of_nested_calls_begins_with_the_figures_of_the_requests(runs):
+    run = runs["late"]
+    with pytest.warns(UserWarning, match="nested calls"):
+        found = analytics.percentiles(run, q=0.25)
+    assert_frame_equal(found, analytics.percentiles(run.calls, q=0.25))
+    whole, good = (
+        (len(rows), duration_text(rows["duration"].quantile(0.25, "linear")))
+        for rows in (run.requests, run.requests.filter(outcome="ok"))
+    )
+    expected = "The {} requests took p25 {}; the {} that succeeded took p25 {}."
+    assert about_of(found).caption.startswith(expected.format(*whole, *good))
+    assert about_of(analytics.percentiles(run, by="service")).caption.startswith("Percentiles")
+
+
+def test_nested_calls_give_one_warning_whose_remedy_works(runs):
+    with pytest.warns(UserWarning, match="nested") as caught:
+        found = analytics.percentiles(runs)
+    (warning,) = caught
+    assert warning.filename == __file__
+    assert about_of(found).caption.startswith(f"Run 'late': the {len(runs['late'].requests)} req")
+    remedy = eval(str(warning.message).partition("; give ")[2], {"runs": runs})
+    assert analytics.percentiles(remedy)["min"].min() >= 1
+
+
+def test_warnings_and_errors_name_their_run(requests):
+    with pytest.warns(UserWarning, match="^run 'idle': this recording has no calls"):
+        analytics.percentiles(requests | {"idle": Simulation().recording})
+    with pytest.raises(ValueError, match="the run 'other'"):
+        analytics.percentiles(requests | {"other": SERIES})
+
+
+def test_a_unit_is_stated_only_if_all_runs_have_it(requests):
+    assert about_of(analytics.percentiles(requests)).seconds
+    milliseconds = requests["late"].select(1000 * pl.col("duration"))
+    about = about_of(analytics.percentiles(requests | {"other": milliseconds}))
+    assert (about.is_seconds, about.seconds) == (False, [])
+
+
+def test_runs_that_do_not_fit_into_one_frame_are_refused(runs, requests):
+    dated = SERIES.with_columns(pl.from_epoch("time"))
+    for given, reason in (
+        ({}, "is empty"),
+        ({1: SERIES, "1": SERIES}, "same name"),
+        ({"value": [1, 2]}, "not a frame"),
+        ({"a": SERIES, "b": dated}, "in the same form"),
+        (requests | {"b": SERIES}, "different kinds"),
+        (runs | {"b": kinds.simpy_model()}, "own unit"),
+        (list(runs.values()), "give a dict"),
+    ):
+        with pytest.raises((TypeError, ValueError), match=reason):
+            analytics.tumbling(given, column="value")
+    with pytest.raises(ValueError, match="already has a column 'run'"):
+        analytics.cdf({"a": SERIES.with_columns(run=1)}, "value", by="run")
+    with pytest.raises(TypeError, match=r"give one, such as runs\['late'\]"):
+        analytics.histogram(runs)
+    with pytest.raises(ValueError, match="filter by run"):
+        analytics.best_lag(analytics.lag_correlation(requests, **OPTIONS["lag_correlation"]))
+
+
+def test_unusual_periods_are_drawn_in_the_row_of_their_run(runs):
+    chart = plot(analytics.anomalies(runs))
+    names = chart.panels[-1].y.tick_labels
+    boxes = [each for each in chart.guides if isinstance(each, Box)]
+    drawn = {names[round(box.start.y)]: (round(box.start.x), round(box.end.x)) for box in boxes}
+    assert names == list(runs)
+    assert drawn == {"late": (40, 51), "early": (10, 21)}
+
+
+def test_a_pair_has_one_row_of_correlations_whatever_its_order():
+    rows = SERIES.select("time", a=(pl.col("time") ** 3) % 101).with_columns(b="a")
+    given = {"with": rows, "against": rows.select("time", -pl.col("b"), "a")}
+    (heat,) = plot(analytics.correlations(given, max_lag=0)).marks
+    assert (heat.x, heat.y) == (["with", "against"], ["a with b"])
+    assert heat.labels.tolist() == [["1.00", "-1.00"]]
+
+
+def test_the_runs_of_a_service_are_drawn_next_to_each_other(runs):
+    results = {name: analytics.percentiles(run, by="service") for name, run in runs.items()}
+    medians = plot(results).marks[0]
+    assert list(medians.y[:3]) == ["db late", "db well", "db early"]
+    assert list(medians.x[:3]) == [each["p50"][0] for each in results.values()]
+
+
+def test_the_end_of_a_shorter_run_is_not_drawn_as_an_outage(requests):
+    chart = plot(analytics.red_metrics(requests, window=10))
+    rates = next(mark.y for mark in chart.marks if mark.name == "well")
+    assert pl.Series(rates).min() > 7
+
+
+@pytest.mark.parametrize("kind", ["nested", "agents", "broker", "simpy_model", "traces", "pandas"])
+def test_a_dict_of_runs_is_drawn_with_a_line_for_each(kind):
+    chart = plot(dict.fromkeys([1, 2], kinds.KINDS[kind]()))
+    assert [mark.name for mark in chart.marks if mark.in_legend] == ["1", "2"]
