@@ -5,6 +5,8 @@ from __future__ import annotations
 import html
 import sys
 from bisect import bisect_left
+from collections.abc import Callable
+from functools import partial
 from threading import Lock
 from time import perf_counter  # noqa: TID251  (how long the user waits; it reaches no recording)
 from typing import Any, Final, Protocol, Self
@@ -129,13 +131,28 @@ class Progress:
         self._display.update(Text(lines + below), refresh=True)
 
     def _publish(self, content: str) -> None:
-        bundle = {"text/html": content, "text/plain": ""}
         if self._display is None:
-            self._display = sys.modules["IPython.display"].display(
-                bundle, raw=True, display_id=True
-            )
+            self._display = _new_output(content)
         else:
-            self._display.update(bundle, raw=True)
+            self._display(content)
+
+
+def _new_output(content: str) -> Callable[[str], object]:
+    """Show some HTML in a notebook, and return the function that replaces it."""
+    display = sys.modules["IPython.display"].display
+    if _in_widget():  # it ignores updates of its outputs, so the first bar would stay
+        widget = sys.modules["ipywidgets"].HTML(content)
+        display(widget)
+        return partial(widget.set_trait, "value")
+    handle = display({"text/html": content, "text/plain": ""}, raw=True, display_id=True)
+    return lambda new: handle.update({"text/html": new, "text/plain": ""}, raw=True)
+
+
+def _in_widget() -> bool:
+    """Return whether a widget captures the outputs, as that of `ipywidgets.interact` does."""
+    # ipywidgets has no public list of its widgets. An `Output` has a `msg_id` while it captures.
+    widgets = getattr(sys.modules.get("ipywidgets.widgets.widget"), "_instances", {})
+    return any(getattr(each, "msg_id", "") for each in list(widgets.values()))
 
 
 def in_notebook() -> bool:

@@ -128,7 +128,7 @@ def test_warnings_and_errors_name_their_run(requests):
 
 def test_a_unit_is_stated_only_if_all_runs_have_it(requests):
     assert about_of(analytics.percentiles(requests)).seconds
-    milliseconds = requests["late"].select(1000 * pl.col("duration"))
+    milliseconds = requests["late"].select(pl.col("duration") * 1000)
     about = about_of(analytics.percentiles(requests | {"other": milliseconds}))
     assert (about.is_seconds, about.seconds) == (False, [])
 

@@ -100,7 +100,7 @@ from foundation_lab.output import progress
 from foundation_lab.reporting import views
 
 progress.DELAY = 0
-run = lab.run("first_run", until=2)
+run = lab.run("first_run", until=10)
 
 @ipywidgets.interact(seed=(1, 3))
 def replay(seed=1):
@@ -133,6 +133,7 @@ def test_charts_and_views_work_inside_widgets(address, page, tmp_path):
     assert widget.locator(".js-plotly-plot").count() == 1
     assert widget.get_by_role("cell", name="seed 2").first.is_visible()
     api.expect(widget.locator("progress")).to_have_count(0)
+    assert widget.locator(".widget-html").count() == 1, "a progress bar was shown"
     times = set()
     for key in ("Home", "End"):
         widget.get_by_label("time", exact=True).press(key)
