@@ -26,7 +26,6 @@ NOTEBOOKS = Path(__file__).parents[1] / "notebooks"
 PAGES = NOTEBOOKS / "with_outputs"
 SVG, HTML = "image/svg+xml", "text/html"
 WIDGET = "application/vnd.jupyter.widget-view+json"
-WIDGET_STATE = "application/vnd.jupyter.widget-state+json"
 VARIABLES = {
     "FOUNDATION_LAB_PICTURES": "1",
     # A notebook shows all columns of a frame, but its text has only eight by default.
@@ -56,10 +55,21 @@ def main(names: list[str]) -> None:
         with TemporaryDirectory() as folder:  # for the reports that notebooks write
             shutil.copytree(NOTEBOOKS / "data", Path(folder, "data"))
             place = {"metadata": {"path": folder}}
-            NotebookClient(notebook, timeout=CELL_SECONDS, resources=place).execute()
+            client_for(notebook, timeout=CELL_SECONDS, resources=place).execute()
         write_page(path.stem, notebook)
         print(PAGES / f"{path.stem}.md")
     (PAGES / "README.md").write_text(index(), encoding="utf-8", newline="\n")
+
+
+def client_for(notebook: NotebookNode, **options: object) -> NotebookClient:
+    """Return a client that runs all cells, and leaves the outputs of a widget in its cell.
+
+    By default, nbclient sends such outputs back to the kernel, and can then miss the end of the
+    cell and hang. So cells with sliders have the tag ``skip-execution``, for users of nbconvert.
+    """
+    client = NotebookClient(notebook, skip_cells_with_tag="", **options)
+    client.comm_open_handlers.clear()
+    return client
 
 
 def write_page(name: str, notebook: NotebookNode) -> None:
@@ -78,7 +88,7 @@ def files(name: str, notebook: NotebookNode) -> dict[str, str]:
             parts.append(cell.source)
             continue
         parts.append(_fenced(cell.source, "python"))
-        for kind, content in _outputs(without_widgets(cell.outputs, notebook)):
+        for kind, content in _outputs(cell):
             if kind == SVG:
                 number = len(pictures) + 1
                 pictures[f"{name}/{number}.svg"] = content
@@ -111,28 +121,14 @@ def index() -> str:
     return "\n".join(lines) + "\n"
 
 
-def without_widgets(outputs: list[NotebookNode], notebook: NotebookNode) -> Iterator[NotebookNode]:
-    """Yield the outputs of a cell, and in place of a widget the outputs that it holds."""
-
-    def held_by(model: str) -> Iterator[NotebookNode]:
-        state = notebook.metadata.widgets[WIDGET_STATE]["state"][model]["state"]
-        yield from state.get("outputs", ())
-        for child in state.get("children", ()):
-            yield from held_by(child.removeprefix("IPY_MODEL_"))
-
-    for output in outputs:
-        widget = output.get("data", {}).get(WIDGET)
-        yield from held_by(widget["model_id"]) if widget else [output]
-
-
-def _outputs(outputs: Iterator[NotebookNode]) -> Iterator[tuple[str, str]]:
+def _outputs(cell: NotebookNode) -> Iterator[tuple[str, str]]:
     """Yield the type and the content of each picture and text that a cell shows."""
-    for output in outputs:
+    for output in cell.outputs:
         data = output.get("data", {})
         text = _COLOURS.sub("", output.get("text") or data.get("text/plain", "")).rstrip()
         if SVG in data:
             yield SVG, data[SVG]
-        elif not text or _NO_TEXT.fullmatch(text):
+        elif not text or WIDGET in data or _NO_TEXT.fullmatch(text):
             continue
         elif HTML in data and not _is_better_as_text(data[HTML]):
             yield HTML, data[HTML]

@@ -6,10 +6,9 @@ from pathlib import Path
 
 import nbformat
 import pytest
-from nbclient import NotebookClient
 from nbclient.exceptions import CellTimeoutError, DeadKernelError
 
-from docs.notebook_pages import without_widgets
+from docs.notebook_pages import client_for
 from foundation_lab.reporting.figures.theme import notebook_style
 
 FOLDER = Path(__file__).parents[2] / "notebooks"
@@ -21,7 +20,7 @@ def executed(path: Path) -> nbformat.NotebookNode:
     """Run a notebook in the current folder; retry once if its kernel died or timed out."""
     for attempt in (1, 2):
         notebook = nbformat.read(path, as_version=4)  # type: ignore[no-untyped-call]
-        client = NotebookClient(
+        client = client_for(
             notebook,
             timeout=120,
             startup_timeout=120,
@@ -41,7 +40,7 @@ def displayed(notebook: nbformat.NotebookNode) -> list[dict[str, object]]:
         output["data"]
         for cell in notebook.cells
         if cell.cell_type == "code"
-        for output in without_widgets(cell.outputs, notebook)
+        for output in cell.outputs
         if any(output.get("data", {}).values())  # a finished progress bar leaves an empty output
         and output["data"].get("text/html") != notebook_style()  # the hidden theme of a figure
     ]
