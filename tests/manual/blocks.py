@@ -13,7 +13,7 @@ from tests.cli.running import command_line
 
 ROOT = Path(__file__).parents[2]
 FENCE = re.compile(
-    r"(?:as `(?P<file>[\w./]+)`:\n\n)?^ *```(?P<language>\w*)\n(?P<text>.*?)^ *```$",
+    r"(?:as `(?P<file>[\w./]+\.\w+)`:\n\n)?^ *```(?P<language>\w*)\n(?P<text>.*?)^ *```$",
     re.DOTALL | re.MULTILINE,
 )
 COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n", re.MULTILINE)
