@@ -71,17 +71,21 @@ def median_slope(times: Numbers, values: Numbers, score: float) -> tuple[float, 
     Source: Sen, Journal of the American Statistical Association 63 (1968).
     """
     slopes = _slopes(times, values)
-    slopes.sort()
     count = len(slopes)
     if not count:
         return math.nan, math.nan, math.nan
-    median = float(slopes[(count - 1) // 2 : count // 2 + 1].mean())
     variance = _score_variance(len(values), _tie_sizes(times), _tie_sizes(values))
-    if variance < 0:
-        return median, math.nan, math.nan
-    width = score * math.sqrt(variance)
+    width = score * math.sqrt(max(variance, 0))
     low = max(round((count - width) / 2) - 1, 0)
     high = min(round((count + width) / 2), count - 1)
+
+    # Only the slopes within the interval need to be in order.
+    slopes.partition(high)
+    slopes[: high + 1].partition(low)
+    slopes[low : high + 1].sort()
+    median = float(slopes[(count - 1) // 2 : count // 2 + 1].mean())
+    if variance < 0:
+        return median, math.nan, math.nan
     return median, float(slopes[low]), float(slopes[high])
 
 

@@ -10,6 +10,7 @@ from inspect import signature
 from typing import Any, Final, ParamSpec
 
 import plotly.graph_objects as go
+from plotly.io import templates
 
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.figures.reading import from_plotly
@@ -20,6 +21,9 @@ from foundation_lab.reporting.picture.page import picture
 Arguments = ParamSpec("Arguments")
 
 _INTERACTIVE: Final = "application/vnd.plotly.v1+json"
+
+_NO_TEMPLATE: Final[dict[str, Any]] = {"template": {}}
+"""Without this, plotly loads its default template, only for it to be replaced."""
 
 
 class Figure(go.Figure):  # type: ignore[misc]
@@ -75,14 +79,23 @@ def chart_of(figure: Figure) -> Chart:
 def figure_of(chart: Chart) -> Figure:
     """Return a chart as a figure, whose panels can be selected with ``row``."""
     traces, layout = to_plotly(chart)
-    figure = Figure(layout={"template": {}})  # plotly would load its own, only to be replaced
+    figure = Figure(layout=_NO_TEMPLATE)
     figure.set_subplots(rows=len(chart.panels), cols=1)
     figure.add_traces(traces)
     grid = figure.layout.to_plotly_json()
     axes = {name: axis | layout.get(name, {}) for name, axis in grid.items() if "axis" in name}
-    figure.layout = layout | axes  # `update_layout` gives the same, but takes twice as long
+    # `update_layout` gives the same, but takes twice as long.
+    figure.layout = layout | axes | _NO_TEMPLATE
+    _set_template(figure, layout["template"])
     figure._chart = chart
     return figure
+
+
+def _set_template(figure: Figure, name: str) -> None:
+    """Set a template of plotly unchecked, as it sets its default; a check imports all traces."""
+    figure.layout._validate = False
+    figure.layout.template = templates[name]
+    figure.layout._validate = True
 
 
 def as_figure(draw: Callable[Arguments, Chart]) -> Callable[Arguments, Figure]:

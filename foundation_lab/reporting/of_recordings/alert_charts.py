@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from contextlib import suppress
 from itertools import cycle
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import polars as pl
 
-from foundation_lab.alerting import Assessment
 from foundation_lab.analytics.frames import Timed, require_result
 from foundation_lab.formatting import number_text, share_text, unit_of
 from foundation_lab.recording.dataframes import is_frame, to_polars
@@ -34,6 +33,9 @@ from foundation_lab.reporting.palette import (
     FAULT_COLOUR,
     SERIES_COLOURS,
 )
+
+if TYPE_CHECKING:
+    from foundation_lab.alerting import Assessment
 
 MOST_ALERTS = 2_000
 """The largest number of alerts in a chart; the longest ones are drawn."""
@@ -61,7 +63,7 @@ def assessment(found: Assessment) -> Chart:
     Args:
         found: The result of `foundation_lab.alerting.assess`.
     """
-    require_result("found", found, Assessment, "alerting.assess")
+    _require_assessment(found)
     title = "Alerts and incidents"
     alerts = found.alerts
     incidents = found.incidents.unique(["incident", "start", "end"], maintain_order=True)
@@ -128,7 +130,7 @@ def alert_settings(found: Assessment) -> Chart:
     Args:
         found: The result of `foundation_lab.alerting.assess`, such as for the sets of `vary`.
     """
-    require_result("found", found, Assessment, "alerting.assess")
+    _require_assessment(found)
     title = "Time to detect and false alarms"
     rows = found.by_rule.drop_nulls("time_to_detect")
     if rows.is_empty():
@@ -245,3 +247,9 @@ def _budget(argument: str, given: object) -> pl.DataFrame:
     if len(rows) and not {"left", "failed"} <= set(rows.columns):
         raise TypeError(f"{argument} lacks the column 'left' or 'failed'; {remedy}")
     return rows
+
+
+def _require_assessment(found: object) -> None:
+    from foundation_lab.alerting import Assessment  # noqa: PLC0415  (slow to load)
+
+    require_result("found", found, Assessment, "alerting.assess")
