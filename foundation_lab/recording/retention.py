@@ -71,7 +71,7 @@ class Snapshots:
         from foundation_lab.recording.recording import Recording  # noqa: PLC0415
 
         taken = self._aggregates
-        if taken is None or self._is_outdated(taken, facts):
+        if taken is None or self._is_outdated(taken, facts.for_aggregates()):
             if isinstance(self._recorder, Aggregator):
                 self._recorder.flush()
                 taken = Aggregates.counted(self._recorder.tally, facts)

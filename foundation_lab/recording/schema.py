@@ -216,6 +216,12 @@ class Facts(msgspec.Struct, frozen=True):
         """The `notes` on imported files that do not say which calls failed."""
         return tuple(note for note in self.notes if NO_STATUSES in note)
 
+    def for_aggregates(self) -> Facts:
+        """Return the facts without those on single requests, which grow with the run."""
+        replace = msgspec.structs.replace
+        resources = tuple(replace(each, spans=b"", capacities=b"") for each in self.resources)
+        return replace(self, resources=resources, requesters=b"")
+
     @property
     def events_revision(self) -> int:
         """The `REVISION` of the events, also of recordings that do not state it."""

@@ -161,7 +161,7 @@ OF_EVENTS = {
     "metric": (None,),
     **dict.fromkeys(("messages", "model_usage", "worker_pools"), ()),
     **dict.fromkeys(("breakers", "coordination", "event_rates", "hit_ratio", "incidents"), ()),
-    **dict.fromkeys(("pools", "queue_depth", "replicas"), ()),
+    **dict.fromkeys(("pools", "queue_depth", "replicas", "utilisation"), ()),
 }
 """The functions that need a recording's events, with their further arguments."""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from numbers import Real
 from typing import Any, Final
@@ -15,6 +15,7 @@ from foundation_lab._guesses import explains_keywords
 from foundation_lab.analytics.arguments import positive_seconds, require_columns
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, as_polars
+from foundation_lab.analytics.runs import Runs, for_each_run
 from foundation_lab.analytics.usage.bottleneck import Bottleneck
 from foundation_lab.analytics.usage.figures import COUNTS, TIMES, Figures, figures_of, in_windows
 from foundation_lab.analytics.usage.history import Array, Resource, ratio
@@ -55,7 +56,7 @@ _OF_SERVICES: Final = (
 
 @explains_keywords
 def resource_usage(
-    recording: Rows[Frame],
+    recording: Rows[Frame] | Runs[Frame],
     *,
     by: str | Sequence[str] = (),
     start: Moment | None = None,
@@ -77,6 +78,7 @@ def resource_usage(
 
     Args:
         recording: The recording of a run; or its frame ``simpy.resource``, of polars or pandas.
+            A dict of runs adds the column `run`.
         by: ``owner``, ``priority`` or both, for a row for each kind of process or for each priority
             with which requests were first made. The utilisations of a resource's rows add up to its
             whole utilisation. Stores and containers have no level by group, and services no rows.
@@ -136,7 +138,10 @@ def resource_usage(
         >>> usage.select("utilisation", "mean_wait", "still_waiting").row(0)
         (1.0, 0.0, 2)
     """
+    if isinstance(recording, Mapping):
+        return for_each_run(resource_usage, recording, by=by, start=start, end=end, window=window)
     groups = _groups(by)
+    back: Callable[[pl.DataFrame], Frame]
     changes, back = _changes(recording, groups)
     if not has_first_states(changes):
         raise ValueError(
@@ -303,9 +308,7 @@ def _in_period(
     return replace(usage, first=float(first), last=float(last))
 
 
-def _changes(
-    source: Rows[Frame], groups: list[str]
-) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Frame]]:
+def _changes(source: Any, groups: list[str]) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Any]]:
     columns = [*COLUMNS, *groups]
     if isinstance(source, Recording):
         source = whole_run(source)

@@ -68,9 +68,18 @@ class Spans(NamedTuple):
     @classmethod
     def of(cls, resource: Array, phase: Any, start: Array, end: Array, **others: Any) -> Spans:
         """Return spans; `phase` and the other columns may be one value for all."""
-        columns = {"resource": resource, "phase": np.asarray(phase, np.int8), "start": start}
+        columns: dict[str, Any] = {
+            "resource": resource,
+            "phase": np.asarray(phase, np.int8),
+            "start": start,
+        }
         columns |= {"end": end, "length": end - start, "asked": start}
-        usual = {"event": NO_EVENT, "request": np.int32(0), "is_put": False, "is_preempted": False}
+        usual: dict[str, Any] = {
+            "event": NO_EVENT,
+            "request": np.int32(0),
+            "is_put": False,
+            "is_preempted": False,
+        }
         return cls(
             **{
                 name: values if np.ndim(values) else np.full(len(resource), values)

@@ -99,7 +99,7 @@ class Aggregates:
         events = summaries.summarise(tally)
         return cls(
             events,
-            recording.facts,
+            recording.facts.for_aggregates(),
             recording.versions,
             summaries.successful_of(tally),
             summaries.times_of(tally),

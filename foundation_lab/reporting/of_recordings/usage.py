@@ -48,7 +48,7 @@ def utilisation(
     figures = usage.figures
     used = np.flatnonzero((figures["requests"] > 0) | (figures["mean_level"] > 0))
     if not len(used) or usage.last <= usage.first:
-        return empty_chart(TITLE, "No service with slots and no SimPy resource was used.")
+        return empty_chart(TITLE, "No service or resource with slots was used in this recording.")
     timeline, in_model_time = (
         Timeline(recording, wall_clock=wall_clock),
         is_simpy_model(recording.counts),

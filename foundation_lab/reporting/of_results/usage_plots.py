@@ -73,7 +73,7 @@ def resource_usage(usage: pl.DataFrame, about: About) -> Chart:
     if usage["utilisation"].count():
         in_use = {"utilisation": (100 * pl.col("utilisation"), BLUE)}
         panels.insert(0, (Axis("utilisation (%)", range=_WHOLE), in_use))
-    keys = [name for name in ("resource", "owner", "priority") if name in usage.columns]
+    keys = [name for name in ("run", "resource", "owner", "priority") if name in usage.columns]
     return _bars("Utilisation and waits", usage, keys, panels, "group")
 
 

@@ -176,6 +176,7 @@ class Watch:
             if withdrawn and self._returns(request, action):
                 return
             number, process = next(numbers), request.proc
+            owner: str | None
             if process in living:
                 owner, requester, _ = living[process]
                 if len(process.callbacks) > 1:  # beside the recorder's

@@ -124,6 +124,16 @@ def test_tables_of_the_summary_have_the_same_figures(kind, most_events, monkeypa
     assert own.utilisation == usage.utilisation == 10 / 16
 
 
+def test_several_runs_are_drawn_side_by_side():
+    runs = {slots: run(served("backend", slots, THREE), 20) for slots in (1, 2)}
+    usage = analytics.resource_usage(runs)
+    assert usage["run", "utilisation"].rows() == [(1, 0.6), (2, 0.3)]
+    bars = lab.plot(usage).data[0]
+    assert (list(bars.x), len(set(bars.y))) == ([60, 30], 2)
+    lines = lab.plot(analytics.resource_usage(runs, window=20)).data
+    assert [list(line.y) for line in lines[:2]] == [[60], [30]]
+
+
 def test_report_has_the_table_and_the_bottleneck():
     page = render(run(served("backend", 1, THREE), 20))
     assert "Utilisation and queues" in page
