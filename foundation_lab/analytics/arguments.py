@@ -26,7 +26,7 @@ _TABLES: Final = {
     "right": "rows of a recording's calls or events",
     "messages": "a recording with agents, or rows of analytics.messages(recording)",
     "pools": "the result of worker_pools",
-    "recording": "the recording of a SimPy model, or its frame 'simpy.resource'",
+    "recording": "the recording of a run, or its frame 'simpy.resource'",
     "struck": "a recording, or its frame 'fault.struck'",
 }
 """The arguments that are tables with fixed columns, and where such a table comes from."""

@@ -84,7 +84,7 @@ def refusal(kind, name):
         **dict.fromkeys(["known_messages", "messages", "model_usage"], "give the recording itself"),
         "worker_pools": "give the recording itself",
         "agent_activity": "give a recording with agents",
-        "resource_usage": "give the recording of a SimPy model",
+        "resource_usage": "give the recording of a run",
     }
     without_calls = dict.fromkeys(CHOOSING | OF_VALUES | NEED_CALLS, ELSEWHERE.get(kind))
     if name == "critical_path" and kind in WITHOUT_TREES:

@@ -317,8 +317,6 @@ def _changes(source: Any, groups: list[str]) -> tuple[pl.DataFrame, Callable[[pl
     elif isinstance(source, Sequence) and source and isinstance(source[0], Recording):
         raise TypeError("these are the recordings of all environments; give one, such as runs[0]")
     frame, back = as_polars(source)
-    if "outcome" in frame.columns:
-        raise ValueError("calls do not state capacities or queues; give the recording itself")
     require_columns(frame, "recording", columns)
     texts = pl.col("resource", "change", "action").cast(pl.String)
     lengths = [in_seconds(each) for each in frame if each.dtype == pl.Duration]
