@@ -141,19 +141,24 @@ def lines_of(step, *arguments):
 
 
 def queries_of(step, *arguments):
-    """Return how many queries a step starts; most methods of a frame are one."""
-    queries, collect = 0, pl.LazyFrame.collect
+    """Return how many queries a step starts; most methods of frames and series start one."""
+    queries, lazy = 0, pl.DataFrame.lazy
 
-    def counted(*arguments, **options):
+    def counted(frame):
         nonlocal queries
         queries += 1
-        return collect(*arguments, **options)
+        return lazy(frame)
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(pl.LazyFrame, "collect", counted)
+        patch.setattr(pl.DataFrame, "lazy", counted)
         step(*arguments)
     assert queries
     return queries
+
+
+def test_a_filter_counts_as_a_query():
+    rows = pl.DataFrame({"number": range(5)})
+    assert queries_of(lambda: [rows.filter(number=each) for each in range(5)]) == 5
 
 
 def fleet(count):
