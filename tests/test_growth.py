@@ -187,6 +187,14 @@ def fleet(count):
     return lab.run(sim, until=20)
 
 
+def replicas(count):
+    """Return a run in which each replica has enough calls to be searched for unusual periods."""
+    sim = Simulation(seed=1)
+    hosts = [Backend(sim, f"db{number}", service_time=exponential(0.01)) for number in range(count)]
+    Workload(sim, "users", poisson(100), LoadBalancer(sim, "front", hosts).request)
+    return lab.run(sim, until=70)
+
+
 def team(count, behaviour=None):
     sim = Simulation(seed=1)
     agents = AgentRegistry(sim, network=Network(sim, latency=0.01))
@@ -208,7 +216,7 @@ def cell(recording):
 
 @pytest.mark.parametrize(
     ("step", "model"),
-    [(cell, fleet), (render, fleet), (lab.investigate, fleet), (cell, voters), (render, voters)],
+    [(cell, fleet), (render, fleet), (lab.investigate, replicas), (cell, voters), (render, voters)],
 )
 def test_no_query_runs_for_each_service_or_agent(step, model):
     few, many = (queries_of(step, model(count)) for count in (50, 200))

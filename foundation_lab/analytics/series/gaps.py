@@ -87,7 +87,8 @@ def find_gaps(first: Numbers, last: Numbers, counts: Numbers, factor: float) -> 
     runs = np.flatnonzero(np.diff(is_long, prepend=False, append=False)).reshape(-1, 2)
     runs = runs[np.minimum(runs[:, 0], len(gaps) - runs[:, 1]) >= _FEWEST_BESIDE]
     # Most runs already fail against the gaps before them, which is quick to see.
-    longest_before = pl.Series(gaps).rolling_max(_NEARBY, min_samples=1).to_numpy()[runs[:, 0] - 1]
+    before = np.column_stack([(runs[:, 0] - _NEARBY).clip(0), runs[:, 0]])
+    longest_before = np.maximum.reduceat(gaps, before.ravel())[::2]
     lengths = ends[runs[:, 1] - 1] - starts[runs[:, 0]]
     for place, stop in runs[lengths >= factor * longest_before].tolist():
         # A burst right after a freeze is no stray call, even if a pause follows it by chance.

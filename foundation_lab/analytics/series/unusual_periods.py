@@ -81,7 +81,7 @@ _COLUMNS: Final[dict[str, Any]] = {
 _MAIN_COLUMNS: Final = (*list(_COLUMNS)[:9], "correlation_id")
 """The columns that a notebook shows."""
 
-_ROW, _END = "__row", "__end"
+_ROW, _END, _FAILED, _SLOWNESS = "__row", "__end", "__failed", "__slowness"
 
 IS_OK: Final = pl.col("outcome").cast(pl.String).eq_missing("ok")
 """Whether a call has succeeded."""
@@ -123,20 +123,12 @@ def find_unusual_periods(frame: Rows[Frame], by: str | Sequence[str], time: str)
     title = "Unusual periods" if kind is None else f"Unusual periods of {plural}"
     timed = timed.of_rows(calls).used_by("anomalies", title, groups, keeps_series=True)
 
-    parts = by_start.partition_by(groups, maintain_order=True) if groups else [by_start]
-    judged = [part for part in parts if len(part) >= FEWEST_VALUES]
-    rows, drifts = [], []
-    for part in judged:
-        key = part.select(groups).row(0) if groups else ()
-        periods, drift = _find_periods(part)
-        rows += [(*key, *row) for row in _describe_periods(part, periods)]
-        drifts.append(drift)
-    schema = {name: calls.schema[name] for name in groups} | _COLUMNS | {_ROW: pl.UInt32}
-    found = pl.DataFrame(rows, schema=schema, orient="row").sort("time", maintain_order=True)
+    found, drifts, too_small = _periods_by_group(by_start, groups)
+    found = found.sort("time", maintain_order=True)
 
-    notes = _list_periods(found, timed) if judged else []
-    if len(judged) < len(parts) or not parts:
-        subject = count_text(len(parts) - len(judged), "group") if groups else "these rows"
+    notes = _list_periods(found, timed) if drifts else []
+    if too_small or not drifts:
+        subject = count_text(too_small, "group") if groups else "these rows"
         notes.append(
             f"{subject} cannot be judged: it takes {FEWEST_VALUES} {plural} to see the usual"
         )
@@ -159,14 +151,12 @@ def find_unusual_periods(frame: Rows[Frame], by: str | Sequence[str], time: str)
     return result
 
 
-def periods_of_calls(calls: pl.DataFrame) -> pl.DataFrame:
-    """Return the same periods for one group of a recording's calls, without further columns."""
-    by_start = _order_by_start(
-        _drop_nested(calls, ()).with_row_index(_ROW), "time", has_dates=False
-    )
-    periods, _ = _find_periods(by_start)
-    rows = _describe_periods(by_start, periods)
-    return pl.DataFrame(rows, schema=_COLUMNS | {_ROW: pl.UInt32}, orient="row").drop(_ROW)
+def periods_of_calls(calls: pl.DataFrame, groups: Sequence[str] = ()) -> pl.DataFrame:
+    """Return the same periods for a recording's calls, as if each group were given alone."""
+    outermost = _drop_nested(calls, groups).with_row_index(_ROW)
+    by_start = _order_by_start(outermost, "time", groups, has_dates=False)
+    found, _, _ = _periods_by_group(by_start, groups)
+    return found.drop(_ROW)
 
 
 # -- private ---------------------------------------------------------------------------------------
@@ -177,14 +167,14 @@ def _warn_of_other_periods(recording: Recording, groups: Sequence[str]) -> None:
     if not imported_calls(recording):
         return
     messages = work_named(recording, MESSAGES.name).ended
-    if any(len(periods_of_calls(own)) for own in messages.partition_by("service")):
+    if len(periods_of_calls(messages, ["service"])):
         warn(
             "the calls have no unusual period, but the messages of a consumer do; give "
             f"recording.work({MESSAGES.name!r}) with by='service'"
         )
     elif not groups and recording.calls["parent"].count():
-        parts = unmixed(recording, "service", with_peers=True).partition_by("service")
-        if names := sorted(str(own["service"][0]) for own in parts if len(periods_of_calls(own))):
+        found = periods_of_calls(unmixed(recording, "service", with_peers=True), ["service"])
+        if names := sorted(map(str, set(found["service"]))):
             warn(
                 f"the requests as a whole have no unusual period, but the calls of "
                 f"{', '.join(names)} do; give by='service'"
@@ -200,7 +190,9 @@ def _drop_nested(calls: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:
     return calls.join(enclosing, on=keys, how="anti", nulls_equal=True, maintain_order="left")
 
 
-def _order_by_start(calls: pl.DataFrame, time: str, *, has_dates: bool) -> pl.DataFrame:
+def _order_by_start(
+    calls: pl.DataFrame, time: str, groups: Sequence[str] = (), *, has_dates: bool
+) -> pl.DataFrame:
     """Return the calls in the order in which they began, with that moment as their `time`.
 
     After a freeze, all waiting calls end together, so their ends would not show when it began.
@@ -217,21 +209,49 @@ def _order_by_start(calls: pl.DataFrame, time: str, *, has_dates: bool) -> pl.Da
     else:
         start = end - duration
     # A log begins with an end. Of the calls that began earlier, it has only the slow ones.
-    place = pl.when(pl.col("time") >= pl.min(_END)).then("time").otherwise(_END)
+    place = pl.when(pl.col("time") >= _within(groups, pl.min(_END))).then("time").otherwise(_END)
     return calls.with_columns(end.alias(_END), time=start).sort(place, maintain_order=True)
+
+
+def _within(groups: Sequence[str], figure: pl.Expr) -> pl.Expr:
+    return figure.over(groups) if groups else figure
+
+
+def _periods_by_group(
+    calls: pl.DataFrame, groups: Sequence[str]
+) -> tuple[pl.DataFrame, list[float], int]:
+    """Return the periods, the drift of each group that was judged, and the number of the others.
+
+    The columns are prepared for all groups at once, so a group without a period needs no query.
+    """
+    is_measured = IS_OK & pl.col("duration").cast(pl.Float64).is_finite().fill_null(value=False)
+    measured = calls.select(is_measured).to_series()
+    slowness = np.full(len(calls), np.nan)
+    slowness[measured.to_numpy()] = _relate_to_routes(calls.filter(measured), groups)
+    calls = calls.with_columns(
+        (~IS_OK).cast(pl.Float64).alias(_FAILED), pl.Series(_SLOWNESS, slowness)
+    )
+    parts = calls.partition_by(groups, maintain_order=True) if groups else [calls]
+    judged = [part for part in parts if len(part) >= FEWEST_VALUES]
+    rows, drifts = [], []
+    for part in judged:
+        key = [part.item(0, name) for name in groups]
+        periods, drift = _find_periods(part)
+        rows += [(*key, *row) for row in _describe_periods(part, periods)]
+        drifts.append(drift)
+    schema = {name: calls.schema[name] for name in groups} | _COLUMNS | {_ROW: pl.UInt32}
+    return pl.DataFrame(rows, schema=schema, orient="row"), drifts, len(parts) - len(judged)
 
 
 def _find_periods(calls: pl.DataFrame) -> tuple[list[_Period], float]:
     """Return the periods of one group, and the logarithm of the steady change of its durations."""
-    is_ok = calls.select(IS_OK).to_series()
-    failures = (~is_ok).cast(pl.Float64).to_numpy()
+    failures, slowness = calls[_FAILED].to_numpy(), calls[_SLOWNESS].to_numpy()
     periods = [
         _Period(np.arange(begin, end), score, frozenset({"failing"}))
         for begin, end, score in find_excursions(failures, _OF_FAILURES)
     ]
-    is_measured = is_ok & calls["duration"].cast(pl.Float64).is_finite().fill_null(value=False)
-    numbers = np.flatnonzero(is_measured.to_numpy())
-    slowness = _relate_to_routes(calls.filter(is_measured))
+    numbers = np.flatnonzero(~np.isnan(slowness))
+    slowness = slowness[numbers]
     drift = fit_drift(slowness)
     change = float(np.ptp(drift)) if len(drift) else 0.0
     if change >= _OF_DURATIONS.huge_rise:  # an overload, which is not usual
@@ -250,8 +270,6 @@ def _find_freezes(calls: pl.DataFrame) -> Iterator[_Period]:
 
     If a system with few users freezes, each user has only one slow call.
     """
-    if len(calls) < FEWEST_VALUES:
-        return
     starts = calls["time"].sort().to_numpy()
     for gap in find_gaps(starts, starts, np.ones(len(starts)), _FREEZE_FACTOR):
         slowness = _relate_to_routes(calls)
@@ -288,16 +306,18 @@ def _find_releases(calls: pl.DataFrame, numbers: Numbers, slowness: Numbers) -> 
             yield period
 
 
-def _relate_to_routes(calls: pl.DataFrame) -> np.ndarray:
-    """Return the logarithm of each duration, less the median of its route.
+def _relate_to_routes(calls: pl.DataFrame, groups: Sequence[str] = ()) -> np.ndarray:
+    """Return the logarithm of each duration, less the median of its route in its group.
 
     So a time with more calls of a slow route is no slow period. Rare routes share one median.
     """
     logarithm = pl.col("duration").cast(pl.Float64).clip(lower_bound=_SHORTEST).log()
-    usual = logarithm.median()
-    if route := [name for name in _ROUTE if name in calls.columns]:
-        is_frequent = pl.len().over(route) >= FEWEST_VALUES
-        usual = pl.when(is_frequent).then(usual.over(route)).otherwise(usual)
+    usual = _within(groups, logarithm.median())
+    if route := [name for name in _ROUTE if name in calls.columns and name not in groups]:
+        is_frequent = pl.len().over([*groups, *route]) >= FEWEST_VALUES
+        usual = (
+            pl.when(is_frequent).then(logarithm.median().over([*groups, *route])).otherwise(usual)
+        )
     return calls.select(logarithm - usual).to_series().to_numpy()
 
 

@@ -366,7 +366,10 @@ def _of_filters(
     if not filters.offered:
         return []
     sequences = requests["sequence"]
-    places = np.array([sequences.index_of(each.request["sequence"]) for each in listed])
+    wanted = [each.request["sequence"] for each in listed]
+    rows = sequences.is_in(wanted).arg_true()
+    row_of = dict(zip(sequences[rows], rows, strict=True))
+    places = np.array([row_of[sequence] for sequence in wanted])
     found = []
     for each in filters.offered:
         total, failed = counts.totals(each.chosen)

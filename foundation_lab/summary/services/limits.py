@@ -202,8 +202,9 @@ class Resource(ServiceSummary, frozen=True):
 def _by_service(frame: pl.DataFrame, names: list[str]) -> Iterator[tuple[str, pl.DataFrame]]:
     """Yield the rows of each service, in order of `sequence`."""
     rows = frame.sort("sequence")
-    parts, empty = rows.partition_by("service_id", as_dict=True), rows.clear()
-    return ((name, parts.get((name,), empty)) for name in names)
+    parts = {part["service_id"][0]: part for part in rows.partition_by("service_id")}
+    empty = rows.clear()
+    return ((name, parts.get(name, empty)) for name in names)
 
 
 class Pool(ServiceSummary, frozen=True):

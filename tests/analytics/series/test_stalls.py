@@ -55,3 +55,16 @@ def test_slow_and_failing_calls_in_a_row_are_one_period():
 
     assert findings(250) == [("slow and failing", 100)]
     assert findings(251) == [("slow", 50), ("failing", 50)]
+
+
+def test_each_group_has_the_periods_that_it_has_alone():
+    random, parts = np.random.default_rng(1), []
+    for number, usual in enumerate([0.01, 5.0, 0.3]):
+        durations = random.lognormal(np.log(usual), 0.3, 300)
+        durations[50 * number : 50 * number + 40] *= 20
+        own = calls(1000 * number + np.arange(300), durations, range(200, 220))
+        routes = pl.Series(["rare"] * 20 + ["usual"] * 280).shuffle(seed=number)
+        parts.append(own.with_columns(host=number, operation=routes))
+    together = periods_of_calls(pl.concat(parts), ["host"])
+    assert len(together) >= 6
+    assert together.drop("host").equals(pl.concat(map(periods_of_calls, parts)))

@@ -14,7 +14,6 @@ import polars as pl
 
 from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.episodes import Episode
-from foundation_lab.analytics.series.excursions import FEWEST_VALUES
 from foundation_lab.analytics.series.unusual_periods import periods_of_calls
 from foundation_lab.recording.calls import incoming_among
 
@@ -25,14 +24,20 @@ def find_anomalies(requests: pl.DataFrame, calls: pl.DataFrame) -> list[Episode]
     The largest rise within the system comes first, since its callers show it in a weaker form.
     """
     inner = incoming_among(calls).join(requests, on="sequence", how="anti", maintain_order="left")
-    judged = inner.drop_nulls("service").filter(pl.len().over("service") >= FEWEST_VALUES)
-    parts = judged.partition_by("service", maintain_order=True)
-    within = [each for own in parts for each in _as_episodes(own, own["service"][0])]
-    return [*_as_episodes(requests, None), *sorted(within, key=lambda each: -each.rise)]
+    found = periods_of_calls(inner.drop_nulls("service"), ["service"])
+    affected = inner.filter(pl.col("service").is_in(found["service"].implode()))
+    within: list[Episode] = []
+    for own in affected.partition_by("service", maintain_order=True):
+        service = own["service"][0]
+        within += _as_episodes(found.filter(service=service), own, service)
+    of_requests = _as_episodes(periods_of_calls(requests), requests, None)
+    return [*of_requests, *sorted(within, key=lambda each: -each.rise)]
 
 
-def _as_episodes(calls: pl.DataFrame, service: str | None) -> Iterator[Episode]:
-    for row in periods_of_calls(calls).iter_rows(named=True):
+def _as_episodes(
+    periods: pl.DataFrame, calls: pl.DataFrame, service: str | None
+) -> Iterator[Episode]:
+    for row in periods.iter_rows(named=True):
         if "failing" in row["finding"]:
             signal = signals.FAILURES if service is None else signals.OWN_FAILURES
             level, usual, rise = row["error_ratio"], row["usual_error_ratio"], signal.floor
