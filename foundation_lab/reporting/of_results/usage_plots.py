@@ -74,7 +74,13 @@ def resource_usage(usage: pl.DataFrame, about: About) -> Chart:
         in_use = {"utilisation": (100 * pl.col("utilisation"), BLUE)}
         panels.insert(0, (Axis("utilisation (%)", range=_WHOLE), in_use))
     keys = [name for name in ("run", "resource", "owner", "priority") if name in usage.columns]
-    return _bars("Utilisation and waits", usage, keys, panels, "group")
+    chart = _bars("Utilisation and waits", usage, keys, panels, "group")
+    shown = usage.head(MOST_ROWS)
+    without = shown["resource"].filter(shown["utilisation"].is_null()).unique(maintain_order=True)
+    if without.is_empty() or not usage["utilisation"].count():
+        return chart
+    note = f"no utilisation is known for {', '.join(without)}"  # it would look like 0 %
+    return replace(chart, notes=(*chart.notes, note))
 
 
 def _usage_over_time(usage: pl.DataFrame, *, is_seconds: bool) -> Chart:

@@ -134,6 +134,11 @@ def test_several_runs_are_drawn_side_by_side():
     assert [list(line.y) for line in lines[:2]] == [[60], [30]]
 
 
+def test_plot_names_the_resources_without_a_utilisation():
+    usage = analytics.resource_usage(run(served("cores", 1, THREE), 20))
+    assert "no utilisation is known for it" in lab.plot(usage).svg()
+
+
 def test_report_has_the_table_and_the_bottleneck():
     page = render(run(served("backend", 1, THREE), 20))
     assert "Utilisation and queues" in page
