@@ -358,8 +358,13 @@ def converts_arguments(function: Callable[P, T]) -> Callable[P, T]:
     defaults |= function.__kwdefaults__ or {}
     exempt = getattr(function, "exempt_arguments", ())
 
+    numeric = {
+        name for name, text in annotations.items() if not _WITHOUT_NUMBERS.fullmatch(str(text))
+    }
+    unconverted = next((at for at, name in enumerate(positional) if name in numeric), math.inf)
+
     def convert(name: str, value: Any) -> Any:
-        if name not in annotations:
+        if name not in numeric:
             return value
         if type(value) not in _PLAIN:
             value = _converted(name, _parsed(annotations[name]), value)
@@ -371,8 +376,11 @@ def converts_arguments(function: Callable[P, T]) -> Callable[P, T]:
     def converting(*args: Any, **arguments: Any) -> T:
         call: Callable[..., T] = function
         for name, value in arguments.items():
-            arguments[name] = convert(name, value)
+            if name in numeric:
+                arguments[name] = convert(name, value)
         try:
+            if len(args) <= unconverted:
+                return call(*args, **arguments)
             return call(*map(convert, positional, args), *args[len(positional) :], **arguments)
         except TypeError:
             refuse_unknown_keywords(function, arguments)
@@ -394,6 +402,11 @@ _DURATIONS: Final = {"Duration", "PositiveDuration", "ResetTimeout"}
 """Names of unions that have a length of time among their alternatives."""
 _SEQUENCES: Final = {"Sequence", "NonEmpty"}
 _OF_THE_USER: Final = {"Any", "object"}
+_WITHOUT_NUMBERS: Final = re.compile(
+    r"(str|object|Any|Iterable\[str]|tuple\[str, \.\.\.]|Callable\[[^|]*]"
+    r"|CoordinationProtocol|Network|Participant|Simulation)( \| None)?"
+)
+"""Annotations that need no conversion, of arguments that every agent or session has."""
 
 _Union: TypeAlias = "dict[str, tuple[_Union, ...]]"
 """An annotation: the names of its alternatives, each with what stands in its brackets."""

@@ -7,17 +7,25 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, ClassVar
 
-import msgspec
+from simpy.events import PENDING
 
-from foundation_lab.agents.life_cycle import ALIVE, HELD, WORKING, AgentState, check_transition
+from foundation_lab.agents.alarm import Alarm
+from foundation_lab.agents.life_cycle import (
+    ALIVE,
+    HELD,
+    REACHABLE,
+    WORKING,
+    AgentState,
+    check_transition,
+)
 from foundation_lab.agents.network.faults import OF_AGENTS
 from foundation_lab.agents.network.participant import Participant
 from foundation_lab.agents.network.requests import Request
-from foundation_lab.distributions.distribution import as_distribution
-from foundation_lab.quantities import PositiveSeconds, Seconds, converts_arguments, seconds
+from foundation_lab.distributions.distribution import Constant, as_distribution
+from foundation_lab.quantities import PositiveSeconds, Seconds, converts_arguments
 from foundation_lab.services.service import Health
 from foundation_lab.simulation.arguments import a_function
-from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.invocation import error_name, waiting_for
 from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.simulation.termination import end_work, terminate
 from foundation_lab.telemetry import events
@@ -42,6 +50,9 @@ if TYPE_CHECKING:
 
 HISTORY = 64
 """The number of state changes kept in `Agent.history`."""
+
+# Python 3.11 is slow to look up the members of an enumeration, and each message needs these.
+_IDLE, _BUSY, _STOPPING = AgentState.IDLE, AgentState.BUSY, AgentState.STOPPING
 
 
 class Agent(Participant):
@@ -89,6 +100,8 @@ class Agent(Participant):
         health: The result of the last health check; may also be set by a model.
         history: The last state changes as ``(from, to)``, the oldest first.
     """
+
+    __slots__ = ("_mailbox", "_wake", "agent_id", "node", "state")
 
     Registered = events.agent.Registered
     Unregistered = events.agent.Unregistered
@@ -175,7 +188,7 @@ class Agent(Participant):
             ServiceDown: The agent is not running.
             ValueError: The agent has no network.
         """
-        if not self.alive or self.network is None:  # the network refuses ended incarnations
+        if self.state not in ALIVE or self.network is None:  # the network checks the incarnation
             self._require_running()
         return self.network.send(  # type: ignore[no-any-return]
             self.agent_id, to, type, body, session_id=session_id, session=session
@@ -245,33 +258,15 @@ class Agent(Participant):
         """
         self._refuse_if_down("sets no timer")
         a_function("call", call)
-        life, running = self._life, self.sim.telemetry.running
-        context, cause = running.context, running.cause
-
-        def fire() -> None:
-            life.timers.pop(timer, None)
-            if self.state in HELD:
-                self._held.append(start)
-            else:
-                start()
-
-        def start() -> None:
-            process = self.sim.process(self._attempt(call), name=self.agent_id, daemon=True)
-            process.context = msgspec.structs.replace(
-                context, node=self.node or context.node, owner=life
-            )
-            process.cause = cause
-
-        timer = self.sim.call_in(seconds(delay, "delay"), fire)
-        life.keep(timer)
-        return timer
+        return Alarm(self, self.sim._time_in(delay), call, self.sim.telemetry.running)
 
     def think(self) -> Generator[Any, Any, None]:
         """Wait for the think time, and longer while the agent is paused (``yield from``)."""
-        seconds = self.think_time.sample(self._stream("think_time")) * self.impairments.slowdown
+        seconds = self._draw(self.think_time, "think_time") * self.impairments.slowdown
         if seconds > 0:
             yield seconds
-        yield from self._until_resumed()
+        if self.state in HELD:
+            yield from self._until_resumed()
 
     # -- Mailbox -------------------------------------------------------------------------------
 
@@ -282,8 +277,7 @@ class Agent(Participant):
 
     def refusal(self, message: Message) -> str | None:  # noqa: ARG002  (the protocol requires it)
         """Return why the agent cannot receive messages now, or ``None`` if it can."""
-        reachable = self.alive and self.state is not AgentState.SUSPENDED
-        return None if reachable else f"receiver_{self.state.value}"
+        return None if self.state in REACHABLE else f"receiver_{self.state.value}"
 
     def deliver(self, message: Message) -> None:
         """Put a message into the mailbox."""
@@ -311,7 +305,7 @@ class Agent(Participant):
         self._life.number += 1
         self._go(AgentState.STARTING, "started")
         if self.state is AgentState.STARTING:
-            delay = self.startup_time.sample(self._stream("startup"))
+            delay = self._draw(self.startup_time, "startup")
             if delay == 0:
                 self._ready()
             else:
@@ -338,13 +332,13 @@ class Agent(Participant):
                 "only a paused or suspended agent can resume"
             )
         is_free = self.session is None and not self.works_alone
-        self._go(AgentState.IDLE if is_free else AgentState.BUSY, reason)
+        self._go(_IDLE if is_free else _BUSY, reason)
         self._continue()
 
     def stop(self, reason: str = "stopped") -> None:
         """Stop the agent after its current session and message; do nothing if it is not running."""
-        if self.alive and self.state is not AgentState.STOPPING:
-            self._go(AgentState.STOPPING, reason)
+        if self.alive and self.state is not _STOPPING:
+            self._go(_STOPPING, reason)
             self._continue()
             self._settle()
 
@@ -370,9 +364,9 @@ class Agent(Participant):
     def unregister(self, reason: str = "unregistered") -> None:
         """End the agent permanently; called by `AgentRegistry.unregister`."""
         self._on_exit.clear()  # no supervisor restarts it
-        if self.alive and self.state is not AgentState.STOPPING:
-            self._go(AgentState.STOPPING, reason)
-        if self.state is AgentState.STOPPING:
+        if self.alive and self.state is not _STOPPING:
+            self._go(_STOPPING, reason)
+        if self.state is _STOPPING:
             self._end(AgentState.STOPPED, reason, Health.UNKNOWN)
         self._go(AgentState.UNREGISTERED, reason)
 
@@ -419,12 +413,12 @@ class Agent(Participant):
         Raises:
             ValueError: The agent is not idle.
         """
-        if self.state is not AgentState.IDLE:
+        if self.state is not _IDLE:
             message = f"agent {self.agent_id!r} is {self.state.value}; only an idle one is free"
             raise ValueError(message)
         self.session = session
         self.memory = {}
-        self._go(AgentState.BUSY, session.session_id)
+        self._go(_BUSY, session.session_id)
 
     def release(self, session: Session) -> None:
         """Release the agent from a session, and end what it still does for the session."""
@@ -438,8 +432,8 @@ class Agent(Participant):
             and message.session_id == session.session_id
             and self._interrupt(message)
         )
-        if self.state is AgentState.BUSY and not self.works_alone:
-            self._go(AgentState.IDLE, session.session_id)
+        if self.state is _BUSY and not self.works_alone:
+            self._go(_IDLE, session.session_id)
         if is_interrupted:
             self.network.report_handled(message, self._began)
         self._settle()
@@ -451,8 +445,9 @@ class Agent(Participant):
         super().fault_changed()
         is_paused = self.impairments.paused
         life = self._life
-        self.impairments.hold(each for each in self.sim.living() if each.context.owner is life)
-        if is_paused and self.state in (AgentState.IDLE, AgentState.BUSY):
+        living = self.sim.living() if is_paused else ()
+        self.impairments.hold(each for each in living if each.context.owner is life)
+        if is_paused and self.state in (_IDLE, _BUSY):
             self._is_stalled = True
             self.pause("fault")
         elif not is_paused and self._is_stalled:
@@ -485,14 +480,14 @@ class Agent(Participant):
             self.adopt(process)
             self._process = process
             if self.on_start is None:
-                self._go(AgentState.IDLE, "ready")
+                self._go(_IDLE, "ready")
 
     def _fail(self, life: Incarnation, error: BaseException) -> None:
         if not life.over:
             self._end(AgentState.FAILED, error_name(error), Health.UNHEALTHY)
 
     def _settle(self) -> None:
-        if self.state is AgentState.STOPPING and self.session is None and self._handling is None:
+        if self.state is _STOPPING and self.session is None and self._handling is None:
             self._end(AgentState.STOPPED, "finished", Health.UNKNOWN)
 
     def _end(
@@ -530,41 +525,45 @@ class Agent(Participant):
             yield resumed
 
     def _is_running(self) -> bool:
-        return self.alive
+        return self.state in ALIVE
 
     def _condition(self) -> str:
         return self.state.value
 
-    def _attempt(self, call: Callable[[], Any]) -> Generator[Any, Any, None]:
+    def _attempt(self, call: Callable[[], Any], life: Incarnation) -> Generator[Any, Any, None]:
         """Call a function of the agent; a failure ends the agent."""
-        life = self.sim.telemetry.running.context.owner
         try:
-            yield from invoke(call)
+            result = call()
+            if result is not None:
+                yield from waiting_for(result)
         except self.sim.failures as error:
             self._fail(life, error)
 
     def _live(self, life: Incarnation) -> Generator[Any, Any, None]:
         """Handle messages until the incarnation ends."""
         if self.on_start is not None:
-            yield from self._attempt(partial(self.on_start, self))
+            yield from self._attempt(partial(self.on_start, self), life)
             if life.over:
                 return
-            self._go(AgentState.IDLE, "ready")
+            self._go(_IDLE, "ready")
         if self.main is not None and not life.over:
             self.after(0, partial(self.main, self))
         process: Any = self.sim.active_process
         mailbox, context = self._mailbox, process.context
-        description = f"a message for agent {self.agent_id}"
+        wake = self.sim.wait(f"a message for agent {self.agent_id}")
         while not life.over:
             if not mailbox or self.state not in WORKING:
-                self._wake = self.sim.wait(description)
-                yield self._wake
+                wake._value, wake._waiter = PENDING, None  # cheaper than a new event
+                self._wake = wake
+                yield wake
                 continue
             message = self._handling = mailbox.popleft()
             self._began = self.network.moment()
             correlation_id = message.correlation_id or context.correlation_id
             if process.context.correlation_id != correlation_id:
-                process.context = msgspec.structs.replace(context, correlation_id=correlation_id)
+                process.context = Context(
+                    context.node, correlation_id, context.span_id, context.owner
+                )
             process.cause = message.cause
             try:
                 work = self._work = self._handle(message)
@@ -587,11 +586,12 @@ class Agent(Participant):
         if self.behaviour is None:
             self._ignore(message)
             return None
-        work = _completion(self.behaviour(self, message))
+        result = self.behaviour(self, message)
+        work = None if result is None else _completion(result)
         if work is not None and self._handling is message:
             self.works_alone = True
-            if self.state is AgentState.IDLE:
-                self._go(AgentState.BUSY, message.message_id)
+            if self.state is _IDLE:
+                self._go(_BUSY, message.message_id)
                 self._process.cause = message.cause  # type: ignore[union-attr]
         return work
 
@@ -608,9 +608,9 @@ class Agent(Participant):
         self.network.finish(message, self._began)
         if self.works_alone:
             self.works_alone = False
-            if self.state is AgentState.BUSY and self.session is None:
-                self._go(AgentState.IDLE, message.message_id)
-        if self.state is AgentState.STOPPING:
+            if self.state is _BUSY and self.session is None:
+                self._go(_IDLE, message.message_id)
+        if self.state is _STOPPING:
             self._settle()
 
     def _interrupt(self, message: Message) -> bool:
@@ -646,24 +646,31 @@ class Agent(Participant):
         check_transition(self.agent_id, before, to)
         self.state = to
         self.history.append((before, to))
-        return self._emit(events.agent.StateChange(self.agent_id, before.value, to.value, reason))
+        return self._emit(
+            events.agent.StateChange(self.agent_id, before._value_, to._value_, reason)
+        )
 
     def _emit(self, event: Event) -> int:
         """Emit an event; what its handlers start does not belong to the agent."""
-        emitter = self.sim.telemetry.running
+        telemetry = self.sim.telemetry
+        if not self.node and not telemetry._attached:
+            return telemetry.emit(event)
+        emitter = telemetry.running
         before = emitter.context
         emitter.context = Context(self.node or before.node, before.correlation_id, before.span_id)
         try:
-            return self.sim.telemetry.emit(event)
+            return telemetry.emit(event)
         finally:
             emitter.context = before
 
-    def _stream(self, purpose: str) -> Any:
-        return self.sim.stream(f"agent.{self.agent_id}.{purpose}")
+    def _draw(self, durations: Distribution, purpose: str) -> float:
+        if type(durations) is Constant:  # a stream would take more memory than the agent
+            return durations.value
+        return durations.sample(self.sim.stream(f"agent.{self.agent_id}.{purpose}"))
 
 
 def _completion(result: Any) -> Any:
     """Return the generator that waits for what a handler returned; ``None`` for a plain value."""
-    if result is None or isinstance(result, str | int | float):
+    if result is None or isinstance(result, (str, int, float)):
         return None
-    return invoke(lambda: result)
+    return waiting_for(result)

@@ -43,6 +43,9 @@ ALIVE = frozenset(
 )
 """The states of a running agent, including paused and suspended ones."""
 
+REACHABLE = ALIVE - {_S.SUSPENDED}
+"""The states in which an agent receives messages."""
+
 WORKING = frozenset({_S.IDLE, _S.BUSY, _S.STOPPING})
 """The states in which an agent handles messages."""
 

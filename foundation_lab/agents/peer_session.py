@@ -7,7 +7,7 @@ correlation ids of other events.
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 from foundation_lab.errors import AgentLost, SessionTimedOut
 from foundation_lab.quantities import PositiveSeconds, converts_arguments, whole
@@ -16,12 +16,10 @@ from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
     from foundation_lab.agents.network.message import Message
     from foundation_lab.agents.network.participant import Participant
-    from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.telemetry.event import Event
 
 
 class PeerSession:
@@ -85,23 +83,26 @@ class PeerSession:
         timeout: PositiveSeconds | None = None,
         outlives_leader: bool = False,
     ) -> None:
-        self.sim = _simulation_of(agent)
+        self._directory = _directory_of(agent)
+        self.sim = agent.sim
         self.protocol = _word("protocol", protocol, "the name of the protocol, such as 'swim'")
         self.leader = agent.name
-        self.agents = tuple(name for name in _ids(agents) if name != agent.name)
+        self._others = _others(agents, agent.name)
+        self.agents = tuple(self._others)
         self.result: str | None = None
         self.error: str | None = None
         agent._refuse_if_down("starts no session")
         self._started = self.sim.now
         self._dependencies: dict[str, dict[PeerSession, None]] = {}
-        self._directory = _Directory.of(self.sim)
         self.session_id = self._directory.add(self, subject)
         if not outlives_leader:
             self._depend_on(agent)
         self._timer: Timer | None = None
         if timeout is not None:  # as with a request, an end at the instant of the limit is in time
             self._timer = Timer(self.sim, self._started + timeout, self._time_out, last=True)
-        self._announce(self.Started(self.session_id, protocol, self.leader, self.agents))
+        self.sim.telemetry._emit_leaf(
+            self.Started(self.session_id, protocol, self.leader, self.agents)
+        )
 
     @classmethod
     def find(cls, agent: Participant, protocol: str, subject: object) -> Self | None:
@@ -110,11 +111,15 @@ class PeerSession:
         It may have ended. Of several, a running one is preferred, then one that the agent leads,
         and then the latest. Everyone takes part in a session that was started without `agents`.
         """
-        about, name = cls._all_about(agent, protocol, subject), agent.name
-        candidates = [
-            each for each in about if not each.agents or name == each.leader or name in each.agents
-        ]
-        return max(candidates, key=lambda each: (each.running, each.leader == name), default=None)
+        best = None
+        for each in sessions_about(agent, protocol, subject):
+            name = agent.name
+            takes_part = name == each.leader or name in each._others or not each.agents
+            if not (takes_part and isinstance(each, cls)):
+                continue
+            if best is None or each._rank_for(name) > best._rank_for(name):
+                best = each
+        return best
 
     @property
     def running(self) -> bool:
@@ -127,9 +132,9 @@ class PeerSession:
         if self.running:
             self.result = text
             self._close()
-            self._announce(self.Completed(self.session_id, text, self._age))
+            self.sim.telemetry._emit_leaf(self.Completed(self.session_id, text, self._age))
         elif text != self.result:
-            self._announce(self.EndedAgain(self.session_id, text, None, self._age))
+            self.sim.telemetry._emit_leaf(self.EndedAgain(self.session_id, text, None, self._age))
 
     def fail(self, reason: str | BaseException, detail: str | None = None) -> None:
         """End the session without a result.
@@ -149,9 +154,9 @@ class PeerSession:
             self.error = reason
             self._close()
             text = str(detail) if detail else None
-            self._announce(self.Failed(self.session_id, reason, self._age, text))
+            self.sim.telemetry._emit_leaf(self.Failed(self.session_id, reason, self._age, text))
         elif self.error is None:
-            self._announce(self.EndedAgain(self.session_id, None, reason, self._age))
+            self.sim.telemetry._emit_leaf(self.EndedAgain(self.session_id, None, reason, self._age))
 
     def progress(self, reached: int, goal: int) -> None:
         """State how far a running session has come, such as 17 of 50 agents.
@@ -160,7 +165,7 @@ class PeerSession:
         """
         counts = whole("reached", reached, least=0), whole("goal", goal, least=0)
         if self.running:
-            self._announce(self.Progressed(self.session_id, *counts))
+            self.sim.telemetry._emit_leaf(self.Progressed(self.session_id, *counts))
 
     def __deepcopy__(self, _memo: object) -> Self:
         """Return the session itself, so that it can be sent in a body and kept on a disk."""
@@ -184,11 +189,9 @@ class PeerSession:
 
     # -- Private -----------------------------------------------------------------------------------
 
-    @classmethod
-    def _all_about(cls, agent: Participant, protocol: str, subject: object) -> list[Self]:
-        """Return the sessions of this class about a subject, the latest first."""
-        about = _Directory.of(_simulation_of(agent)).about(protocol, subject)
-        return [each for each in reversed(about) if isinstance(each, cls)]
+    def _rank_for(self, name: str) -> tuple[bool, bool]:
+        """Return how much `find` prefers the session for an agent."""
+        return self.running, self.leader == name
 
     @property
     def _age(self) -> float:
@@ -208,17 +211,17 @@ class PeerSession:
 
     def _close(self) -> None:
         self._directory.running.discard(self.session_id)
-        for name in list(self._dependencies):
-            self._release(name)
+        for dependants in self._dependencies.values():
+            dependants.pop(self, None)
+        self._dependencies.clear()
         if self._timer is not None:
             self._timer.cancel()
+            self._timer = None  # it refers to the session, and would keep it in memory
 
-    def _announce(self, event: Event) -> None:
-        """Emit an event that is not the cause of the emitter's next one."""
-        emitter = self.sim.telemetry.running
-        before = emitter.cause
-        self.sim.telemetry.emit(event)
-        emitter.cause = before
+
+def sessions_about(agent: Participant, protocol: str, subject: object) -> Sequence[PeerSession]:
+    """Return the sessions about a subject in the simulation of an agent, the latest first."""
+    return _directory_of(agent).about.get((protocol, str(subject)), ())
 
 
 class _Directory:
@@ -230,13 +233,7 @@ class _Directory:
     def __init__(self) -> None:
         self.running: set[str] = set()
         self._numbers: Counter[str] = Counter()
-        self._about: dict[tuple[str, str], list[PeerSession]] = {}
-
-    @classmethod
-    def of(cls, sim: Simulation) -> _Directory:
-        if (cls.kind, cls.name) not in sim.components:
-            sim.add(cls())
-        return cast("_Directory", sim.components[cls.kind, cls.name])
+        self.about: dict[tuple[str, str], list[PeerSession]] = {}
 
     def add(self, session: PeerSession, subject: object) -> str:
         """Enter a new session, and return its id."""
@@ -245,19 +242,17 @@ class _Directory:
             self._numbers[protocol] += 1
             subject = self._numbers[protocol]
         else:  # `find` can no longer return the ended sessions that the new one replaces
-            parties = (session.leader, session.agents)
-            earlier = self.about(protocol, subject)
-            kept = [e for e in earlier if e.running or (e.leader, e.agents) != parties]
-            self._about[protocol, str(subject)] = [*kept, session]
+            topic, kept = (protocol, str(subject)), [session]
+            for each in self.about.get(topic, ()):
+                if each.running or each.leader != session.leader or each.agents != session.agents:
+                    kept.append(each)  # noqa: PERF401  (a comprehension is slower for so few)
+            self.about[topic] = kept
         session_id, copy = f"{protocol}-{subject}", 1
         while session_id in self.running:
             copy += 1
             session_id = f"{protocol}-{subject}#{copy}"
         self.running.add(session_id)
         return session_id
-
-    def about(self, protocol: str, subject: object) -> list[PeerSession]:
-        return self._about.get((protocol, str(subject)), [])
 
     @property
     def status(self) -> str:
@@ -272,10 +267,14 @@ def _is_agent(value: object) -> bool:
     return hasattr(value, "_leave_sessions")
 
 
-def _simulation_of(agent: Participant) -> Simulation:
+def _directory_of(agent: Participant) -> _Directory:
     if not _is_agent(agent):
         raise TypeError(f"agent={agent!r}; give the agent or the mailbox itself")
-    return agent.sim
+    directory = agent.sim.components.get((_Directory.kind, _Directory.name))
+    if directory is None:
+        directory = _Directory()
+        agent.sim.add(directory)
+    return directory  # type: ignore[return-value]
 
 
 def _word(name: str, value: Any, remedy: str) -> str:
@@ -286,9 +285,15 @@ def _word(name: str, value: Any, remedy: str) -> str:
     return value
 
 
-def _ids(agents: Iterable[Any]) -> list[str]:
-    """Return the distinct ids of agents, which may also be given themselves."""
+def _others(agents: Iterable[Any], leader: str) -> dict[str, None]:
+    """Return the distinct ids of agents, which may also be given themselves, without the leader."""
     if isinstance(agents, str):
         raise TypeError(f"agents={agents!r}; give a list of ids: [{agents!r}]")
-    names = (each.name if _is_agent(each) else each for each in agents)
-    return [_word("an id in agents", name, "text") for name in dict.fromkeys(names)]
+    ids: dict[str, None] = {}
+    for each in agents:
+        if type(each) is str and each:
+            ids[each] = None
+        else:
+            ids[_word("an id in agents", each.name if _is_agent(each) else each, "text")] = None
+    ids.pop(leader, None)
+    return ids

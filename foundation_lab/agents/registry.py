@@ -193,7 +193,7 @@ class AgentRegistry:
                 agent.agent_id,
                 agent.state,
                 engaged=session is not None,
-                running=session is not None and agent in session.engaged,
+                running=session is not None and session._engaged.get(agent.agent_id) is agent,
                 working=agent.works_alone,
             )
         return broken

@@ -157,15 +157,20 @@ class Recording:
             return NoRows(schema=self._columns(name, columns))
         if columns and not parts:
             return _without_rows(*self._columns(name, columns).items()).clone()
-        if columns and len(parts) == 1 and isinstance(parts[0], MemoryPart):  # needs no query
-            rows = parts[0].rows.frame(name, columns)
+        # Rows in memory need no query, which takes a millisecond.
+        in_memory = parts[0] if len(parts) == 1 and isinstance(parts[0], MemoryPart) else None
+        if columns and in_memory is not None:
+            rows = in_memory.rows.frame(name, columns)
             if rows.width < len(columns):
                 self._columns(name, columns)  # raises the error for an unknown column
             return rows
         if columns is not None and name not in self._frames:
             return self.lazy_frame(name, columns).collect().rechunk()
         if name not in self._frames:
-            self._frames[name] = self.lazy_frame(name).collect().rechunk()
+            rows = (
+                self.lazy_frame(name).collect() if in_memory is None else in_memory.rows.frame(name)
+            )
+            self._frames[name] = rows.rechunk()
         frame = self._frames[name]
         return frame if columns is None else frame.select(columns)
 

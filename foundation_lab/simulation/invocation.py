@@ -31,9 +31,14 @@ def invoke(fn: Callable[[], Any]) -> Generator[Any, Any, Any]:
     except TypeError:
         a_function("fn", fn, "give a function without arguments, such as backend.request")
         raise
+    return result if result.__class__ is GeneratorType else waiting_for(result)
+
+
+def waiting_for(result: Any) -> Generator[Any, Any, Any]:
+    """Return the generator that waits for what a function has returned; see `invoke`."""
     if result.__class__ is GeneratorType:
         return result
-    if isinstance(result, simpy.Event):
+    if result is None or result.__class__ is str or isinstance(result, simpy.Event):
         return _settle(result)
     if is_awaitable(result):
         return Call(result).wait()

@@ -11,7 +11,8 @@ import os
 import random
 import sys
 import uuid
-from collections.abc import Iterator
+from array import array
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from numbers import Integral
 from threading import get_ident
@@ -166,6 +167,80 @@ def stream_seed(seed: int, name: str) -> int:
     """Return the seed of one stream: 128 bits of BLAKE2b over seed and name."""
     digest = hashlib.blake2b(f"{seed}\0{name}".encode(), digest_size=16).digest()
     return int.from_bytes(digest, "big")
+
+
+# -- Small streams -----------------------------------------------------------------------------------
+
+
+_FEW_NUMBERS: Final = 4
+"""The numbers that a small stream keeps at first; they take less memory than the rest of it."""
+
+MOST_KEPT_NUMBERS: Final = 64
+"""The numbers that it keeps after those, in a fifth of the memory of a generator."""
+
+_Generator = random.Random  # within the class, `random` is its method
+
+
+class SmallStream:
+    """Gives the numbers of ``random.Random(seed)``, but keeps only the first few.
+
+    A generator needs 2.5 kB, and in a large network most links carry only a few messages. It is
+    made when the first numbers are used up, or for a method that needs more than `random`.
+
+    Attributes:
+        drawn: How many numbers `random` has returned or skipped.
+    """
+
+    __slots__ = ("_first", "_generator", "_seed", "drawn", "gauss_next")
+
+    # The distributions of this package call these, which need only `random` and `gauss_next`.
+    gauss = random.Random.gauss
+    gammavariate = random.Random.gammavariate
+
+    def __init__(self, seed: int) -> None:
+        self._seed = seed
+        self._first: Sequence[float] = array("d", first_numbers(seed, _FEW_NUMBERS))
+        self._generator: _Generator | None = None
+        self.drawn = 0
+        self.gauss_next: float | None = None
+
+    def random(self, skipped: int = 0) -> float:
+        """Return the next number from 0 to 1, after leaving out `skipped` of them."""
+        place = self.drawn + skipped
+        if self._generator is None and place < MOST_KEPT_NUMBERS:
+            if place >= len(self._first):
+                self._first = array("d", first_numbers(self._seed, MOST_KEPT_NUMBERS))
+            self.drawn = place + 1
+            return self._first[place]
+        generator = self._generator or self.as_generator()
+        if skipped:
+            _skip(generator, skipped)
+        self.drawn = place + 1
+        return generator.random()
+
+    def as_generator(self) -> _Generator:
+        """Return the generator that continues the stream."""
+        if self._generator is None:
+            self._generator, self._first = random.Random(self._seed), ()
+            _skip(self._generator, self.drawn)
+        self._generator.gauss_next = self.gauss_next  # type: ignore[attr-defined]
+        return self._generator
+
+    def __getattr__(self, name: str) -> Any:
+        """Return another method of the generator, for a distribution of the user."""
+        if name.startswith("_"):
+            raise AttributeError(name)
+        return getattr(self.as_generator(), name)
+
+
+def first_numbers(seed: int, count: int) -> list[float]:
+    """Return the first results of ``random.Random(seed).random()``."""
+    draw = random.Random(seed).random
+    return [draw() for _ in range(count)]
+
+
+def _skip(generator: random.Random, count: int) -> None:
+    generator.getrandbits(64 * count)  # `random` uses 64 bits each time
 
 
 # -- The generator of `random` ---------------------------------------------------------------------

@@ -34,8 +34,8 @@ def terminate(sim: Simulation, owner: object) -> None:
         emitter = getattr(task, "emitter", None)
         if emitter is not None and emitter.context.owner is owner:
             cancel_until_done(task)
-    for process in sim.living():
-        if process.context.owner is owner and process.is_alive:
+    for process in [each for each in sim._living if each._context.owner is owner]:
+        if process.is_alive:
             end_process(sim, process)
 
 

@@ -68,6 +68,10 @@ class Impaired(dict[Place, Impairments]):
         else:
             self.pop(place, None)
 
+    def touches(self, sender: str, to: str) -> bool:
+        """Return whether a link or one of its ends has a fault."""
+        return sender in self or to in self or (sender, to) in self
+
     def strike(self, sender: str, to: str) -> Effect:
         """Return what the faults do to a message that is being sent."""
         link = sender, to
@@ -179,7 +183,8 @@ class Disturbances:
     @property
     def loss(self) -> float:
         """The current probability that a message is lost."""
-        return self._changed_loss.rate if self._is_on(self._changed_loss) else self._initial_loss
+        changed = self._changed_loss
+        return changed.rate if changed is not None and self._is_on(changed) else self._initial_loss
 
     def lose(self, rate: float) -> None:
         """Set the probability that a message is lost, after checking it with `probability`."""

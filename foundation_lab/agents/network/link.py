@@ -3,94 +3,65 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from foundation_lab.distributions.distribution import Constant
 from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.streams import MOST_KEPT_NUMBERS, SmallStream
 
 if TYPE_CHECKING:
-    import random
-    from collections.abc import Callable
-
     from foundation_lab.agents.network.message import Endpoint, Message
     from foundation_lab.agents.network.network import Network
     from foundation_lab.distributions.distribution import Distribution
 
 
-class Link:
+class Link(msgspec.Struct):
     """One direction between two addresses.
 
     Each purpose (latency, loss, duplication) has a random stream of its own, which depends on the
-    seed and the names alone. A generator needs 2.5 kB, and in a large network most pairs of agents
-    exchange one message or none. Generators are therefore made when they are first needed, and kept
-    from the second message on.
-
-    `stream` returns a new generator for a purpose and two addresses, always in the same state.
+    seed and the names alone. It is made when it is first needed.
 
     Attributes:
+        seed_of: Returns the seed of the stream for a purpose and two addresses.
+        messages: The number of messages so far, including the one that is being sent.
         last_arrival: The time at which the last message arrives.
+        latency, loss, duplication: The streams.
     """
 
-    __slots__ = (
-        "_chances",
-        "_first",
-        "_latencies",
-        "_messages",
-        "_sender",
-        "_stream",
-        "_to",
-        "last_arrival",
-    )
+    seed_of: Callable[[str, str, str], int]
+    sender: str
+    to: str
+    messages: int = 0
+    last_arrival: float = -math.inf
+    latency: Any = None
+    loss: SmallStream | None = None
+    duplication: SmallStream | None = None
 
-    def __init__(
-        self, stream: Callable[[str, str, str], random.Random], sender: str, to: str
-    ) -> None:
-        self.last_arrival = -math.inf
-        self._stream = stream
-        self._sender = sender
-        self._to = to
-        self._messages = 0
-        self._first: Distribution | None = None
-        self._latencies: random.Random | None = None
-        self._chances: dict[str, tuple[random.Random, int]] | None = None
-
-    def latency(self, distribution: Distribution) -> float:
-        """Return the latency of the next message in seconds; call it once for each message."""
-        self._messages += 1
-        if distribution.__class__ is Constant:
-            return distribution.value
-        stream = self._latencies
+    def draw_latency(self, distribution: Distribution) -> float:
+        """Return the latency of the message in seconds."""
+        stream = self.latency
         if stream is None:
-            stream = self._stream("latency", self._sender, self._to)
-            if self._first is None and isinstance(distribution, msgspec.Struct):
-                self._first = distribution
-                return distribution.sample(stream)
-            if self._first is not None:
-                self._first.sample(stream)  # as for the first message
-            self._latencies = stream
-        return distribution.sample(stream)
+            stream = self.latency = SmallStream(self.seed_of("latency", self.sender, self.to))
+        # A real generator is faster, and a class of the user may rely on getting one.
+        if type(stream) is SmallStream and (
+            self.messages > MOST_KEPT_NUMBERS or not isinstance(distribution, msgspec.Struct)
+        ):
+            self.latency = stream.as_generator()
+        return distribution.sample(self.latency)
 
     def happens(self, purpose: str, probability: float) -> bool:
-        """Return whether something with a probability happens to the message.
+        """Return whether a ``loss`` or a ``duplication`` with a probability hits the message.
 
         The result depends on how many messages came before, not on their probabilities.
         """
-        if probability == 0:
-            return False
-        known = None if self._chances is None else self._chances.get(purpose)
-        if known is None:
-            known = self._stream(purpose, self._sender, self._to), 0
-        stream, drawn = known
-        skipped = self._messages - 1 - drawn
-        if skipped:
-            stream.getrandbits(64 * skipped)  # `random` uses 64 bits each time
-        if self._messages > 1:
-            if self._chances is None:
-                self._chances = {}
-            self._chances[purpose] = stream, self._messages
-        return stream.random() < probability
+        stream: SmallStream | None = getattr(self, purpose)
+        if stream is None:
+            stream = SmallStream(self.seed_of(purpose, self.sender, self.to))
+            setattr(self, purpose, stream)
+        skipped = self.messages - 1 - stream.drawn  # below 0 if a handler has sent a message since
+        return stream.random(max(0, skipped)) < probability
 
 
 # -- Arrivals --------------------------------------------------------------------------------------
@@ -101,6 +72,8 @@ class Delivery(Timer):
 
     `endpoint` is the receiver at the time of sending; ``None`` if it was disconnected.
     """
+
+    __slots__ = ("_network", "endpoint", "message")
 
     def __init__(
         self, network: Network, time: float, message: Message, endpoint: Endpoint | None

@@ -116,8 +116,11 @@ def described(body: Any) -> tuple[int | None, str | None]:
         return (None if body is None else len(body)), None
     if kind is str and body.isascii():
         return len(body), body[:TEXT_LIMIT]
-    if kind is str or kind in _NUMBERS:
-        encoded = str(body).encode("utf-8", "replace")
+    if kind in _NUMBERS:
+        text = str(body)
+        return len(text), text[:TEXT_LIMIT]
+    if kind is str:
+        encoded = body.encode("utf-8", "replace")
     else:
         try:
             encoded = _JSON.encode(body)
@@ -139,11 +142,11 @@ def _copied(data: Any) -> Any:
     if kind in _PLAIN:
         return data
     if kind is dict:
+        if _PLAIN.issuperset(map(type, data.values())):
+            return data.copy()
         return {key: _copied(value) for key, value in data.items()}
-    if kind is list:
-        return [_copied(value) for value in data]
-    if kind is tuple:
-        return tuple([_copied(value) for value in data])
+    if kind is list or kind is tuple:
+        return data[:] if _PLAIN.issuperset(map(type, data)) else kind([_copied(e) for e in data])
     return _deep_copy(data)
 
 

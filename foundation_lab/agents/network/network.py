@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, ClassVar
 
@@ -13,12 +14,13 @@ from foundation_lab.agents.network.link import Delivery, Link
 from foundation_lab.agents.network.mailbox import Mailbox
 from foundation_lab.agents.network.message import Message, copied, described, differ, unknown
 from foundation_lab.agents.network.participant import Participant, refuse_ended
-from foundation_lab.agents.network.topology import Topology
+from foundation_lab.agents.network.topology import Roster, Topology
 from foundation_lab.agents.network.traffic import Moment, conservation_violations, route_of
-from foundation_lab.distributions.distribution import as_distribution
+from foundation_lab.distributions.distribution import Constant, as_distribution
 from foundation_lab.quantities import Seconds, converts_arguments, plain
+from foundation_lab.simulation.streams import stream_seed
 from foundation_lab.telemetry import events
-from foundation_lab.telemetry.context import NO_CAUSE
+from foundation_lab.telemetry.context import NO_CAUSE, Context
 
 if TYPE_CHECKING:
     import random
@@ -29,7 +31,6 @@ if TYPE_CHECKING:
     from foundation_lab.agents.peer_session import PeerSession
     from foundation_lab.distributions.distribution import Distribution
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.telemetry.event import Event
 
 
 class Network:
@@ -110,7 +111,8 @@ class Network:
         self._emit_received = sim.telemetry.emitting(self.MessageReceived)
         self._emit_handled = sim.telemetry.emitting(self.MessageHandled)
         self._endpoints: dict[str, Endpoint | None] = {}
-        self._participants: list[str] | None = None
+        self._agents: set[str] = set()
+        self._roster: Roster | None = None
         self._groups: dict[bool, frozenset[str]] = {}
         self._topology: Topology | None = None
         self.latency = as_distribution(latency, "latency")
@@ -119,6 +121,7 @@ class Network:
         self._ids = count(1)
         self._in_transit = 0
         self._links: dict[tuple[str, str], Link] = {}
+        self._seed_of = partial(_seed_of_link, sim.seed, name)
         self._disturbances = Disturbances(sim, name, loss)
         self._directions: dict[tuple[str, str], Direction] = {}
         self.impaired = Impaired()
@@ -179,7 +182,9 @@ class Network:
             message = f"the address {address!r} of network {self.name!r} is taken; disconnect it"
             raise ValueError(message)
         self._endpoints[address] = endpoint
-        self._participants, self._groups = None, {}
+        if isinstance(endpoint, Participant):
+            self._agents.add(address)
+        self._roster, self._groups = None, {}
 
     def disconnect(self, address: str) -> None:
         """Disconnect an endpoint; later messages to it, and those in transit, are dropped.
@@ -190,14 +195,13 @@ class Network:
         if self._endpoints.get(address) is None:
             raise unknown("address", address, self.addresses)
         self._endpoints[address] = None
-        self._participants, self._groups = None, {}
+        self._agents.discard(address)
+        self._roster, self._groups = None, {}
 
     @property
     def participants(self) -> list[str]:
         """The addresses of agents and mailboxes, without coordinators."""
-        if self._participants is None:
-            self._participants = self._agents_among(self._endpoints)
-        return self._participants.copy()
+        return self._everyone().addresses.copy()
 
     @property
     def addresses(self) -> list[str]:
@@ -213,7 +217,23 @@ class Network:
         if self._topology is not None and address in self._topology.neighbours:
             return self._agents_among(self._topology.neighbours[address])
         self._require(address)
-        return [other for other in self.participants if other != address]
+        return self._everyone().others(address)
+
+    def sample_neighbours(self, address: str, most: int, stream: random.Random) -> list[str]:
+        """Return `most` different `neighbours` at random, or all of them if there are fewer.
+
+        The result is that of ``stream.sample``, but the cost does not grow with the number of
+        agents, as that of their list does.
+        """
+        if self._topology is None and address in self._agents:
+            return self._everyone().sample_others(address, most, stream)
+        neighbours = self.neighbours(address)
+        return stream.sample(neighbours, min(most, len(neighbours)))
+
+    def _everyone(self) -> Roster:
+        if self._roster is None:
+            self._roster = Roster(self._agents_among(self._endpoints))
+        return self._roster
 
     def _group_of(self, address: str) -> frozenset[str]:
         """Return the agents in the graph if an address is one of its nodes; else all agents."""
@@ -266,14 +286,18 @@ class Network:
             refuse_ended(sim)
         link = self._links.get((sender, to))
         if link is None:
-            link = self._links[sender, to] = Link(self._new_stream, sender, to)
-        latency = link.latency(self.latency)
+            link = self._links[sender, to] = Link(self._seed_of, sender, to)
+        link.messages += 1
+        latencies = self.latency
+        latency = (
+            latencies.value if latencies.__class__ is Constant else link.draw_latency(latencies)
+        )
         effect = None
-        if self.impaired:
+        if self.impaired and self.impaired.touches(sender, to):
             effect = self.impaired.strike(sender, to)
             latency += effect.delay
             refuse_ended(sim)  # a handler of `fault.struck` can have ended the sender
-        is_recorded = telemetry.enabled
+        is_recorded = telemetry._enabled
         message = Message(
             f"{self.name}-{next(self._ids)}",
             session_id if session is None else session.session_id,
@@ -283,7 +307,7 @@ class Network:
             copied(body),
             sim._now,
             context.correlation_id,
-            telemetry.sequence if is_recorded else NO_CAUSE,
+            telemetry._sequence if is_recorded else NO_CAUSE,
             getattr(endpoints[sender], "incarnation", 0),
             request_id,
             reply_to,
@@ -328,7 +352,7 @@ class Network:
 
     def moment(self) -> Moment:
         """Return what `finish` needs to know of the beginning: call it when the work begins."""
-        return self.sim._now, self.sim.telemetry.sequence
+        return self.sim._now, self.sim.telemetry._sequence
 
     def finish(self, message: Message, began: Moment) -> None:
         """Count a received message as handled."""
@@ -371,13 +395,15 @@ class Network:
             request = self.requests.get(message.request_id or message.reply_to)
             if request is not None:
                 request.lost = lost
-            self._emit_leaf(self.MessageDropped(*route_of(message), reason), message.cause)
+            self.sim.telemetry._emit_leaf(
+                self.MessageDropped(*route_of(message), reason), message.cause
+            )
             if message.session is not None:
                 message.session._note_settled(message)
 
     def report_duplicated(self, message: Message) -> None:
         """Emit the event of a message that is delivered a second time."""
-        self._emit_leaf(self.MessageDuplicated(*route_of(message)), message.cause)
+        self.sim.telemetry._emit_leaf(self.MessageDuplicated(*route_of(message)), message.cause)
 
     def last_drop(self, address: str) -> str:
         """Return a sentence on the last dropped message to an address; empty if there is none."""
@@ -404,20 +430,14 @@ class Network:
             duplicated=self.duplicated,
         )
 
-    def _emit_leaf(self, event: Event, cause: int) -> None:
-        emitter = self.sim.telemetry.running
-        before = emitter.cause
-        self.sim.telemetry.emit(event, cause=cause)
-        emitter.cause = before
-
     def _end_transit(self, message: Message, endpoint: Any, reason: str | None) -> None:
         if reason is not None:
             self.discard([message], reason)
             return
         self.received += 1
         telemetry = self.sim.telemetry
-        if telemetry.enabled:
-            message = msgspec.structs.replace(message, cause=telemetry.sequence)
+        if telemetry._enabled:
+            message = msgspec.structs.replace(message, cause=telemetry._sequence)
         if message.reply_to:
             is_kept = self.requests[message.reply_to].receive(message)
         else:
@@ -532,9 +552,6 @@ class Network:
 
     # -- Private -------------------------------------------------------------------------------
 
-    def _new_stream(self, purpose: str, sender: str, to: str) -> random.Random:
-        return self.sim.stream.new(f"network.{self.name}.{purpose}.{sender}>{to}")
-
     def _carry(self, link: Link, message: Message, latency: float) -> None:
         arrival = self.sim._now + latency
         if self.fifo:
@@ -555,7 +572,7 @@ class Network:
         telemetry = self.sim.telemetry
         if differ(claim, truth):
             telemetry.emit(self.MessageFalsified(*route_of(message), described(truth)[1] or ""))
-        cause = telemetry.sequence if telemetry.enabled else NO_CAUSE
+        cause = telemetry._sequence if telemetry._enabled else NO_CAUSE
         return msgspec.structs.replace(message, body=claim, cause=cause)
 
     def _cut(self, message: Message) -> str | None:
@@ -569,7 +586,7 @@ class Network:
         """Deliver a message, unless another endpoint has taken the receiver's address since."""
         message, receiver = delivery.message, delivery.endpoint
         reason = self._cut(message) if self._has_cuts else None
-        if reason is None and self.impaired:
+        if reason is None and self.impaired and self.impaired.touches(message.sender, message.to):
             with self.sim.telemetry.context(
                 correlation_id=message.correlation_id, cause=message.cause
             ):
@@ -584,27 +601,37 @@ class Network:
             else:
                 reason = endpoint.refusal(message)
         node = None if endpoint is None else endpoint.node
-        telemetry = self.sim.telemetry
-        if message.correlation_id is None and node is None:  # the context need not change
-            main = telemetry.running
-            before, main.cause = main.cause, message.cause
-            try:
-                self._end_transit(message, endpoint, reason)
-            finally:
-                main.cause = before
-            return
-        with telemetry.context(
-            correlation_id=message.correlation_id, cause=message.cause, node=node
-        ):
+        correlation_id = message.correlation_id
+        # As `Telemetry.context`, which would take as long as all the rest.
+        main = self.sim.telemetry.running
+        context, cause = main.context, main.cause
+        changes_context = correlation_id is not None or node is not None
+        if changes_context:
+            main.context = Context(
+                context.node if node is None else node,
+                context.correlation_id if correlation_id is None else correlation_id,
+                context.span_id,
+                context.owner,
+            )
+        main.cause = message.cause
+        try:
             self._end_transit(message, endpoint, reason)
+        finally:
+            main.cause = cause
+            if changes_context:
+                main.context = context
 
     def _agents_among(self, addresses: Iterable[str]) -> list[str]:
-        return [each for each in addresses if isinstance(self._endpoints.get(each), Participant)]
+        return [each for each in addresses if each in self._agents]
 
     def _require(self, *addresses: str) -> None:
         for address in addresses:
             if address not in self._endpoints:
                 raise unknown("address", address, self._endpoints)
+
+
+def _seed_of_link(seed: int, network: str, purpose: str, sender: str, to: str) -> int:
+    return stream_seed(seed, f"network.{network}.{purpose}.{sender}>{to}")
 
 
 def _check_type_and_session(kind: object, session: object) -> None:

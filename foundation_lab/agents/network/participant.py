@@ -39,6 +39,8 @@ class Participant(ABC):
         supervisor: The name of the supervisor, if any.
     """
 
+    __slots__ = ("__dict__", "__weakref__", "_life", "name", "network", "sim")
+
     kind: ClassVar[str] = "agent"
     possible_faults: ClassVar[tuple[type[Fault], ...]] = OF_MAILBOXES
 
@@ -185,12 +187,11 @@ class Incarnation:
     Attributes:
         over: Whether the incarnation has ended.
         ram: Data that a crash erases.
-        timers: The timers that have not fired.
+        timers: The timers that are set.
         sessions: The running sessions that depend on the incarnation.
     """
 
     __slots__ = (
-        "_most_timers",
         "disk",
         "holder",
         "name",
@@ -210,14 +211,6 @@ class Incarnation:
         self.ram: dict[Any, Any] = {}
         self.timers: dict[Timer, None] = {}
         self.sessions: dict[PeerSession, None] = {}
-        self._most_timers = 64
-
-    def keep(self, timer: Timer) -> None:
-        """Make a timer end with the incarnation; forget cancelled ones when there are many."""
-        self.timers[timer] = None
-        if len(self.timers) > self._most_timers:
-            self.timers = {each: None for each in self.timers if each.is_set}
-            self._most_timers = 64 + 2 * len(self.timers)
 
     def end(self, *, durable: bool = False) -> Incarnation:
         """End the incarnation; return the next one, with a copy of the disk as it is now.

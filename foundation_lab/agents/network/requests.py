@@ -8,8 +8,9 @@ from foundation_lab.agents.network.message import copied
 from foundation_lab.errors import TimedOut
 from foundation_lab.quantities import whole
 from foundation_lab.simulation.arguments import length
+from foundation_lab.simulation.kernel.events import Event
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.simulation.kernel.waiting import Wait
+from foundation_lab.simulation.kernel.waiting import Wait, trigger
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -63,7 +64,7 @@ class Request:
         self.session = session
         self.request_id = network.new_request_id()
         self.answer: Message | None = None
-        self.answered = _Answer(self)
+        self.answered: Any = None
         self.lost = ""
         self._sent = 0
         self._timer: Timer | None = None
@@ -78,6 +79,7 @@ class Request:
         del self.network.requests[self.request_id]
         if self._timer is not None:
             self._timer.cancel()
+        self._timer = self.answered = None  # both refer to the request, and would keep it in memory
         if self.answer is not None:
             self.network.discard([self.answer], "request_over")
 
@@ -150,15 +152,14 @@ class Request:
     def _wake(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        if not self.answered.triggered:
-            self.answered.succeed()
+        trigger(self.answered)
 
 
 class _Answer(Wait):
     """The wait for an answer; its description names the message and what became of it."""
 
     def __init__(self, request: Request) -> None:
-        super().__init__(request.network.sim, "")
+        Event.__init__(self, request.network.sim)
         self._request = request
 
     @property

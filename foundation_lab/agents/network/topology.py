@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    import random
 
 
 class Topology:
@@ -41,3 +44,24 @@ class Topology:
         """Return whether two addresses are different nodes of the graph without an edge."""
         known = self.neighbours
         return sender in known and to in known and to not in known[sender] and sender != to
+
+
+class Roster:
+    """The `addresses` of all agents, in order; without a graph, they are all neighbours."""
+
+    def __init__(self, addresses: list[str]) -> None:
+        self.addresses = addresses
+        self._places = {address: place for place, address in enumerate(addresses)}
+
+    def others(self, address: str) -> list[str]:
+        """Return all addresses but one."""
+        others = self.addresses.copy()
+        if address in self._places:
+            del others[self._places[address]]
+        return others
+
+    def sample_others(self, address: str, most: int, stream: random.Random) -> list[str]:
+        """Return what ``stream.sample`` draws from the `others` of an agent, without that list."""
+        own, count = self._places[address], len(self.addresses) - 1
+        places = stream.sample(range(count), min(most, count))
+        return [self.addresses[place if place < own else place + 1] for place in places]

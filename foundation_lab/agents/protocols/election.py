@@ -178,9 +178,10 @@ class Election:
 
     def set_timer(self, agent: Agent, delay: float, call: Callable[[Agent], None]) -> None:
         """Replace the agent's only timer."""
-        if agent.ram["timer"] is not None:
-            agent.ram["timer"].cancel()
-        agent.ram["timer"] = agent.after(delay, partial(call, agent))
+        ram = agent.ram
+        if ram["timer"] is not None:
+            ram["timer"].cancel()
+        ram["timer"] = agent.after(delay, partial(call, agent))
 
 
 def _drawn_from(timeout: float | Distribution) -> Callable[[Agent], float]:
@@ -243,7 +244,8 @@ class _Term(PeerSession):
 
 def _withdraw_if_over(agent: Agent) -> None:
     """Take an agent out of the session of a term for which it no longer collects votes."""
-    session, ballot = agent.ram.get("candidacy"), agent.ram["ballot"]
+    ram = agent.ram
+    session, ballot = ram.get("candidacy"), ram["ballot"]
     if session is not None and (ballot is None or ballot[1] != session.term):
-        del agent.ram["candidacy"]
+        del ram["candidacy"]
         session.withdraw(agent)

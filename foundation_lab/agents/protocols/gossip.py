@@ -8,7 +8,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final
 
-from foundation_lab.agents.peer_session import PeerSession
+from foundation_lab.agents.peer_session import PeerSession, sessions_about
 from foundation_lab.agents.protocols.protocol import as_members
 from foundation_lab.quantities import PositiveSeconds, Whole, converts_arguments
 from foundation_lab.telemetry import Count, Event, Invariant, Label
@@ -109,11 +109,11 @@ class Gossip:
         """Run the first of the remaining rounds."""
         if rounds > 1:
             agent.after(self.interval, partial(self.spread, agent, rumour, rounds - 1))
-        neighbours = agent.neighbours
         stream = agent.sim.stream(f"agent.{agent.agent_id}.gossip")
         session, body = _Rumour.about(agent, rumour), (rumour, agent.disk["rumour", rumour] + 1)
-        for neighbour in stream.sample(neighbours, min(self.fanout, len(neighbours))):
-            agent.send(neighbour, "rumour", body, session=session)
+        if agent.network is not None:
+            for neighbour in agent.network.sample_neighbours(agent.name, self.fanout, stream):
+                agent.send(neighbour, "rumour", body, session=session)
         if session is not None and rounds <= 1:
             session.retire(agent)
 
@@ -133,8 +133,10 @@ class _Rumour(PeerSession):
     @classmethod
     def about(cls, agent: Agent, rumour: str) -> _Rumour | None:
         """Return the session of a rumour on the agent's network."""
-        sessions = cls._all_about(agent, "gossip", rumour)
-        return next((each for each in sessions if each._network is agent.network), None)
+        for each in sessions_about(agent, "gossip", rumour):
+            if isinstance(each, cls) and each._network is agent.network:
+                return each
+        return None
 
     def add(self, agent: Agent) -> None:
         """Count an agent that has learned the rumour, and begins to pass it on."""
@@ -164,7 +166,7 @@ class _Rumour(PeerSession):
         self._end_if_quiet()
 
     def _end_if_quiet(self) -> None:
-        if self.running and not self._dependencies and not self._under_way:
+        if not self._under_way and not self._dependencies and self.running:
             reached, goal = self._reach()
             self.progress(reached, goal)
             if reached == goal:

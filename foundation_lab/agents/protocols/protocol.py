@@ -82,9 +82,10 @@ class Poll:
     def absent(self) -> int:
         """The number of agents that left the session without an answer."""
         lost = self.session.lost
-        recent = islice(reversed(lost), len(lost) - self._losses_seen)
-        self._absent.update(agent_id for agent_id in recent if agent_id not in self.answers)
-        self._losses_seen = len(lost)
+        if len(lost) > self._losses_seen:
+            recent = islice(reversed(lost), len(lost) - self._losses_seen)
+            self._absent.update(agent_id for agent_id in recent if agent_id not in self.answers)
+            self._losses_seen = len(lost)
         return len(self._absent)
 
     def ask(self) -> None:

@@ -11,6 +11,7 @@ import json
 import math
 import struct
 from collections.abc import Sequence
+from contextlib import suppress
 from numbers import Integral, Real
 from typing import Any, Final, get_args, get_origin
 
@@ -140,7 +141,7 @@ class Column:
         """
         kind = self.kind
         if kind in _TEXTS:
-            values, place, width = list(map(_TEXTS[kind], values[place::width])), 0, 1
+            values, place, width = _as_texts(kind, values[place::width]), 0, 1
         elif kind == "bool" and not _FLAGS.issuperset(values[place::width]):
             raise TypeError("a flag is True or False")
         null = NULLS.get(kind, NO_CODE) if self.optional else None
@@ -297,6 +298,15 @@ def _plain(value: Any) -> Any:
     if " at 0x" in text:
         raise TypeError(f"{text} would be recorded by its address, which differs in every run")
     return text
+
+
+def _as_texts(kind: str, values: Sequence[Any]) -> list[str | None]:
+    """Return lists or mappings as text; equal tuples of strings are converted only once."""
+    if kind == "list" and set(map(type, values)) == {tuple}:
+        with suppress(TypeError):  # the conversion below says what is wrong
+            texts = {each: _list_text(each) for each in dict.fromkeys(values)}
+            return list(map(texts.__getitem__, values))
+    return list(map(_TEXTS[kind], values))
 
 
 def _json_text(value: Any) -> str | None:

@@ -45,6 +45,8 @@ class Timer(Event):
         line: Arrivals with the same line keep their order, unless it is ``None``.
     """
 
+    __slots__ = ("_call",)
+
     env: Environment
     receiver: Any = None
     line: Any = None

@@ -37,7 +37,7 @@ class Wait(Event):
 
 def trigger(wait: Wait | None) -> None:
     """Trigger an event, if there is one and it has not been triggered."""
-    if wait is not None and not wait.triggered:
+    if wait is not None and wait._value is PENDING:
         wait.succeed()
 
 

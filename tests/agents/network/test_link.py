@@ -6,9 +6,11 @@ import pytest
 
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.agents.network.link import Link
-from foundation_lab.distributions.distribution import constant, exponential, lognormal
+from foundation_lab.distributions.compositions import Shifted
+from foundation_lab.distributions.distribution import exponential, gamma, lognormal
 from foundation_lab.errors import BackendError
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.streams import stream_seed
 
 if TYPE_CHECKING:
     import random
@@ -19,28 +21,31 @@ if TYPE_CHECKING:
     from foundation_lab.distributions.distribution import Distribution
 
 
-@pytest.mark.parametrize("distribution", [exponential(1.0), lognormal(1.0, 0.5)])
-def test_link_draws_one_number_of_each_stream_for_each_message(distribution: Distribution) -> None:
+class Dice:
+    """A distribution of a user, which needs more of a generator than `random`."""
+
+    mean = 3.5
+
+    def sample(self, stream: random.Random) -> float:
+        return abs(stream.gauss(0, 0.1)) + stream.randint(1, 6) + stream.random()
+
+
+DISTRIBUTIONS = [exponential(1), lognormal(1, 0.5), gamma(1, 0.5), Dice(), Shifted(1.0, Dice())]
+
+
+@pytest.mark.parametrize("first", DISTRIBUTIONS)
+@pytest.mark.parametrize("later", DISTRIBUTIONS)
+def test_link_draws_what_its_streams_give(first: Distribution, later: Distribution) -> None:
     sim = Simulation(seed=1)
-    made: list[str] = []
-
-    def stream(purpose: str, sender: str, to: str) -> random.Random:
-        made.append(purpose)
-        return sim.stream.new(f"{purpose}.{sender}>{to}")
-
-    link = Link(stream, "a", "b")
+    link = Link(lambda purpose, sender, to: stream_seed(1, f"{purpose}.{sender}>{to}"), "a", "b")
     latencies, losses = sim.stream("latency.a>b"), sim.stream("loss.a>b")
-    for loss in (0.5, 0.0, 0.5, 0.5, 0.0, 0.0, 0.5):
-        assert link.latency(distribution) == distribution.sample(latencies)
-        is_lost = losses.random() < loss
-        assert link.happens("loss", loss) == is_lost
-    assert made == ["latency", "loss", "latency", "loss"]  # again for the second message
-
-
-def test_link_without_random_behaviour_makes_no_generator() -> None:
-    link = Link(lambda *_: pytest.fail("a generator was made"), "a", "b")
-    assert link.latency(constant(2.0)) == 2.0
-    assert not link.happens("loss", 0.0)
+    for number in range(200):
+        link.messages += 1
+        distribution = first if number < 3 else later
+        assert link.draw_latency(distribution) == distribution.sample(latencies)
+        is_lost = losses.random() < 0.5
+        if number % 7 > 2:  # the loss rate is 0 for the others
+            assert link.happens("loss", 0.5) == is_lost
 
 
 @pytest.mark.parametrize("seed", range(3))

@@ -1,0 +1,57 @@
+"""The timers of agents."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from foundation_lab.agents.life_cycle import HELD
+from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.telemetry.context import Context
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from foundation_lab.agents.agent import Agent
+    from foundation_lab.telemetry.context import Emitter
+
+
+class Alarm(Timer):
+    """The timer of `Agent.after`: it runs a function in a new process of the agent.
+
+    The process gets the context and the cause that `setter` has now. The timer ends with the
+    agent's incarnation.
+    """
+
+    __slots__ = ("_agent", "_context", "_life", "cause")
+
+    def __init__(self, agent: Agent, time: float, call: Callable[[], Any], setter: Emitter) -> None:
+        self.env = agent.sim
+        self._value = None
+        self._waiter = Alarm._ring
+        self._call = call
+        self._agent = agent
+        self._life = agent._life
+        self._context = setter.context
+        self.cause = setter.cause
+        self.env.schedule_at(self, time)
+        self._life.timers[self] = None
+
+    def cancel(self) -> None:
+        """Cancel the call; has no effect after the timer has fired."""
+        self._life.timers.pop(self, None)
+        Timer.cancel(self)
+
+    def _ring(self) -> None:
+        self._life.timers.pop(self, None)
+        if self._agent.state in HELD:
+            self._agent._held.append(self._start)
+        else:
+            self._start()
+
+    def _start(self) -> None:
+        agent, life, context = self._agent, self._life, self._context
+        work = agent._attempt(self._call, life)
+        process = agent.sim.process(work, name=agent.agent_id, daemon=True)
+        node = agent.node or context.node
+        process.context = Context(node, context.correlation_id, context.span_id, life)
+        process.cause = self.cause
