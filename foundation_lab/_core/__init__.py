@@ -6,7 +6,7 @@ calls it for unusual arguments. Change both together.
 
 The C code has no data structures of its own. It works on the same objects as the Python code, and
 is fastest with attributes that their class lists in `__slots__`. `core.h` has the rules that keep
-it safe, and `hatch_build.py` compiles it.
+it safe, `scope.h` the tools for longer functions, and `hatch_build.py` compiles it.
 """
 
 from __future__ import annotations

@@ -21,6 +21,10 @@
 #error "the compiled core needs CPython with the global interpreter lock"
 #endif
 
+#if PY_VERSION_HEX < 0x030D0000
+#define PyObject_GetOptionalAttr _PyObject_LookupAttr
+#endif
+
 #ifdef __GNUC__
 #define RARELY_CALLED __attribute__((cold)) /* keeps the code of the usual case together */
 #define LIKELY(condition) __builtin_expect(!!(condition), 1)
@@ -51,10 +55,15 @@ typedef struct {
     const char *constants[MAX_CONSTANTS];
 } Definition;
 
-extern Py_LOCAL_SYMBOL const Definition process_events_definition, process_definition,
-    timeout_definition, claim_definition, release_definition, emit_fields_definition,
-    register_definition, name_definition, context_definition, packed_definition, waits_definition,
-    clear_for_reuse_definition, append_bytes_definition;
+#define DEFINITIONS(X) \
+    X(after) X(append_bytes) X(arrive) X(claim) X(clear_for_reuse) X(context) X(copied) \
+    X(deliver) X(described) X(emit) X(emit_fields) X(emit_leaf) X(first_numbers) X(gather) \
+    X(is_cancelled) X(name) X(new_code) X(packed) X(process) X(process_events) X(refusal) \
+    X(register) X(release) X(report_handled) X(running) X(running_life) X(schedule_at) X(send) \
+    X(take) X(timeout) X(waits)
+
+#define AS_DECLARATION(name) extern Py_LOCAL_SYMBOL const Definition name##_definition;
+DEFINITIONS(AS_DECLARATION)
 
 static inline PyObject *const *constants_of(PyObject *function)
 {
@@ -70,12 +79,23 @@ static inline PyObject *call_python(PyObject *function, PyObject *const *args, s
 /* -- Attributes ------------------------------------------------------------------------------ */
 
 #define NAMES(X) \
-    X(__name__) X(_active_proc) X(_context) X(_delay) X(_eid) X(_end_with) \
-    X(_generator) X(_later) X(_living) X(_name) X(_next) X(_now) X(_pending) X(_plain) X(_queue) \
-    X(_ready) X(_resume) X(_sequence) X(_sim) X(_target) X(_urgent) X(_value) X(_wait_for) \
-    X(_waiter) X(append) X(cancelled) X(capacity) X(cause) X(context) X(discipline) X(due) \
-    X(env) X(fget) X(field_filter) X(first_origin) X(gather) X(name) X(origin) X(pack) \
-    X(popleft) X(register) X(send) X(slots) X(ticket) X(used) X(value) X(waiting) X(width)
+    X(__name__) X(_active_proc) X(_add_due) X(_agent) X(_began) X(_call) X(_carry) \
+    X(_changed_loss) X(_clock) X(_context) X(_cut) X(_delay) X(_disturbances) X(_duplicate) \
+    X(_eid) X(_emit_handled) X(_emit_received) X(_emit_sent) X(_enabled) X(_end_transit) \
+    X(_end_with) X(_endpoints) X(_env) X(_fast_emitters) X(_generator) X(_handling) X(_has_cuts) \
+    X(_id_prefix) X(_ids) X(_in_transit) X(_initial_loss) X(_later) X(_lies) X(_life) X(_links) \
+    X(_living) X(_mailbox) X(_name) X(_network) X(_next) X(_note_sent) X(_note_settled) \
+    X(_note_unanswered) X(_now) X(_pending) X(_plain) X(_queue) X(_ready) X(_resume) X(_seed_of) \
+    X(_sequence) X(_sim) X(_target) X(_urgent) X(_value) X(_wait_for) X(_waiter) X(_wake) \
+    X(append) X(arrive) X(cancelled) X(capacity) X(cause) X(context) X(correlation_id) X(deliver) \
+    X(discipline) X(draw_latency) X(dropped) X(due) X(duplication) X(emit) X(emitter) X(endpoint) \
+    X(env) X(fget) X(field_filter) X(fifo) X(first_origin) X(gather) X(get) X(happens) X(holder) \
+    X(impaired) X(incarnation) X(latency) X(later) X(loss) X(main) X(message) X(message_id) \
+    X(messages) X(name) X(node) X(number) X(origin) X(over) X(owner) X(pack) X(popleft) X(ready) \
+    X(received) X(refusal) X(register) X(reply_to) X(report_dropped) X(request_id) X(requests) \
+    X(schedule_at) X(send) X(sender) X(sent) X(sent_at) X(session) X(session_id) X(sim) X(slots) \
+    X(span_id) X(state) X(telemetry) X(texts) X(ticket) X(timers) X(to) X(type) X(used) X(value) \
+    X(waiting) X(width)
 
 #define AS_ENUMERATOR(name) N_##name,
 typedef enum { NAMES(AS_ENUMERATOR) NAME_COUNT } Name;
@@ -84,13 +104,15 @@ typedef enum { NAMES(AS_ENUMERATOR) NAME_COUNT } Name;
  * version tag identifies the class: each class gets a new one, also after each modification. */
 typedef struct {
     unsigned int version;
-    int offset; /* 0: the attribute is not in `__slots__`, or the entry is unused */
+    unsigned short offset; /* 0: the attribute is not in `__slots__`, or the entry is unused */
+    unsigned short writable; /* the same, but also 0 if the class has its own `__setattr__` */
 } Location;
 
-#define LOCATIONS_PER_NAME 32
+#define CACHED_CLASSES 256 /* with fewer, two classes of events too often share a row */
 
 extern Py_LOCAL_SYMBOL PyObject *names[NAME_COUNT];
-extern Py_LOCAL_SYMBOL Location locations[NAME_COUNT][LOCATIONS_PER_NAME];
+extern Py_LOCAL_SYMBOL Location locations[CACHED_CLASSES][NAME_COUNT];
+Py_LOCAL_SYMBOL void locate(PyTypeObject *type, Name name);
 RARELY_CALLED Py_LOCAL_SYMBOL PyObject *get_slowly(PyObject *object, Name name);
 RARELY_CALLED Py_LOCAL_SYMBOL int set_slowly(PyObject *object, Name name, PyObject *value);
 
@@ -98,12 +120,12 @@ RARELY_CALLED Py_LOCAL_SYMBOL int set_slowly(PyObject *object, Name name, PyObje
 static inline Py_ALWAYS_INLINE int known_offset(PyObject *object, Name name)
 {
     unsigned int version = Py_TYPE(object)->tp_version_tag;
-    Location known = locations[name][version % LOCATIONS_PER_NAME];
-    return LIKELY(known.version == version) ? known.offset : 0;
+    const Location *known = &locations[version % CACHED_CLASSES][name];
+    return LIKELY(known->version == version) ? known->offset : 0;
 }
 
 /* Return the value in a known slot, or NULL without an exception. Unlike other results it is
- * borrowed, so only the functions in this file use it, before any Python code can run. */
+ * borrowed, so only the functions in the headers use it, before any Python code can run. */
 static inline Py_ALWAYS_INLINE PyObject *peek(PyObject *object, Name name)
 {
     int offset = known_offset(object, name);
@@ -120,7 +142,9 @@ static inline Py_ALWAYS_INLINE PyObject *get(PyObject *object, Name name)
 /* setattr(object, name, value) */
 static inline Py_ALWAYS_INLINE int set(PyObject *object, Name name, PyObject *value)
 {
-    int offset = known_offset(object, name);
+    unsigned int version = Py_TYPE(object)->tp_version_tag;
+    const Location *known = &locations[version % CACHED_CLASSES][name];
+    int offset = LIKELY(known->version == version) ? known->writable : 0;
     if (!offset)
         return set_slowly(object, name, value);
     PyObject **slot = (PyObject **)((char *)object + offset), *old = *slot;
@@ -214,6 +238,20 @@ static inline int status_of(PyObject *result)
 static inline int has_class(PyObject *object, PyObject *cls)
 {
     return (PyObject *)Py_TYPE(object) == cls;
+}
+
+/* Whether `cls` is the class of an object, or one of its bases. */
+static inline int is_instance(PyObject *object, PyObject *cls)
+{
+    return PyType_Check(cls) && PyObject_TypeCheck(object, (PyTypeObject *)cls);
+}
+
+/* cls.__new__(cls), without the storage for `__dict__`, which Python creates on first use */
+static inline PyObject *new_instance(PyObject *cls)
+{
+    if (PyType_Check(cls) && ((PyTypeObject *)cls)->tp_new == PyBaseObject_Type.tp_new)
+        return ((PyTypeObject *)cls)->tp_alloc((PyTypeObject *)cls, 0);
+    return PyObject_CallMethod(cls, "__new__", "(O)", cls);
 }
 
 /* A method of `collections.deque`, and its C function, which checks no type. */

@@ -4,14 +4,6 @@
 
 enum { CLASS, PENDING };
 
-/* cls.__new__(cls), without the storage for `__dict__`, which Python creates on first use */
-static PyObject *new_instance(PyObject *cls)
-{
-    if (PyType_Check(cls) && ((PyTypeObject *)cls)->tp_new == PyBaseObject_Type.tp_new)
-        return ((PyTypeObject *)cls)->tp_alloc((PyTypeObject *)cls, 0);
-    return PyObject_CallMethod(cls, "__new__", "(O)", cls);
-}
-
 /* -- Simulation.process ---------------------------------------------------------------------- */
 
 static PyObject *start(PyObject *const *constants, PyObject *env, PyObject *starter,

@@ -3,6 +3,15 @@
  * whenever a comparison runs Python code. */
 #include "core.h"
 
+/* Read a rank of any usual priority; return 0 for any other object. */
+static inline int as_rank(PyObject *object, long long *rank)
+{
+    int overflow = 1;
+    if (PyLong_CheckExact(object))
+        *rank = PyLong_AsLongLongAndOverflow(object, &overflow);
+    return !overflow;
+}
+
 /* heap[i] < heap[j]. On success the size of the heap is unchanged. */
 static inline int is_before(PyObject *heap, Py_ssize_t i, Py_ssize_t j)
 {
@@ -14,6 +23,11 @@ static inline int is_before(PyObject *heap, Py_ssize_t i, Py_ssize_t j)
                 return 1;
             if (PyFloat_AS_DOUBLE(s) > PyFloat_AS_DOUBLE(t))
                 return 0;
+            PyObject *rank = PyTuple_GET_ITEM(first, 1), *other = PyTuple_GET_ITEM(second, 1);
+            long long a = 0, b = 0;
+            if (PyFloat_AS_DOUBLE(s) == PyFloat_AS_DOUBLE(t) && as_rank(rank, &a)
+                && as_rank(other, &b) && a != b)
+                return a < b;
         }
     }
     Py_ssize_t size = PyList_GET_SIZE(heap);

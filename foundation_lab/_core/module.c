@@ -5,35 +5,35 @@
 #include <structmember.h>
 
 PyObject *names[NAME_COUNT];
-Location locations[NAME_COUNT][LOCATIONS_PER_NAME];
+Location locations[CACHED_CLASSES][NAME_COUNT];
 PyObject *deque_class;
 DequeMethod deque_append, deque_popleft;
 
 /* -- Attributes ------------------------------------------------------------------------------ */
 
 /* Return the offset of an attribute that is in `__slots__` and that nothing overrides, or 0. */
-static int offset_of(PyTypeObject *type, Name name)
+static unsigned short offset_of(PyTypeObject *type, Name name)
 {
     PyObject *found = _PyType_Lookup(type, names[name]); /* borrowed; sets no exception */
     if (!found || !Py_IS_TYPE(found, &PyMemberDescr_Type)
         || !PyType_IsSubtype(type, PyDescr_TYPE(found))
-        || type->tp_getattro != PyObject_GenericGetAttr
-        || type->tp_setattro != PyObject_GenericSetAttr)
+        || type->tp_getattro != PyObject_GenericGetAttr)
         return 0;
     const PyMemberDef *member = ((PyMemberDescrObject *)found)->d_member;
-    int is_plain = member->type == T_OBJECT_EX && !member->flags && member->offset <= INT_MAX;
-    return is_plain ? (int)member->offset : 0;
+    int is_plain = member->type == T_OBJECT_EX && !member->flags && member->offset <= USHRT_MAX;
+    return is_plain ? (unsigned short)member->offset : 0;
 }
 
 /* Add the location of an attribute to the cache. */
-static void locate(PyTypeObject *type, Name name)
+void locate(PyTypeObject *type, Name name)
 {
     unsigned int version = type->tp_version_tag; /* 0 until the first lookup after a change */
-    Location *entry = &locations[name][version % LOCATIONS_PER_NAME];
+    Location *entry = &locations[version % CACHED_CLASSES][name];
     if (!version || entry->version == version)
         return;
     Py_INCREF(type); /* the lookup compares keys, which can run Python code */
-    *entry = (Location){version, offset_of(type, name)};
+    unsigned short offset = offset_of(type, name);
+    *entry = (Location){version, offset, type->tp_setattro == PyObject_GenericSetAttr ? offset : 0};
     Py_DECREF(type);
 }
 
@@ -85,12 +85,8 @@ PyObject *call_queue(PyObject *queue, Name name, const DequeMethod *inherited, P
 
 /* -- Compiled functions ---------------------------------------------------------------------- */
 
-static const Definition *const definitions[] = {
-    &process_events_definition, &process_definition,     &timeout_definition,  &claim_definition,
-    &release_definition,        &emit_fields_definition, &register_definition, &name_definition,
-    &context_definition,        &packed_definition,      &waits_definition,
-    &clear_for_reuse_definition, &append_bytes_definition,
-};
+#define AS_ADDRESS(name) &name##_definition,
+static const Definition *const definitions[] = {DEFINITIONS(AS_ADDRESS)};
 
 /* There is no `tp_clear`, so that no field ever becomes NULL. As with a tuple, every reference
  * cycle also passes through a mutable object, where the garbage collector breaks it. */

@@ -1,5 +1,6 @@
-/* `packed`, `clear_for_reuse` and `append_bytes` of `recording/storage/columns.py`. */
-#include "core.h"
+/* `packed`, `clear_for_reuse`, `append_bytes` and `Codebook.__missing__` of
+ * `recording/storage/columns.py`. */
+#include "scope.h"
 
 /* Every `width`th item of a list from `place` on, with the other arguments of `packed`. */
 typedef struct {
@@ -49,6 +50,14 @@ static inline Py_ALWAYS_INLINE int store_numbers(const Column column, char *byte
     return 1;
 }
 
+/* codebook[text], without the call of `__getitem__` that each subclass of `dict` makes */
+static inline PyObject *code_of(PyObject *codebook, PyObject *text)
+{
+    if (!PyDict_Check(codebook))
+        return PyObject_GetItem(codebook, text);
+    return PyDict_Type.tp_as_mapping->mp_subscript(codebook, text);
+}
+
 /* Return 1, 0 or -1. The codebook runs Python code for a new string, and assigns the same codes
  * if the Python function repeats the work. */
 static int store_codes(const Column column, char *bytes)
@@ -61,8 +70,7 @@ static int store_codes(const Column column, char *bytes)
         if (value != text) {
             Py_XSETREF(text, Py_NewRef(value));
             Py_XDECREF(code);
-            code = text == Py_None ? Py_NewRef(column.null)
-                                   : PyObject_GetItem(column.codebook, text);
+            code = text == Py_None ? Py_NewRef(column.null) : code_of(column.codebook, text);
         }
         stored = code ? PyList_GET_SIZE(column.values) == size && store(bytes, row, 'I', code) : -1;
     }
@@ -168,3 +176,21 @@ static PyObject *append_bytes(PyObject *self, PyObject *const *args, size_t flag
 }
 
 const Definition append_bytes_definition = {"append_bytes", append_bytes, {NULL}};
+
+/* The usual case: ASCII, such as the id that each message has. */
+static PyObject *new_code(PARAMETERS)
+{
+    ENTER(s);
+    if (!HAS_ARGUMENTS(2) || !PyDict_Check(args[0]) || !PyUnicode_CheckExact(args[1])
+        || !PyUnicode_IS_COMPACT_ASCII(args[1]))
+        return LEAVE_TO_PYTHON(s);
+    PyObject *texts = attribute(s, args[0], N_texts);
+    if (!PyList_CheckExact(texts))
+        return LEAVE_TO_PYTHON(s);
+    PyObject *code = OBJECT(s, PyLong_FromSsize_t(PyList_GET_SIZE(texts)));
+    STATUS(s, PyList_Append(texts, args[1]));
+    STATUS(s, PyDict_SetItem(args[0], args[1], code));
+    return leave(s, code);
+}
+
+const Definition new_code_definition = {"__missing__", new_code, {NULL}};

@@ -2,7 +2,8 @@
 
 Start with `agent`. `network` carries the messages. A `coordinator` runs a `session`, whose rules
 are in `protocols`; agents without a coordinator state theirs with a `peer_session`. `model_server`
-is a scripted language model.
+is a scripted language model. Functions marked `accelerated` have a second version in
+`foundation_lab._core`.
 """
 
 from foundation_lab.agents.agent import Agent

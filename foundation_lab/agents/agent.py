@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections import deque
 from functools import partial
 from itertools import count
+from types import GeneratorType
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from simpy.events import PENDING
 
+from foundation_lab._core import accelerated
 from foundation_lab.agents.alarm import Alarm
 from foundation_lab.agents.life_cycle import (
     ALIVE,
@@ -101,7 +103,7 @@ class Agent(Participant):
         history: The last state changes as ``(from, to)``, the oldest first.
     """
 
-    __slots__ = ("_mailbox", "_wake", "agent_id", "node", "state")
+    __slots__ = ("_began", "_handling", "_mailbox", "_wake", "agent_id", "node", "state")
 
     Registered = events.agent.Registered
     Unregistered = events.agent.Unregistered
@@ -244,6 +246,7 @@ class Agent(Participant):
             session=session,
         ).wait(self._until_resumed)
 
+    @accelerated(Alarm=Alarm, ring=Alarm._ring, ALIVE=ALIVE)
     def after(self, delay: Seconds, call: Callable[[], Any]) -> Timer:
         """Call a function after `delay` seconds, unless the agent has crashed or stopped by then.
 
@@ -275,10 +278,12 @@ class Agent(Participant):
         """The number of messages in the mailbox."""
         return len(self._mailbox)
 
+    @accelerated(REACHABLE=REACHABLE)
     def refusal(self, message: Message) -> str | None:  # noqa: ARG002  (the protocol requires it)
         """Return why the agent cannot receive messages now, or ``None`` if it can."""
         return None if self.state in REACHABLE else f"receiver_{self.state.value}"
 
+    @accelerated(PENDING=PENDING)
     def deliver(self, message: Message) -> None:
         """Put a message into the mailbox."""
         self._mailbox.append(message)
@@ -557,14 +562,7 @@ class Agent(Participant):
                 self._wake = wake
                 yield wake
                 continue
-            message = self._handling = mailbox.popleft()
-            self._began = self.network.moment()
-            correlation_id = message.correlation_id or context.correlation_id
-            if process.context.correlation_id != correlation_id:
-                process.context = Context(
-                    context.node, correlation_id, context.span_id, context.owner
-                )
-            process.cause = message.cause
+            message = self._take(process, context)
             try:
                 work = self._work = self._handle(message)
                 if work is not None:
@@ -573,6 +571,17 @@ class Agent(Participant):
                 self._fail(life, error)
             if self._handling is message:  # neither interrupted nor crashed
                 self._finish(message)
+
+    @accelerated(Context=Context)
+    def _take(self, process: Process, context: Context) -> Message:
+        """Begin to handle the next message, in the process that has started with `context`."""
+        message = self._handling = self._mailbox.popleft()
+        self._began = self.network.moment()
+        correlation_id = message.correlation_id or context.correlation_id
+        if process.context.correlation_id != correlation_id:
+            process.context = Context(context.node, correlation_id, context.span_id, context.owner)
+        process.cause = message.cause
+        return message
 
     def _handle(self, message: Message) -> Any:
         """Call the handler of a message; return the generator that completes it, if it waits."""
@@ -671,6 +680,8 @@ class Agent(Participant):
 
 def _completion(result: Any) -> Any:
     """Return the generator that waits for what a handler returned; ``None`` for a plain value."""
+    if result.__class__ is GeneratorType:
+        return result
     if result is None or isinstance(result, (str, int, float)):
         return None
     return waiting_for(result)

@@ -86,7 +86,7 @@ def chain_violations(
     broken = [
         f"{agent_id} went from {before} to {after}, which is not legal"
         for before, after in changes
-        if after not in TRANSITIONS[AgentState(before)]
+        if after not in TRANSITIONS[before]  # type: ignore[index]  # a state equals its text
     ]
     broken += [
         f"{agent_id} went to {first[1]}, but its next change is from {second[0]}"

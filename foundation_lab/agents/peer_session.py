@@ -46,6 +46,7 @@ class PeerSession:
     Attributes:
         session_id: ``PROTOCOL-SUBJECT``, with ``#2`` and so on if a running session has that id.
         leader: The id of the agent that started it.
+        running: Whether the session has not ended.
         result: The result of a completed session, as text.
         error: The reason of a failed session.
 
@@ -91,6 +92,7 @@ class PeerSession:
         self.agents = tuple(self._others)
         self.result: str | None = None
         self.error: str | None = None
+        self.running = True
         agent._refuse_if_down("starts no session")
         self._started = self.sim.now
         self._dependencies: dict[str, dict[PeerSession, None]] = {}
@@ -121,20 +123,15 @@ class PeerSession:
                 best = each
         return best
 
-    @property
-    def running(self) -> bool:
-        """Whether the session has not ended."""
-        return self.result is None and self.error is None
-
     def complete(self, result: object = "done") -> None:
         """End the session with a result, which is recorded as text."""
         text = str(result)
         if self.running:
             self.result = text
             self._close()
-            self.sim.telemetry._emit_leaf(self.Completed(self.session_id, text, self._age))
+            self.sim.telemetry._emit_leaf(self.Completed(self.session_id, text, self._age()))
         elif text != self.result:
-            self.sim.telemetry._emit_leaf(self.EndedAgain(self.session_id, text, None, self._age))
+            self.sim.telemetry._emit_leaf(self.EndedAgain(self.session_id, text, None, self._age()))
 
     def fail(self, reason: str | BaseException, detail: str | None = None) -> None:
         """End the session without a result.
@@ -154,9 +151,11 @@ class PeerSession:
             self.error = reason
             self._close()
             text = str(detail) if detail else None
-            self.sim.telemetry._emit_leaf(self.Failed(self.session_id, reason, self._age, text))
+            self.sim.telemetry._emit_leaf(self.Failed(self.session_id, reason, self._age(), text))
         elif self.error is None:
-            self.sim.telemetry._emit_leaf(self.EndedAgain(self.session_id, None, reason, self._age))
+            self.sim.telemetry._emit_leaf(
+                self.EndedAgain(self.session_id, None, reason, self._age())
+            )
 
     def progress(self, reached: int, goal: int) -> None:
         """State how far a running session has come, such as 17 of 50 agents.
@@ -193,7 +192,6 @@ class PeerSession:
         """Return how much `find` prefers the session for an agent."""
         return self.running, self.leader == name
 
-    @property
     def _age(self) -> float:
         return float(self.sim.now - self._started)
 
@@ -210,6 +208,7 @@ class PeerSession:
         self.fail(SessionTimedOut.reason)
 
     def _close(self) -> None:
+        self.running = False
         self._directory.running.discard(self.session_id)
         for dependants in self._dependencies.values():
             dependants.pop(self, None)
@@ -268,13 +267,16 @@ def _is_agent(value: object) -> bool:
 
 
 def _directory_of(agent: Participant) -> _Directory:
-    if not _is_agent(agent):
-        raise TypeError(f"agent={agent!r}; give the agent or the mailbox itself")
-    directory = agent.sim.components.get((_Directory.kind, _Directory.name))
+    """Return the directory of an agent's simulation; the agent remembers it."""
+    directory: Any = getattr(agent, "_peer_sessions", None)
     if directory is None:
-        directory = _Directory()
-        agent.sim.add(directory)
-    return directory  # type: ignore[return-value]
+        if not _is_agent(agent):
+            raise TypeError(f"agent={agent!r}; give the agent or the mailbox itself")
+        key = _Directory.kind, _Directory.name
+        if key not in agent.sim.components:
+            agent.sim.add(_Directory())
+        directory = agent._peer_sessions = agent.sim.components[key]
+    return directory  # type: ignore[no-any-return]
 
 
 def _word(name: str, value: Any, remedy: str) -> str:

@@ -291,8 +291,8 @@ def _distinct(participants: Iterable[str]) -> tuple[str, ...]:
     ids = tuple(participants)
     if not ids:
         raise ValueError("a session needs at least one agent")
-    twice = sorted(agent_id for agent_id, number in Counter(ids).items() if number > 1)
-    if twice:
+    if len(set(ids)) < len(ids):
+        twice = sorted(agent_id for agent_id, number in Counter(ids).items() if number > 1)
         raise ValueError(f"participants={ids!r}; {', '.join(twice)} cannot take part twice")
     return ids
 

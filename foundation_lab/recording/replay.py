@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 class ReplayClock:
     """The clock of a replay, set to the time of the current record."""
 
-    emitter = None
+    emitter = _active_proc = None
 
     def __init__(self) -> None:
         self.now = 0.0

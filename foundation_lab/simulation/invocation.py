@@ -38,7 +38,7 @@ def waiting_for(result: Any) -> Generator[Any, Any, Any]:
     """Return the generator that waits for what a function has returned; see `invoke`."""
     if result.__class__ is GeneratorType:
         return result
-    if result is None or result.__class__ is str or isinstance(result, simpy.Event):
+    if result is None or isinstance(result, simpy.Event):
         return _settle(result)
     if is_awaitable(result):
         return Call(result).wait()

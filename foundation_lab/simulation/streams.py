@@ -9,14 +9,18 @@ from __future__ import annotations
 import hashlib
 import os
 import random
+import struct
 import sys
 import uuid
-from array import array
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from numbers import Integral
 from threading import get_ident
 from typing import Any, Final
+
+import msgspec
+
+from foundation_lab._core import accelerated
 
 _TELEMETRY: Final = (
     "agents.tracing.processors",
@@ -169,7 +173,7 @@ def stream_seed(seed: int, name: str) -> int:
     return int.from_bytes(digest, "big")
 
 
-# -- Small streams -----------------------------------------------------------------------------------
+# -- Small streams ---------------------------------------------------------------------------------
 
 
 _FEW_NUMBERS: Final = 4
@@ -178,11 +182,12 @@ _FEW_NUMBERS: Final = 4
 MOST_KEPT_NUMBERS: Final = 64
 """The numbers that it keeps after those, in a fifth of the memory of a generator."""
 
+_FLOAT: Final = struct.Struct("d")
 _Generator = random.Random  # within the class, `random` is its method
 
 
-class SmallStream:
-    """Gives the numbers of ``random.Random(seed)``, but keeps only the first few.
+class SmallStream(msgspec.Struct, gc=False, eq=False):
+    """Gives the numbers of the generator with a seed, but keeps only the first few.
 
     A generator needs 2.5 kB, and in a large network most links carry only a few messages. It is
     made when the first numbers are used up, or for a method that needs more than `random`.
@@ -191,27 +196,26 @@ class SmallStream:
         drawn: How many numbers `random` has returned or skipped.
     """
 
-    __slots__ = ("_first", "_generator", "_seed", "drawn", "gauss_next")
+    _seed: int
+    _first: bytes = b""
+    _generator: _Generator | None = None
+    drawn: int = 0
+    gauss_next: float | None = None
 
     # The distributions of this package call these, which need only `random` and `gauss_next`.
     gauss = random.Random.gauss
     gammavariate = random.Random.gammavariate
 
-    def __init__(self, seed: int) -> None:
-        self._seed = seed
-        self._first: Sequence[float] = array("d", first_numbers(seed, _FEW_NUMBERS))
-        self._generator: _Generator | None = None
-        self.drawn = 0
-        self.gauss_next: float | None = None
-
     def random(self, skipped: int = 0) -> float:
         """Return the next number from 0 to 1, after leaving out `skipped` of them."""
         place = self.drawn + skipped
         if self._generator is None and place < MOST_KEPT_NUMBERS:
-            if place >= len(self._first):
-                self._first = array("d", first_numbers(self._seed, MOST_KEPT_NUMBERS))
+            offset = place * _FLOAT.size
+            if offset >= len(self._first):
+                count = _FEW_NUMBERS if place < _FEW_NUMBERS else MOST_KEPT_NUMBERS
+                self._first = first_numbers(self._seed, count)
             self.drawn = place + 1
-            return self._first[place]
+            return _FLOAT.unpack_from(self._first, offset)[0]  # type: ignore[no-any-return]
         generator = self._generator or self.as_generator()
         if skipped:
             _skip(generator, skipped)
@@ -221,22 +225,27 @@ class SmallStream:
     def as_generator(self) -> _Generator:
         """Return the generator that continues the stream."""
         if self._generator is None:
-            self._generator, self._first = random.Random(self._seed), ()
+            self._generator, self._first = random.Random(self._seed), b""
             _skip(self._generator, self.drawn)
         self._generator.gauss_next = self.gauss_next  # type: ignore[attr-defined]
         return self._generator
 
-    def __getattr__(self, name: str) -> Any:
-        """Return another method of the generator, for a distribution of the user."""
-        if name.startswith("_"):
-            raise AttributeError(name)
-        return getattr(self.as_generator(), name)
+
+def _method_of_generator(name: str) -> property:
+    return property(lambda stream: getattr(stream.as_generator(), name))
 
 
-def first_numbers(seed: int, count: int) -> list[float]:
-    """Return the first results of ``random.Random(seed).random()``."""
+# The other methods, for the distributions of users. `__getattr__` would slow every attribute.
+for _name in dir(random.Random):
+    if not _name.startswith("_") and not hasattr(SmallStream, _name):
+        setattr(SmallStream, _name, _method_of_generator(_name))
+
+
+@accelerated()
+def first_numbers(seed: int, count: int) -> bytes:
+    """Return the first results of ``random.Random(seed).random()``, as packed floats."""
     draw = random.Random(seed).random
-    return [draw() for _ in range(count)]
+    return b"".join([_FLOAT.pack(draw()) for _ in range(count)])
 
 
 def _skip(generator: random.Random, count: int) -> None:

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from foundation_lab.agents import Agent, AgentRegistry, Message, Network
-from foundation_lab.agents.network.participant import Incarnation
 from foundation_lab.errors import ServiceDown
 from foundation_lab.simulation.engine import Simulation
 
@@ -194,13 +193,11 @@ def test_successor_does_not_get_the_mail_of_its_predecessor() -> None:
 
 def test_cancelled_timers_are_forgotten() -> None:
     sim = Simulation(seed=1)
-    life = Incarnation(None, "a", 1, {})
+    agent = AgentRegistry(sim).register("a")
     for _ in range(1000):
-        timer = sim.call_in(9.0, sim.stop)
-        life.keep(timer)
-        timer.cancel()
-    life.keep(sim.call_in(9.0, sim.stop))
-    assert len(life.timers) < 100
-    life.end()
+        agent.after(9.0, sim.stop).cancel()
+    timer = agent.after(9.0, sim.stop)
+    assert list(agent._life.timers) == [timer]
+    agent.kill()
     sim.run()
     assert sim.now == 0

@@ -362,3 +362,12 @@ def test_session_without_progress_stays_beside_one_with_progress():
     PeerSession(ada, "lookup")
     PeerSession(ada, "lookup").progress(1, 2)
     assert sim.recording.open_sessions["result"].to_list() == [None, "reached 1 of 2"]
+
+
+def test_list_in_an_event_is_recorded_as_it_was_also_after_tuples(sim):
+    names = ["bela"]
+    for agents in (("chen",), ("chen",), names):
+        sim.telemetry.emit(PeerSession.Started("s", "probe", "ada", agents))
+    names.append("late")
+    recorded = sim.recording.frame(PeerSession.Started)["agents"].to_list()
+    assert recorded == [["chen"], ["chen"], ["bela"]]

@@ -13,6 +13,7 @@ from foundation_lab.errors import TimedOut
 from foundation_lab.quantities import Seconds
 from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.invocation import error_name
+from foundation_lab.simulation.kernel.events import Event
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Wait, trigger
 from foundation_lab.simulation.termination import terminate
@@ -241,24 +242,26 @@ class Mailbox(Participant):
 
     def _require_running(self) -> None:
         """Make the running task a part of the agent; errors are those of `Participant`."""
-        super()._require_running()
-        running: Any = self.sim.telemetry.running
-        if running.context.owner is not self._life and _is_task(running):
-            self.adopt(running)
-            if self.node is not None:
-                running.context = msgspec.structs.replace(running.context, node=self.node)
+        self._adopt()
 
     # `asyncio.gather` and others await a coroutine in a task of its own. What follows from the
     # message is then done by the task that has called `receive` or `request`.
 
     def _adopt(self) -> Any:
         """Make the running task or program a part of the agent, and return it."""
-        self._require_running()
-        return self.sim.telemetry.running
+        running: Any = self.sim.telemetry.running
+        if self._is_open and running.context.owner is self._life:
+            return running
+        super()._require_running()
+        if _is_task(running):
+            self.adopt(running)
+            if self.node is not None:
+                running.context = msgspec.structs.replace(running.context, node=self.node)
+        return running
 
     async def _receive(self, caller: Any, timeout: float | None) -> Message:  # noqa: ASYNC109
         task = self._adopt()
-        if _is_task(caller) and caller.is_alive:
+        if caller is not task and _is_task(caller) and caller.is_alive:
             task = caller
         self._finish(task)
         until = None if timeout is None else self.sim.now + timeout
@@ -334,7 +337,7 @@ class _Arrival(Wait):
     """The wait for a message; its description names the last one that was dropped."""
 
     def __init__(self, mailbox: Mailbox) -> None:
-        super().__init__(mailbox.sim, "")
+        Event.__init__(self, mailbox.sim)
         self._mailbox = mailbox
         self.is_late = False
 

@@ -8,6 +8,7 @@ from typing import Any, Final, Protocol
 
 import msgspec
 
+from foundation_lab._core import accelerated
 from foundation_lab.agents.peer_session import PeerSession
 from foundation_lab.errors import UnknownName
 
@@ -86,6 +87,7 @@ _NUMBERS: Final = frozenset({bool, int, float})
 _JSON: Final = msgspec.json.Encoder(order="deterministic")
 
 
+@accelerated()
 def copied(body: Any) -> Any:
     """Return a deep copy, so that sender and receiver cannot change each other's data.
 
@@ -100,6 +102,7 @@ def copied(body: Any) -> Any:
         return _deep_copy(body)
 
 
+@accelerated(TEXT_LIMIT=TEXT_LIMIT)
 def described(body: Any) -> tuple[int | None, str | None]:
     """Return the size of a body in bytes and its first characters.
 

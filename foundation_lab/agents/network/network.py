@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 import msgspec
 
+from foundation_lab._core import accelerated
 from foundation_lab.agents.network.faults import Direction, Disturbances, Impaired, probability
 from foundation_lab.agents.network.link import Delivery, Link
 from foundation_lab.agents.network.mailbox import Mailbox
@@ -16,8 +17,9 @@ from foundation_lab.agents.network.message import Message, copied, described, di
 from foundation_lab.agents.network.participant import Participant, refuse_ended
 from foundation_lab.agents.network.topology import Roster, Topology
 from foundation_lab.agents.network.traffic import Moment, conservation_violations, route_of
+from foundation_lab.agents.peer_session import PeerSession
 from foundation_lab.distributions.distribution import Constant, as_distribution
-from foundation_lab.quantities import Seconds, converts_arguments, plain
+from foundation_lab.quantities import Seconds, converts_arguments, plain, whole
 from foundation_lab.simulation.streams import stream_seed
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
@@ -28,7 +30,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.agents.network.message import Endpoint
     from foundation_lab.agents.network.requests import Request
-    from foundation_lab.agents.peer_session import PeerSession
     from foundation_lab.distributions.distribution import Distribution
     from foundation_lab.simulation.engine import Simulation
 
@@ -77,6 +78,12 @@ class Network:
         'dig: done'
     """
 
+    __slots__ = (  # what the compiled core uses for each message
+        "__dict__", "__weakref__", "_disturbances", "_emit_handled", "_emit_received", "_emit_sent",
+        "_endpoints", "_has_cuts", "_id_prefix", "_ids", "_in_transit", "_lies", "_links",
+        "duplication", "fifo", "impaired", "latency", "received", "sent", "sim",
+    )  # fmt: skip
+
     kind: ClassVar[str] = "network"
     MessageSent = events.coordination.MessageSent
     MessageReceived = events.coordination.MessageReceived
@@ -118,6 +125,7 @@ class Network:
         self.latency = as_distribution(latency, "latency")
         self.fifo = fifo
         self.duplication = probability("duplication", duplication)
+        self._id_prefix = f"{name}-"
         self._ids = count(1)
         self._in_transit = 0
         self._links: dict[tuple[str, str], Link] = {}
@@ -225,6 +233,7 @@ class Network:
         The result is that of ``stream.sample``, but the cost does not grow with the number of
         agents, as that of their list does.
         """
+        most = whole("most", most, least=0)
         if self._topology is None and address in self._agents:
             return self._everyone().sample_others(address, most, stream)
         neighbours = self.neighbours(address)
@@ -246,6 +255,18 @@ class Network:
 
     # -- Messages ------------------------------------------------------------------------------
 
+    @accelerated(
+        Message=Message,
+        Link=Link,
+        Delivery=Delivery,
+        Constant=Constant,
+        Participant=Participant,
+        PeerSession=PeerSession,
+        copied=copied,
+        described=described,
+        empty="",
+        NO_CAUSE=NO_CAUSE,
+    )
     def send(  # noqa: C901  (each further call would slow every message)
         self,
         sender: str,
@@ -299,7 +320,7 @@ class Network:
             refuse_ended(sim)  # a handler of `fault.struck` can have ended the sender
         is_recorded = telemetry._enabled
         message = Message(
-            f"{self.name}-{next(self._ids)}",
+            f"{self._id_prefix}{next(self._ids)}",
             session_id if session is None else session.session_id,
             sender,
             to,
@@ -364,11 +385,11 @@ class Network:
         self.dropped += len(messages)
         self.report_dropped(messages, reason)
 
+    @accelerated()
     def report_handled(self, message: Message, began: Moment) -> None:
         """Emit the event of a message that is counted as handled already."""
-        request = self.requests.get(message.request_id) if message.request_id else None
-        if request is not None and not request.lost:
-            request.lost = f"message {message.message_id} was handled without an answer"
+        if message.request_id:
+            self._note_unanswered(message)
         emitter = self.sim.telemetry.running
         before = emitter.cause
         self._emit_handled(
@@ -429,6 +450,12 @@ class Network:
             waiting + answers,
             duplicated=self.duplicated,
         )
+
+    def _note_unanswered(self, message: Message) -> None:
+        """Note for the message of a deadlock that a request was handled, and still waits."""
+        request = self.requests.get(message.request_id)
+        if request is not None and not request.lost:
+            request.lost = f"message {message.message_id} was handled without an answer"
 
     def _end_transit(self, message: Message, endpoint: Any, reason: str | None) -> None:
         if reason is not None:
@@ -582,6 +609,7 @@ class Network:
         is_cut = disturbances.partitioned and disturbances.cuts(message.sender, message.to)
         return "partition" if is_cut else None
 
+    @accelerated(Context=Context, replace=msgspec.structs.replace, replaced=("cause",))
     def arrive(self, delivery: Delivery) -> None:
         """Deliver a message, unless another endpoint has taken the receiver's address since."""
         message, receiver = delivery.message, delivery.endpoint

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 import msgspec
 
+from foundation_lab._core import accelerated
 from foundation_lab.agents.network.faults import OF_MAILBOXES
 from foundation_lab.agents.network.message import copied
 from foundation_lab.errors import ServiceDown
@@ -53,6 +54,7 @@ class Participant(ABC):
         self.impairments = Impairments(self.possible_faults)
         self.supervisor: str | None = None
         self._on_exit: list[Callable[[str], object]] = []
+        self._peer_sessions: object = None
         self._life = Incarnation(self, name, incarnation, {})
 
     @property
@@ -72,7 +74,10 @@ class Participant(ABC):
 
     @property
     def neighbours(self) -> list[str]:
-        """The addresses that a broadcast goes to; see `Network.neighbours`."""
+        """The addresses that a broadcast goes to; see `Network.neighbours`.
+
+        Each use makes a new list. Among thousands of agents, `Network.sample_neighbours` is faster.
+        """
         return [] if self.network is None else self.network.neighbours(self.name)
 
     def when_it_exits(self, call: Callable[[str], object]) -> None:
@@ -155,6 +160,7 @@ class Participant(ABC):
         send = self.network.send
         return [send(self.name, to, type, body, session=session) for to in self.neighbours]
 
+    @accelerated()
     def _running_life(self) -> Incarnation:
         """Return the incarnation that the running code belongs to, by default the current one."""
         owner = self.sim.telemetry.running.context.owner

@@ -158,6 +158,8 @@ class Request:
 class _Answer(Wait):
     """The wait for an answer; its description names the message and what became of it."""
 
+    __slots__ = ("_request",)
+
     def __init__(self, request: Request) -> None:
         Event.__init__(self, request.network.sim)
         self._request = request

@@ -63,5 +63,8 @@ class Roster:
     def sample_others(self, address: str, most: int, stream: random.Random) -> list[str]:
         """Return what ``stream.sample`` draws from the `others` of an agent, without that list."""
         own, count = self._places[address], len(self.addresses) - 1
-        places = stream.sample(range(count), min(most, count))
+        if most == 1 and count:  # the same draw, in a fifth of the time
+            places = [stream.randrange(count)]
+        else:
+            places = stream.sample(range(count), min(most, count))
         return [self.addresses[place if place < own else place + 1] for place in places]

@@ -102,12 +102,12 @@ class FailureDetector:
 
     def handle(self, agent: Agent, message: Message) -> None:
         """Trust the sender of a heartbeat."""
-        peer = message.sender
-        agent.ram["timers"][peer].cancel()
+        peer, ram = message.sender, agent.ram
+        ram["timers"][peer].cancel()
         if wait := _wait_of(agent, agent.agent_id, peer):
             wait.complete("alive")
-        if peer in agent.ram["suspects"]:
-            agent.ram["suspects"].remove(peer)
+        if peer in ram["suspects"]:
+            ram["suspects"].remove(peer)
             agent.sim.telemetry.emit(Trusted(agent.agent_id, peer, agent.disk[peer]))
             self.learn(agent, peer)
         self.expect(agent, peer)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import Counter
-from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 import msgspec
@@ -11,7 +10,7 @@ import msgspec
 from foundation_lab.agents.protocols.protocol import Poll, as_resend_interval
 from foundation_lab.errors import SessionFailed
 from foundation_lab.quantities import PositiveSeconds, converts_arguments
-from foundation_lab.simulation.invocation import invoke
+from foundation_lab.simulation.invocation import waiting_for
 from foundation_lab.telemetry import Invariant, events
 
 if TYPE_CHECKING:
@@ -170,17 +169,19 @@ class MajorityVote:
         poll = Poll(
             session, "vote_request", "vote", self.question, resend_interval=self.resend_interval
         )
-        decision = decide({}, electorate, quorum, absent=poll.absent)
+        check_quorum(quorum, electorate)
+        decision = _outcome(None, 0, electorate - poll.absent, electorate, quorum)
         if decision is None:
             poll.ask()
-        counts: Counter[str | None] = Counter()
+        counts: dict[str | None, int] = {None: 0}
         leader = None
         while decision is None:
             voter = yield from poll.next_answer()
             if voter is not None:
                 vote = poll.answers[voter]
-                counts[vote] += 1
-                leader = max(leader, vote, key=counts.__getitem__)
+                counts[vote] = counts.get(vote, 0) + 1
+                if counts[vote] > counts[leader]:
+                    leader = vote
                 session.sim.telemetry.emit(
                     events.coordination.Vote(session.session_id, voter, vote)
                 )
@@ -220,7 +221,8 @@ class MajorityVote:
         if self.ballot is None:
             stream = agent.sim.stream(f"agent.{agent.agent_id}.vote")
             return stream.choices(self.choices, self.weights)[0]
-        vote: str | None = yield from invoke(partial(self.ballot, agent))
+        ballot = self.ballot(agent)
+        vote: str | None = ballot if type(ballot) is str else (yield from waiting_for(ballot))
         if vote is not None and vote not in self.choices:
             raise ValueError(
                 f"the ballot of {agent.agent_id!r} is {vote!r}; "

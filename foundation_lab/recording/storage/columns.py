@@ -34,6 +34,7 @@ class Codebook(dict[str, int]):
         super().__init__()
         self.texts: list[str] = []
 
+    @accelerated()
     def __missing__(self, text: str) -> int:
         """Assign the next code to a new string.
 
@@ -302,7 +303,7 @@ def _plain(value: Any) -> Any:
 
 def _as_texts(kind: str, values: Sequence[Any]) -> list[str | None]:
     """Return lists or mappings as text; equal tuples of strings are converted only once."""
-    if kind == "list" and set(map(type, values)) == {tuple}:
+    if kind == "list" and set(map(type, values)) <= {tuple, Frozen}:
         with suppress(TypeError):  # the conversion below says what is wrong
             texts = {each: _list_text(each) for each in dict.fromkeys(values)}
             return list(map(texts.__getitem__, values))

@@ -343,7 +343,7 @@ def _decode(codes: Numbers, texts: pl.Series, places: Numbers | None = None) -> 
 
 def _gather(texts: pl.Series, codes: Numbers) -> pl.Series:
     """Return ``texts.gather(codes)``, which starts a query and takes several times as long."""
-    return texts.to_frame()[pl.Series(codes.astype(np.uint32, copy=False))].to_series()
+    return texts[pl.Series(codes.astype(np.uint32, copy=False))]
 
 
 def _repeat(text: str | None, rows: int) -> pl.Series:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 from heapq import heapify, heappop, heappush
-from itertools import accumulate
+from itertools import accumulate, filterfalse
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
@@ -13,7 +13,8 @@ import simpy
 from simpy.core import StopSimulation
 from simpy.events import NORMAL
 
-from foundation_lab.instants import coincide
+from foundation_lab._core import accelerated
+from foundation_lab.instants import NEAR, coincide
 from foundation_lab.simulation.kernel.events import (
     GONE,
     AbsoluteTimeout,
@@ -90,7 +91,7 @@ class EventQueue(Sequence[tuple[float, int, int, Any]]):
         """Count a cancelled event; clean the heap when most of its entries are cancelled."""
         self.cancelled += 1
         if self.cancelled > 64 and 2 * self.cancelled > len(self.later):
-            self.later[:] = [entry for entry in self.later if not _is_cancelled(entry)]
+            self.later[:] = filterfalse(_is_cancelled, self.later)
             heapify(self.later)
             self.cancelled = 0
 
@@ -107,6 +108,7 @@ class EventQueue(Sequence[tuple[float, int, int, Any]]):
             self.urgent.appendleft(PRIORITIZED)
         return event
 
+    @accelerated(Process=Process, NEAR=NEAR)
     def gather(self, first: Entry) -> Entry:
         """Move the heap's entries for an instant to the queues of the current instant.
 
@@ -135,11 +137,7 @@ class EventQueue(Sequence[tuple[float, int, int, Any]]):
             if shown > time and 0 <= rank < PRIORITY:
                 self.ready.append(ClockStep(self._env, shown))
                 time = shown
-            if event.__class__ is Process:
-                event._target = ProcessTimeout.due(self._env, 0.0, event)
-                self.add(event._target, rank)
-            else:
-                self.add(event, rank)
+            self._add_due(event, rank)
         return alive[0]
 
     # -- SimPy's layout ------------------------------------------------------------------------
@@ -170,6 +168,13 @@ class EventQueue(Sequence[tuple[float, int, int, Any]]):
         return [_as_in_simpy(entry) for entry in (*present, *later)][index]
 
     # -- private -------------------------------------------------------------------------------
+
+    def _add_due(self, event: Any, rank: int) -> None:
+        """Add an event of the heap, or a process whose wait ends, to the current instant."""
+        if event.__class__ is Process:
+            event._target = ProcessTimeout.due(self._env, 0.0, event)
+            event = event._target
+        self.add(event, rank)
 
     def _of_one_instant(self, entries: list[Entry]) -> list[Entry]:
         """Return the entries that happen now, in order; the times differ only in the last bits.
@@ -275,6 +280,7 @@ def _in_step(entries: list[Entry]) -> list[Entry]:
     return [(time, rank, event) for time, (_, rank, event) in zip(shown, entries, strict=True)]
 
 
+@accelerated(Process=Process)
 def _is_cancelled(entry: Entry) -> bool:
     """Return whether an entry of the heap was cancelled."""
     _, rank, event = entry

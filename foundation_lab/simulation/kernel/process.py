@@ -99,6 +99,7 @@ class Process(Event, simpy.Process):
         return self._context
 
     @context.setter
+    @accelerated()
     def context(self, context: Context) -> None:
         self._context = context
         self.origin = UNRECORDED

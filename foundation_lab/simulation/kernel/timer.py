@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from simpy.events import NORMAL, URGENT
+from simpy.events import URGENT
 
 from foundation_lab.errors import DeadlinePassed, TimedOut
 from foundation_lab.quantities import seconds
@@ -64,7 +64,10 @@ class Timer(Event):
         self._value = None
         self._call = call
         self._waiter: Any = self._fire
-        env.schedule_at(self, time, AFTER_ALL if last else URGENT if first else NORMAL)
+        if last or first:
+            env.schedule_at(self, time, AFTER_ALL if last else URGENT)
+        else:
+            env.schedule_at(self, time)
 
     @property
     def is_set(self) -> bool:

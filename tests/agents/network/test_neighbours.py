@@ -73,3 +73,19 @@ def test_liar_can_tell_each_receiver_something_else(sim):
 def test_mistake_is_refused(sim, mistake, error, text):
     with pytest.raises(error, match=text):
         mistake(team(sim, "a")[0])
+
+
+@pytest.mark.parametrize("most", [0, 1, 3, 50])
+@pytest.mark.parametrize("count", [2, 5, 40])
+@pytest.mark.parametrize("graph", [None, {1: [2, 3]}])
+def test_sample_of_neighbours_is_that_of_their_list(sim, graph, count, most):
+    network, registry, _ = team(sim, range(count), graph=graph)
+    network.sample_neighbours("1", 1, sim.stream("earlier"))
+    registry.unregister("0")
+    Coordinator(sim, registry)
+    stream, twin = sim.stream.new("luck"), sim.stream.new("luck")
+    for address in network.addresses:
+        neighbours = network.neighbours(address)
+        assert {address, "0", "coordinator"}.isdisjoint(neighbours)
+        expected = twin.sample(neighbours, min(most, len(neighbours)))
+        assert network.sample_neighbours(address, most, stream) == expected

@@ -1,0 +1,32 @@
+import gc
+
+import pytest
+
+from foundation_lab import Simulation
+from foundation_lab.simulation.kernel.garbage import GC_THRESHOLD
+
+
+@pytest.fixture(autouse=True)
+def _restored_thresholds():
+    before = gc.get_threshold()
+    yield
+    gc.set_threshold(*before)
+
+
+@pytest.mark.parametrize(("own", "in_run"), [(700, GC_THRESHOLD), (0, 0), (10**6, 10**6)])
+def test_threshold_is_raised_only_during_a_run_even_if_it_fails(own, in_run):
+    gc.set_threshold(own, 7)
+    sim, seen = Simulation(), []
+    sim.call_in(1, lambda: seen.append(gc.get_threshold()[0]))
+    sim.call_in(2, lambda: 1 / 0)
+    with pytest.raises(ZeroDivisionError):
+        sim.run()
+    assert (seen, gc.get_threshold()[:2]) == ([in_run], (own, 7))
+
+
+def test_threshold_that_the_model_sets_stays():
+    gc.set_threshold(700)
+    sim = Simulation()
+    sim.call_in(1, lambda: gc.set_threshold(900))
+    sim.run()
+    assert gc.get_threshold()[0] == 900
