@@ -17,6 +17,7 @@ T = TypeVar("T")
 
 MEGABYTE = 1_000_000
 _STATM = Path("/proc/self/statm")
+_STATUS = Path("/proc/self/status")
 
 
 def resident() -> int:
@@ -32,6 +33,8 @@ def resident() -> int:
 
 def peak() -> int:
     """Return the most memory that this process ever held, in bytes."""
+    if _STATUS.exists():  # on Linux, `getrusage` starts from the peak of the parent process
+        return int(_STATUS.read_bytes().partition(b"VmHWM:")[2].split()[0]) * 1024
     import resource  # noqa: PLC0415  (not on every system)
 
     most = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss

@@ -14,12 +14,10 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.experiments.reuse.inputs import THREAD_LIMITS
+from foundation_lab.simulation.kernel.garbage import GC_THRESHOLD
 
 if TYPE_CHECKING:
     from multiprocessing.connection import Connection
-
-GC_THRESHOLD: Final = 100_000
-"""Allocations between garbage collections. With Python's default, they take a fifth of a run."""
 
 GC_PERIOD: Final = 20
 """The CPU time between two full collections, in multiples of their duration: they take 5 %."""
