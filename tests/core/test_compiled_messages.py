@@ -84,7 +84,7 @@ def test_wrong_value_of_any_attribute_raises_an_exception_or_is_harmless(value):
     for place, example in enumerate(objects()[1]):
         for name, _ in inspect.getmembers(type(example), inspect.ismemberdescriptor):
             sim, found = objects()
-            before = getattr(found[place], name)
+            before = getattr(found[place], name, None)
             setattr(found[place], name, value)
             try:
                 sim._process(repeat(None, 80))
