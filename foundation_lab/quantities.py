@@ -227,6 +227,8 @@ def _seconds_of_text(text: str) -> float | None:
 
 def whole(name: str, value: int, least: int = 1) -> int:
     """Return `value` if it is a whole number of at least `least`."""
+    if type(value) is int and value >= least:
+        return value
     value = plain(value)
     if isinstance(value, bool) or not isinstance(value, int) or value < least:
         raise ValueError(f"{name}={value!r}; give a whole number from {least}")

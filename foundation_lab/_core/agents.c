@@ -1,5 +1,5 @@
 /* What an agent does for most messages: `refusal`, `deliver`, `_take` and `after` of `Agent`,
- * and `Participant._running_life`, which finds its `ram` and its `disk`. */
+ * and `_running_life` and `_refuse_if_down` of `Participant`. */
 #include "scope.h"
 
 enum { REACHABLE };
@@ -75,8 +75,8 @@ static PyObject *after(PARAMETERS)
     PyObject *const *constants = constants_of(self);
     PyObject *agent = args[0], *sim = attribute(s, agent, N_sim), *time = NULL;
     PyObject *setter = running_on(s, attribute(s, sim, N_telemetry));
-    PyObject *context = context_of(s, setter), *owner = attribute(s, context, N_owner);
-    if ((owner != Py_None && flag(s, owner, N_over))
+    PyObject *context = context_of(s, setter);
+    if (has_ended(s, context)
         || !contains(s, constants[ALIVE], attribute(s, agent, N_state))
         || !STATUS(s, time_after(sim, args[1], &time)))
         return LEAVE_TO_PYTHON(s);
@@ -110,3 +110,18 @@ static PyObject *running_life(PARAMETERS)
 }
 
 const Definition running_life_definition = {"_running_life", running_life, {NULL}};
+
+/* The usual case: there is nothing to refuse. */
+static PyObject *refuse_if_down(PARAMETERS)
+{
+    ENTER(s);
+    if (!HAS_ARGUMENTS(2))
+        return LEAVE_TO_PYTHON(s);
+    PyObject *agent = args[0], *bus = attribute(s, attribute(s, agent, N_sim), N_telemetry);
+    if (has_ended(s, context_of(s, running_on(s, bus)))
+        || !is_true(s, METHOD(s, N__is_running, agent)))
+        return LEAVE_TO_PYTHON(s);
+    return leave(s, Py_None);
+}
+
+const Definition refuse_if_down_definition = {"_refuse_if_down", refuse_if_down, {NULL}};

@@ -57,10 +57,9 @@ typedef struct {
 
 #define DEFINITIONS(X) \
     X(after) X(append_bytes) X(arrive) X(claim) X(clear_for_reuse) X(context) X(copied) \
-    X(deliver) X(described) X(emit) X(emit_fields) X(emit_leaf) X(first_numbers) X(gather) \
-    X(is_cancelled) X(name) X(new_code) X(packed) X(process) X(process_events) X(refusal) \
-    X(register) X(release) X(report_handled) X(running) X(running_life) X(schedule_at) X(send) \
-    X(take) X(timeout) X(waits)
+    X(deliver) X(described) X(emit_fields) X(first_numbers) X(gather) X(is_cancelled) X(name) \
+    X(packed) X(process) X(process_events) X(refusal) X(refuse_if_down) X(register) X(release) \
+    X(report_handled) X(running_life) X(schedule_at) X(send) X(take) X(timeout) X(waits)
 
 #define AS_DECLARATION(name) extern Py_LOCAL_SYMBOL const Definition name##_definition;
 DEFINITIONS(AS_DECLARATION)
@@ -82,20 +81,20 @@ static inline PyObject *call_python(PyObject *function, PyObject *const *args, s
     X(__name__) X(_active_proc) X(_add_due) X(_agent) X(_began) X(_call) X(_carry) \
     X(_changed_loss) X(_clock) X(_context) X(_cut) X(_delay) X(_disturbances) X(_duplicate) \
     X(_eid) X(_emit_handled) X(_emit_received) X(_emit_sent) X(_enabled) X(_end_transit) \
-    X(_end_with) X(_endpoints) X(_env) X(_fast_emitters) X(_generator) X(_handling) X(_has_cuts) \
-    X(_id_prefix) X(_ids) X(_in_transit) X(_initial_loss) X(_later) X(_lies) X(_life) X(_links) \
+    X(_end_with) X(_endpoints) X(_env) X(_generator) X(_handling) X(_has_cuts) X(_id_prefix) \
+    X(_ids) X(_in_transit) X(_initial_loss) X(_is_running) X(_later) X(_lies) X(_life) X(_links) \
     X(_living) X(_mailbox) X(_name) X(_network) X(_next) X(_note_sent) X(_note_settled) \
     X(_note_unanswered) X(_now) X(_pending) X(_plain) X(_queue) X(_ready) X(_resume) X(_seed_of) \
     X(_sequence) X(_sim) X(_target) X(_urgent) X(_value) X(_wait_for) X(_waiter) X(_wake) \
     X(append) X(arrive) X(cancelled) X(capacity) X(cause) X(context) X(correlation_id) X(deliver) \
-    X(discipline) X(draw_latency) X(dropped) X(due) X(duplication) X(emit) X(emitter) X(endpoint) \
-    X(env) X(fget) X(field_filter) X(fifo) X(first_origin) X(gather) X(get) X(happens) X(holder) \
-    X(impaired) X(incarnation) X(latency) X(later) X(loss) X(main) X(message) X(message_id) \
-    X(messages) X(name) X(node) X(number) X(origin) X(over) X(owner) X(pack) X(popleft) X(ready) \
-    X(received) X(refusal) X(register) X(reply_to) X(report_dropped) X(request_id) X(requests) \
-    X(schedule_at) X(send) X(sender) X(sent) X(sent_at) X(session) X(session_id) X(sim) X(slots) \
-    X(span_id) X(state) X(telemetry) X(texts) X(ticket) X(timers) X(to) X(type) X(used) X(value) \
-    X(waiting) X(width)
+    X(discipline) X(draw_latency) X(dropped) X(due) X(duplication) X(emitter) X(endpoint) X(env) \
+    X(fget) X(field_filter) X(fifo) X(first_origin) X(gather) X(get) X(handled) X(happens) \
+    X(holder) X(impaired) X(incarnation) X(latency) X(later) X(loss) X(main) X(message) \
+    X(message_id) X(messages) X(moment) X(name) X(node) X(number) X(origin) X(over) X(owner) \
+    X(pack) X(popleft) X(ready) X(receive) X(received) X(refusal) X(register) X(reply_to) \
+    X(report_dropped) X(report_handled) X(request_id) X(requests) X(schedule_at) X(send) \
+    X(sender) X(sent) X(sent_at) X(session) X(session_id) X(sim) X(slots) X(span_id) X(state) \
+    X(telemetry) X(ticket) X(timers) X(to) X(type) X(used) X(value) X(waiting) X(width)
 
 #define AS_ENUMERATOR(name) N_##name,
 typedef enum { NAMES(AS_ENUMERATOR) NAME_COUNT } Name;

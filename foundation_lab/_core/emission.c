@@ -1,6 +1,5 @@
-/* `emit_fields` of `telemetry/sink.py`, three methods of `Telemetry` in `telemetry/bus.py`, and
- * `EmitterTable.register` of `recording/storage/tables.py`. */
-#include "scope.h"
+/* `emit_fields` of `telemetry/sink.py`, and `EmitterTable.register` of `recording/storage/tables.py`. */
+#include "core.h"
 
 enum { BUS, CLOCK, SINK, MAIN, PATH, STAMPS, PENDING, NUMBER, WIDTH };
 
@@ -148,48 +147,6 @@ const Definition emit_fields_definition = {
     emit_fields,
     {"bus", "clock", "sink", "main", "path", "stamps", "pending", "number", "width"},
 };
-
-/* -- Telemetry.emit, Telemetry._emit_leaf and Telemetry.running ------------------------------ */
-
-enum { ASTUPLE };
-
-/* The usual case: an event object that takes the fast path. */
-static PyObject *emit(PARAMETERS)
-{
-    ENTER(s);
-    if (!HAS_ARGUMENTS(2) || !flag(s, args[0], N__plain))
-        return LEAVE_TO_PYTHON(s);
-    PyObject *cls = OBJECT(s, PyObject_Type(args[1]));
-    PyObject *function = look_up(s, attribute(s, args[0], N__fast_emitters), cls);
-    if (function == Py_None)
-        return LEAVE_TO_PYTHON(s);
-    PyObject *fields = CALL(s, constants_of(self)[ASTUPLE], args[1]);
-    return leave(s, OBJECT(s, PyObject_CallObject(function, fields)));
-}
-
-const Definition emit_definition = {"emit", emit, {"astuple"}};
-
-/* The usual case: no other cause is given. */
-static PyObject *emit_leaf(PARAMETERS)
-{
-    ENTER(s);
-    if (!HAS_ARGUMENTS(2))
-        return LEAVE_TO_PYTHON(s);
-    PyObject *emitter = running_on(s, args[0]), *before = attribute(s, emitter, N_cause);
-    METHOD(s, N_emit, args[0], args[1]);
-    assign(s, emitter, N_cause, before);
-    return leave(s, Py_None);
-}
-
-const Definition emit_leaf_definition = {"_emit_leaf", emit_leaf, {NULL}};
-
-static PyObject *running(PARAMETERS)
-{
-    ENTER(s);
-    return HAS_ARGUMENTS(1) ? leave(s, running_on(s, args[0])) : LEAVE_TO_PYTHON(s);
-}
-
-const Definition running_definition = {"running", running, {NULL}};
 
 /* -- EmitterTable.register ------------------------------------------------------------------- */
 

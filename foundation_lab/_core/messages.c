@@ -144,11 +144,10 @@ static PyObject *send_message(PARAMETERS)
     if (session != Py_None && !is_instance(session, constants[PEER_SESSION]))
         return LEAVE_TO_PYTHON(s);
     PyObject *sim = attribute(s, network, N_sim), *bus = attribute(s, sim, N_telemetry);
-    PyObject *context = context_of(s, running_on(s, bus)), *owner = attribute(s, context, N_owner);
+    PyObject *context = context_of(s, running_on(s, bus));
     PyObject *endpoints = attribute(s, network, N__endpoints);
     PyObject *source = look_up(s, endpoints, given.sender);
-    if (source == Py_None || !contains(s, endpoints, given.to)
-        || (owner != Py_None && flag(s, owner, N_over))
+    if (source == Py_None || !contains(s, endpoints, given.to) || has_ended(s, context)
         || contains(s, attribute(s, network, N__lies), given.sender)
         || has_fault(s, network, given.sender, given.to))
         return LEAVE_TO_PYTHON(s);
@@ -217,9 +216,20 @@ static void receive(Scope *s, PyObject *const *constants, PyObject *network, PyO
     increase(s, network, N_received, 1);
     if (flag(s, bus, N__enabled))
         message = OBJECT(s, with_cause(constants, message, sequence));
-    METHOD(s, N_deliver, endpoint, message);
+    PyObject *reply_to = attribute(s, message, N_reply_to);
+    int is_kept = 1;
+    if (is_true(s, reply_to)) {
+        PyObject *request = look_up(s, attribute(s, network, N_requests), reply_to);
+        is_kept = is_true(s, METHOD(s, N_receive, request, message));
+    } else {
+        METHOD(s, N_deliver, endpoint, message);
+    }
+    if (!is_kept)
+        increase(s, network, N_handled, 1);
     PyObject *latency = difference(s, attribute(s, sim, N__now), attribute(s, message, N_sent_at));
     CALL(s, attribute(s, network, N__emit_received), ROUTE(s, message), latency);
+    if (!is_kept)
+        METHOD(s, N_report_handled, network, message, METHOD(s, N_moment, network));
 }
 
 /* The usual case: the receiver is still connected, and nothing cuts the link. */
@@ -231,11 +241,10 @@ static PyObject *arrive(PARAMETERS)
     PyObject *network = args[0], *message = attribute(s, args[1], N_message);
     PyObject *to = attribute(s, message, N_to), *reply_to = attribute(s, message, N_reply_to);
     PyObject *endpoint = look_up(s, attribute(s, network, N__endpoints), to);
-    int is_answer = is_true(s, reply_to);
     if (endpoint == Py_None || endpoint != attribute(s, args[1], N_endpoint)
         || (flag(s, network, N__has_cuts) && METHOD(s, N__cut, network, message) != Py_None)
         || has_fault(s, network, attribute(s, message, N_sender), to)
-        || (is_answer && !contains(s, attribute(s, network, N_requests), reply_to)))
+        || (is_true(s, reply_to) && !contains(s, attribute(s, network, N_requests), reply_to)))
         return LEAVE_TO_PYTHON(s);
 
     increase(s, network, N__in_transit, -1);
@@ -255,7 +264,7 @@ static PyObject *arrive(PARAMETERS)
     if (s->failed)
         return leave(s, Py_None);
 
-    if (reason == Py_None && !is_answer && _PyType_Lookup(Py_TYPE(endpoint), names[N_waiting]))
+    if (reason == Py_None && _PyType_Lookup(Py_TYPE(endpoint), names[N_waiting]))
         receive(s, constants_of(self), network, message, endpoint);
     else
         METHOD(s, N__end_transit, network, message, endpoint, reason);

@@ -1,6 +1,5 @@
-/* `packed`, `clear_for_reuse`, `append_bytes` and `Codebook.__missing__` of
- * `recording/storage/columns.py`. */
-#include "scope.h"
+/* `packed`, `clear_for_reuse` and `append_bytes` of `recording/storage/columns.py`. */
+#include "core.h"
 
 /* Every `width`th item of a list from `place` on, with the other arguments of `packed`. */
 typedef struct {
@@ -176,21 +175,3 @@ static PyObject *append_bytes(PyObject *self, PyObject *const *args, size_t flag
 }
 
 const Definition append_bytes_definition = {"append_bytes", append_bytes, {NULL}};
-
-/* The usual case: ASCII, such as the id that each message has. */
-static PyObject *new_code(PARAMETERS)
-{
-    ENTER(s);
-    if (!HAS_ARGUMENTS(2) || !PyDict_Check(args[0]) || !PyUnicode_CheckExact(args[1])
-        || !PyUnicode_IS_COMPACT_ASCII(args[1]))
-        return LEAVE_TO_PYTHON(s);
-    PyObject *texts = attribute(s, args[0], N_texts);
-    if (!PyList_CheckExact(texts))
-        return LEAVE_TO_PYTHON(s);
-    PyObject *code = OBJECT(s, PyLong_FromSsize_t(PyList_GET_SIZE(texts)));
-    STATUS(s, PyList_Append(texts, args[1]));
-    STATUS(s, PyDict_SetItem(args[0], args[1], code));
-    return leave(s, code);
-}
-
-const Definition new_code_definition = {"__missing__", new_code, {NULL}};

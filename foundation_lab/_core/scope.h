@@ -97,6 +97,8 @@ static inline int flag(Scope *s, PyObject *object, Name name)
 /* item in container */
 static inline int contains(Scope *s, PyObject *container, PyObject *item)
 {
+    if (PyDict_Check(container)) /* a subclass would look up `__contains__` first */
+        return STATUS(s, PyDict_Contains(container, item));
     return STATUS(s, PySequence_Contains(container, item));
 }
 
@@ -164,6 +166,13 @@ static inline int stores_context(PyObject *emitter)
 static inline PyObject *context_of(Scope *s, PyObject *emitter)
 {
     return OBJECT(s, get(emitter, stores_context(emitter) ? N__context : N_context));
+}
+
+/* context.owner is not None and context.owner.over */
+static inline int has_ended(Scope *s, PyObject *context)
+{
+    PyObject *owner = attribute(s, context, N_owner);
+    return owner != Py_None && flag(s, owner, N_over);
 }
 
 /* bus.running */

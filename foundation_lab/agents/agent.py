@@ -655,15 +655,14 @@ class Agent(Participant):
         check_transition(self.agent_id, before, to)
         self.state = to
         self.history.append((before, to))
-        return self._emit(
-            events.agent.StateChange(self.agent_id, before._value_, to._value_, reason)
-        )
+        fields, telemetry = (self.agent_id, before._value_, to._value_, reason), self.sim.telemetry
+        if self.node or telemetry._attached:  # only then does the context matter
+            return self._emit(self.StateChange(*fields))
+        return telemetry._fast_emitter(self.StateChange).emit_fields(*fields)
 
     def _emit(self, event: Event) -> int:
         """Emit an event; what its handlers start does not belong to the agent."""
         telemetry = self.sim.telemetry
-        if not self.node and not telemetry._attached:
-            return telemetry.emit(event)
         emitter = telemetry.running
         before = emitter.context
         emitter.context = Context(self.node or before.node, before.correlation_id, before.span_id)

@@ -41,6 +41,17 @@ def busy_agents(**options):
     return sim, registry
 
 
+def outcomes():
+    """Return a line with the counts and the digest of a run on each network."""
+    lines = []
+    for options in NETWORKS:
+        sim, registry = busy_agents(**options)
+        sim.run(until=12)
+        sim.check_invariants()
+        lines.append(f"{registry.network} {sim._queue.cancelled} {sim.recording.digest}")
+    return lines
+
+
 def _ask(agent):
     luck = agent.sim.stream(agent.name)
     while True:

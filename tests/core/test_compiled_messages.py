@@ -16,26 +16,17 @@ from foundation_lab import ServiceDown, Simulation, _core
 from foundation_lab.agents import AgentRegistry, Network
 from foundation_lab.agents.network.message import copied, described
 from foundation_lab.simulation.streams import first_numbers
-from tests.core.busy_agents import BODIES, NETWORKS, busy_agents
+from tests.core.busy_agents import BODIES, busy_agents, outcomes
 
 pytestmark = pytest.mark.skipif(not _core.IS_COMPILED, reason=_core.DESCRIPTION)
 
 ERRORS = (ArithmeticError, AttributeError, LookupError, RuntimeError, TypeError, ValueError)
 
 
-def outcomes():
-    lines = []
-    for options in NETWORKS:
-        sim, registry = busy_agents(**options)
-        sim.run(until=12)
-        sim.check_invariants()
-        lines.append(f"{registry.network} {sim._queue.cancelled} {sim.recording.digest}")
-    return lines
-
-
 def test_agents_have_the_same_digests_without_the_compiled_core():
+    program = "from tests.core.busy_agents import outcomes; print(*outcomes(), sep='\\n')"
     pure = subprocess.check_output(
-        [sys.executable, "-c", f"from {__name__} import outcomes; print(*outcomes(), sep='\\n')"],
+        [sys.executable, "-c", program],
         cwd=Path(__file__).parents[2],
         env={**os.environ, "FOUNDATION_LAB_PURE": "1"},
         text=True,

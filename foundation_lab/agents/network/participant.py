@@ -141,6 +141,7 @@ class Participant(ABC):
         if self.network is None:
             raise ValueError(f"agent {self.name!r} has no network; give its registry one")
 
+    @accelerated()
     def _refuse_if_down(self, consequence: str) -> None:
         """Raise `ServiceDown` if the participant or the incarnation of the running code ended."""
         refuse_ended(self.sim)

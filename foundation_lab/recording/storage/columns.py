@@ -30,11 +30,12 @@ TYPE_ERRORS: Final = (TypeError, OverflowError, ValueError, struct.error)
 class Codebook(dict[str, int]):
     """Assigns codes to strings in order of first use: ``codebook[text]`` is the code of `text`."""
 
+    __slots__ = ("texts",)
+
     def __init__(self) -> None:
         super().__init__()
         self.texts: list[str] = []
 
-    @accelerated()
     def __missing__(self, text: str) -> int:
         """Assign the next code to a new string.
 
@@ -42,13 +43,14 @@ class Codebook(dict[str, int]):
             TypeError: `text` is not a string.
             UnicodeEncodeError: `text` contains a lone surrogate, which cannot be written to a file.
         """
-        if not isinstance(text, str):
-            raise TypeError(f"{text!r} is not a string")
-        plain = str.__str__(text)  # for an enumeration its value, not its name
-        plain.encode()
+        if type(text) is not str or not text.isascii():
+            if not isinstance(text, str):
+                raise TypeError(f"{text!r} is not a string")
+            text = str.__str__(text)  # for an enumeration its value, not its name
+            text.encode()
         code = len(self.texts)
-        self.texts.append(plain)
-        self[plain] = code
+        self.texts.append(text)
+        self[text] = code
         return code
 
 
