@@ -197,7 +197,8 @@ def test_wrong_value_of_any_attribute_raises_an_exception_or_is_harmless(value):
         for name, _ in inspect.getmembers(type(example), inspect.ismemberdescriptor):
             found = objects()
             if value is DELETED:
-                delattr(found[place], name)
+                with contextlib.suppress(AttributeError):  # a slot may have no value yet
+                    delattr(found[place], name)
             else:
                 setattr(found[place], name, copy.copy(value))
             try:

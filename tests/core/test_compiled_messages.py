@@ -120,7 +120,8 @@ def test_run_leaves_no_objects_or_references():
             pass
         assert gone() is None
         shared = [sys.getrefcount(each) for each in (None, True, False, "", "ada", -1, 0, 1)]
-        return [sys.getallocatedblocks(), getattr(sys, "gettotalrefcount", int)(), *shared]
+        # Not the total of a debug build: it misses the references that msgspec's wheel takes.
+        return [sys.getallocatedblocks(), *shared]
 
     gc.freeze()  # the collections need not traverse the objects of all other tests
     _, before, after = (counts_after_a_run() for _ in range(3))
