@@ -116,7 +116,7 @@ def _maximum(bins: _Bins, totals: Numbers) -> Numbers:
         low, high = np.where(slopes > 0, tilts, low), np.where(slopes > 0, high, tilts)
         steps = np.minimum(tilts + slopes / curvatures, _MOST_GROWTH * tilts)
         tilts = np.where((low < steps) & (steps < high), steps, (low + high) / 2)
-        rows, tilts, low, high = (each[goes_on] for each in (rows, tilts, low, high))
+        rows, tilts, low, high = rows[goes_on], tilts[goes_on], low[goes_on], high[goes_on]
     return best
 
 
