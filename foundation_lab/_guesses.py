@@ -48,8 +48,12 @@ _CALLS: Final = {
     "analytics.causes(run, name), with a request's correlation_id or a session_id": (
         "why explain why_failed"
     ),
+    "run.requests.remove(outcome='ok'); analytics.causes says why one of them failed": (
+        "failures failed failed_requests"
+    ),
+    "run.frame('fault.injected'), or lab.impact(run) for what the faults did": "faults",
     "analytics.investigate(run)": "root_cause blame diagnose",
-    "reporting.charts.waterfall(run), or give it a request's correlation_id, too": (
+    "charts.waterfall(run, correlation_id), after: from foundation_lab.reporting import charts": (
         "waterfall trace gantt"
     ),
     "run.sessions, or run.frame('mabeam.coordination.vote') for each agent's choice": (

@@ -99,6 +99,8 @@ def names():
         ("run.report", "lab.report(run, 'report.html')"),
         ("run.summary", "reporting.summarise(run)"),
         ("run.percentiles", "analytics.percentiles(run.work())"),
+        ("run.failures", "run.requests.remove(outcome='ok')"),
+        ("run.faults", "run.frame('fault.injected')"),
         ("trend.plot", "lab.plot(result)"),
         ("changes.plot", "lab.plot(result)"),
         ("analytics.rolling", "analytics.moving_average(run.work(), 'duration', window='30s')"),

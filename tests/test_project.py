@@ -23,11 +23,12 @@ PROJECT: dict[str, Any] = tomllib.loads((ROOT / "pyproject.toml").read_text(enco
     "project"
 ]
 
-SHIPPED_FOR_THE_USER = {"jupyterlab", "pyarrow"}
-"""Dependencies without an import: the notebook server, and pyarrow for polars' `to_pandas`."""
+SHIPPED_FOR_THE_USER = {"ipywidgets", "jupyterlab", "pyarrow"}
+"""Dependencies without an import: notebooks and sliders, and pyarrow for polars' `to_pandas`."""
 
 DISTRIBUTIONS = {
     "time_machine": "time-machine",
+    "typing_extensions": "typing-extensions",
     "SALib": "salib",
     "_pytest": "pytest",
     "google": "protobuf",

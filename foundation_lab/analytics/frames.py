@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeAlias, TypeVar, ca
 
 import numpy as np
 import polars as pl
+import typing_extensions
 
 from foundation_lab.analytics.arguments import (
     require_columns,
@@ -38,16 +39,12 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     import pandas as pd
-    import typing_extensions
     from numpy.typing import NDArray
 
-    # A recording leaves the variable open, so the default applies. `typing` has defaults from 3.13.
-    Frame = typing_extensions.TypeVar(
-        "Frame", bound=pl.DataFrame | pl.LazyFrame | pd.DataFrame, default=pl.DataFrame
-    )
-    """The result of an analysis: a frame of the library that it was given, or else of polars."""
-else:
-    Frame = TypeVar("Frame")
+Frame = typing_extensions.TypeVar(  # that of `typing` has no default before Python 3.13
+    "Frame", bound="pl.DataFrame | pl.LazyFrame | pd.DataFrame", default=pl.DataFrame
+)
+"""The result of an analysis: a frame of the library that it was given, or else of polars."""
 
 _Table_co = TypeVar("_Table_co", covariant=True)
 

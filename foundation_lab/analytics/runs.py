@@ -10,7 +10,7 @@ import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from numbers import Real
-from typing import Any, Final, TypeAlias, cast
+from typing import Any, Final, TypeAlias
 
 import polars as pl
 
@@ -34,8 +34,8 @@ _MOST_DESCRIBED: Final = 6
 
 
 def for_each_run(
-    analysis: Callable[..., Any], runs: Runs[Frame], *arguments: Any, **keywords: Any
-) -> Frame:
+    analysis: Callable[..., object], runs: Mapping[Any, object], *arguments: Any, **keywords: Any
+) -> object:
     """Return the stacked results of an analysis. Its errors and warnings name their run.
 
     Raises:
@@ -43,6 +43,8 @@ def for_each_run(
         TypeError: A run is neither a recording nor a frame.
     """
     _require_runs(runs)
+    if "by" in keywords:
+        keywords = keywords | {"by": _without_run(keywords["by"])}
     results, warned = {}, {}
     for name, run in runs.items():
         with warnings.catch_warnings(record=True) as caught:
@@ -60,7 +62,7 @@ def for_each_run(
         }
         for text in _attributed(texts):
             warn(text, category)
-    return cast("Frame", stacked(results))
+    return stacked(results)
 
 
 def stacked(results: Mapping[Any, Any]) -> Any:
@@ -90,6 +92,19 @@ def _require_runs(runs: Mapping[Any, Any]) -> None:
                 f"the dict is not a frame, and its entry {name!r} is a {type(run).__name__}; "
                 f"give a frame of polars or pandas, or runs by their names, such as {example}"
             )
+        if not isinstance(run, Recording):
+            _require_no_run_column(name, dataframes.to_polars(run.head(0)).columns)
+
+
+def _require_no_run_column(name: object, columns: Sequence[str]) -> None:
+    if RUN in columns:
+        raise ValueError(f"the run {name!r} already has a column {RUN!r}; rename that column")
+
+
+def _without_run(by: Any) -> list[Any]:
+    """Return the columns of `by`. Users may name `run`, by which the result is grouped anyway."""
+    names = by if isinstance(by, Iterable) and not isinstance(by, str) else [by]
+    return [name for name in names if name != RUN]
 
 
 def _require_alike(abouts: Mapping[Any, About]) -> None:
@@ -122,8 +137,7 @@ def _stack(keys: pl.Series, frames: Iterable[pl.DataFrame]) -> pl.DataFrame:
     named = []
     types: dict[str, pl.DataType] = {}
     for key, rows in zip(keys, frames, strict=True):
-        if RUN in rows.columns:
-            raise ValueError(f"the run {key!r} already has a column {RUN!r}; rename that column")
+        _require_no_run_column(key, rows.columns)
         for column, dtype in rows.schema.items():
             first = types.setdefault(column, dtype)
             if _time_scale(dtype) != _time_scale(first):  # polars would turn dates into numbers
@@ -155,6 +169,7 @@ def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
     first = every[0]
     series = [each.series for each in every if each.series is not None]
     titles = dict.fromkeys(each.title for each in every)
+    main_columns = dict.fromkeys(name for each in every for name in each.main_columns)
     shown = dict(list(abouts.items())[:_MOST_DESCRIBED])
     rows = ", ".join(f"{name} ({about.rows})" for name, about in shown.items())
     notes = _attributed({name: about.notes for name, about in abouts.items()}, _MOST_DESCRIBED)
@@ -172,7 +187,7 @@ def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
         is_seconds=all(each.is_seconds for each in every),
         seconds=[name for name in first.seconds if all(name in each.seconds for each in every)],
         groups=(RUN, *first.groups),
-        main_columns=(RUN, *first.main_columns) if first.main_columns else (),
+        main_columns=(RUN, *main_columns) if main_columns else (),
         series=_stack(keys, series) if len(series) == len(every) else None,
         start=first.start if all(each.start == first.start for each in every) else None,
         span=max(each.span for each in every),

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 import polars as pl
 
@@ -34,9 +34,12 @@ from foundation_lab.recording.work.rows import TIME_UNIT
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
+if TYPE_CHECKING:
+    from foundation_lab.analytics.frames import Frame, Rows
+
 TAKE_RUNS: Final = (
     "percentiles", "trend", "trends", "correlations", "lag_correlation", "anomalies", "cdf",
-    "red_metrics", "tumbling",
+    "red_metrics", "tumbling", "resource_usage",
 )  # fmt: skip
 """The analyses that take a dict of runs; see `foundation_lab.analytics.runs`."""
 
@@ -105,17 +108,21 @@ def rows_of(recording: Recording) -> pl.DataFrame:
     return recording.requests if main is None or main.ended.is_empty() else main.ended
 
 
-def messages_instead(source: Any, by: str | Iterable[str] = (), column: str | None = None) -> Any:
+def messages_instead(
+    source: Rows[Frame], by: str | Iterable[str] = (), column: str | None = None
+) -> Rows[Frame]:
     """Return the messages of a recording whose requests only publish them; else the source itself.
 
     The recording still stands for its calls by service, and for columns that only calls have.
     """
-    main = kinds.main_work(source) if isinstance(source, Recording) else None
+    if not isinstance(source, Recording):
+        return source
+    main = kinds.main_work(source)
     if main is None or main.kind != kinds.MESSAGES or main.ended.is_empty():
         return source
     named = _names(by) | ({column} - {None, "value"})
     is_of_messages = "service" not in named and named <= set(main.ended.columns)
-    return _chosen(source, main.ended) if is_of_messages else source
+    return cast("Frame", _chosen(source, main.ended)) if is_of_messages else source
 
 
 def unmixed(source: Any, by: str | Sequence[str] = (), *, with_peers: bool = False) -> Any:

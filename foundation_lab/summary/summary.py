@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, get_args
 import msgspec
 import polars as pl
 
+from foundation_lab.analytics.subjects import refuse_several
 from foundation_lab.analytics.usage.bottleneck import Bottleneck
 from foundation_lab.analytics.usage.reading import overview
 from foundation_lab.formatting import length_text
@@ -205,6 +206,7 @@ def summarise(recording: Recording | str | Path) -> Summary:
         >>> summary.requests.started, summary.breakers[0].name
         (57, 'payments')
     """
+    refuse_several(recording)
     recording = opened(recording)
     tally = Tally(recording)
     kinds: dict[str, Any] = {

@@ -22,6 +22,7 @@ from foundation_lab import (
 from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.subjects import TAKE_RUNS
 from foundation_lab.formatting import duration_text
+from foundation_lab.reporting import summarise
 from foundation_lab.reporting.drawing.marks import Box
 from foundation_lab.reporting.of_results.plots import plot
 from foundation_lab.reporting.picture.page import picture
@@ -88,6 +89,18 @@ def test_keys_keep_their_order_and_stay_numbers_if_all_are(keys, column):
     assert list(plot(found).marks[0].y) == list(map(str, found["run"]))
 
 
+def test_the_column_run_may_be_named_among_the_groups(runs):
+    found = analytics.percentiles(runs, by=["run", "service"])
+    assert_frame_equal(found, analytics.percentiles(runs, by="service"))
+
+
+def test_a_plot_says_what_it_cannot_draw_together(runs):
+    with pytest.warns(UserWarning, match="only the first run is drawn"):
+        plot(runs["late"], runs["well"])
+    with pytest.raises(TypeError, match="no common figure"):
+        plot({name: analytics.histogram(run.requests) for name, run in runs.items()})
+
+
 def test_frames_of_pandas_give_a_frame_of_pandas(runs):
     found = analytics.anomalies({name: run.to_pandas("requests") for name, run in runs.items()})
     assert isinstance(found, pd.DataFrame)
@@ -148,8 +161,9 @@ def test_runs_that_do_not_fit_into_one_frame_are_refused(runs, requests):
             analytics.tumbling(given, column="value")
     with pytest.raises(ValueError, match="already has a column 'run'"):
         analytics.cdf({"a": SERIES.with_columns(run=1)}, "value", by="run")
-    with pytest.raises(TypeError, match=r"give one, such as runs\['late'\]"):
-        analytics.histogram(runs)
+    for function in (analytics.histogram, analytics.compare, summarise):
+        with pytest.raises(TypeError, match=r"give one, such as runs\['late'\]"):
+            function(runs)
     with pytest.raises(ValueError, match="filter by run"):
         analytics.best_lag(analytics.lag_correlation(requests, **OPTIONS["lag_correlation"]))
 

@@ -168,6 +168,8 @@ def critical_path(calls: Rows[Frame], correlation_id: str | None = None) -> Fram
     if steps.is_empty() and messages_instead(calls) is not calls:
         warn(_ONLY_PUBLISHING)
         about = replace(about, notes=(_ONLY_PUBLISHING,))
+    elif steps.is_empty() and rows["outcome"][0] != "ok":
+        about = replace(about, notes=("it failed without waiting; analytics.causes says why",))
     return described(path, about)
 
 

@@ -179,7 +179,7 @@ def _rows(source: Any, name: str, by: str | Sequence[str] | None) -> pl.DataFram
     if isinstance(source, Recording):
         rows = rows_of(source) if source.requests.is_empty() else source.requests
         labels = [by] if isinstance(by, str) else by or ()
-        if (messages := messages_instead(source, {*labels} - {"service"})) is not source:
+        if isinstance(messages := messages_instead(source, {*labels} - {"service"}), pl.DataFrame):
             rows = messages
         elif not kind_of_rows(rows):
             rows = with_attribute_columns(source, source.requests)

@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from numbers import Real
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import numpy as np
 import polars as pl
@@ -78,7 +78,7 @@ def resource_usage(
 
     Args:
         recording: The recording of a run; or its frame ``simpy.resource``, of polars or pandas.
-            A dict of runs adds the column `run`.
+            A dict of runs gives the result of each, with its key in a first column `run`.
         by: ``owner``, ``priority`` or both, for a row for each kind of process or for each priority
             with which requests were first made. The utilisations of a resource's rows add up to its
             whole utilisation. Stores and containers have no level by group, and services no rows.
@@ -139,7 +139,10 @@ def resource_usage(
         (1.0, 0.0, 2)
     """
     if isinstance(recording, Mapping):
-        return for_each_run(resource_usage, recording, by=by, start=start, end=end, window=window)
+        of_runs = for_each_run(
+            resource_usage, recording, by=by, start=start, end=end, window=window
+        )
+        return cast("Frame", of_runs)
     groups = _groups(by)
     back: Callable[[pl.DataFrame], Frame]
     changes, back = _changes(recording, groups)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, cast
 
 import numpy as np
 import polars as pl
@@ -104,7 +104,7 @@ def lag_correlation(
         (1.0, 1.0, 4)
     """
     if isinstance(frame, Mapping):
-        return for_each_run(
+        of_runs = for_each_run(
             lag_correlation,
             frame,
             first,
@@ -115,6 +115,7 @@ def lag_correlation(
             time=time,
             width=width,
         )
+        return cast("Frame", of_runs)
     length, max_lag = window_length(window, width), seconds(max_lag, "max_lag")
     first, second = column_name(first), column_name(second)
     timed = Timed.of(frame, time).with_numbers(frame, "first", first)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, cast
 
 import numpy as np
 import polars as pl
@@ -126,7 +126,8 @@ def correlations(
         [('web', 'db', 2.0, 62)]
     """
     if isinstance(frame, Mapping):
-        return for_each_run(correlations, frame, column, by, window, max_lag=max_lag, time=time)
+        of_runs = for_each_run(correlations, frame, column, by, window, max_lag=max_lag, time=time)
+        return cast("Frame", of_runs)
     require_calls(frame)
     if by is not None and not (column is None or isinstance(column, str)):
         raise ValueError(f"column={column!r}: with `by`, give one column")

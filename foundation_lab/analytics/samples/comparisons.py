@@ -35,7 +35,12 @@ from foundation_lab.analytics.samples.differences import (
     statistic,
 )
 from foundation_lab.analytics.samples.percentiles import as_quantiles, quantile_names
-from foundation_lab.analytics.subjects import messages_instead, rows_text, warn_of_rows
+from foundation_lab.analytics.subjects import (
+    messages_instead,
+    refuse_several,
+    rows_text,
+    warn_of_rows,
+)
 
 _RESULTS = ("first", "second", "difference", "low", "high", "is_significant", "effect")
 
@@ -90,12 +95,13 @@ def compare_samples(
         >>> found.select("statistic", "difference", "is_significant", "effect").rows()
         [('mean', 1.0, True, 1.0), ('p50', 1.0, True, 1.0)]
     """
+    refuse_several(first)
     if (second is None) == (window is None):
         raise ValueError("give either a `second` frame or a `window`, such as window='7d'")
     confidence = require_confidence(confidence)
     q = as_quantiles(q)
     names = quantile_names(q)
-    first, second = (messages_instead(each, by, column) for each in (first, second))
+    first, second = messages_instead(first, by, column), messages_instead(second, by, column)
     if window is None:
         before, earlier, back = values_of(first, column)
         after, later, _ = values_of(second, column)

@@ -78,7 +78,8 @@ def percentiles(
         ('db', 5, 3.0, 1.0, 5.0, 3.0, 4.6)
     """
     if isinstance(frame, Mapping):
-        return for_each_run(percentiles, frame, column, by, q, confidence=confidence)
+        of_runs = for_each_run(percentiles, frame, column, by=by, q=q, confidence=confidence)
+        return cast("Frame", of_runs)
     frame = messages_instead(frame, by, column)
     rows, column, back = values_of(frame, column)
     q = as_quantiles(q)

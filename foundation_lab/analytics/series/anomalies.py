@@ -6,6 +6,7 @@ import math
 from bisect import bisect_left, insort
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
+from typing import cast
 
 import numpy as np
 import polars as pl
@@ -135,7 +136,7 @@ def anomalies(
         [(5.0, 20, 10.0, 6.745, True)]
     """
     if isinstance(frame, Mapping):
-        return for_each_run(
+        of_runs = for_each_run(
             anomalies,
             frame,
             column,
@@ -147,6 +148,7 @@ def anomalies(
             min_deviation=min_deviation,
             time=time,
         )
+        return cast("Frame", of_runs)
     options = (column, window, threshold, refractory, min_points, min_deviation)
     defaults = (None, None, _THRESHOLD, 0.0, _MIN_POINTS, _MIN_DEVIATION)
     if options == defaults and holds_calls(frame):

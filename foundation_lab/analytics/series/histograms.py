@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Literal, get_args
+from typing import Any, Literal, cast, get_args
 
 import numpy as np
 import polars as pl
@@ -168,7 +168,8 @@ def cdf(
         [(1.0, 0.25), (2.0, 0.75), (5.0, 1.0)]
     """
     if isinstance(frame, Mapping):
-        return for_each_run(cdf, frame, column, by)
+        of_runs = for_each_run(cdf, frame, column, by=by)
+        return cast("Frame", of_runs)
     frame = messages_instead(frame, by, column)
     given, column, back = values_of(frame, column)
     groups = group_columns(given, by, reserved=["value", "share"], given=frame)

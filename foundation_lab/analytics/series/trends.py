@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import astuple, dataclass, fields
-from typing import Any, Literal, overload
+from typing import Any, Literal, cast, overload
 
 import numpy as np
 import polars as pl
@@ -170,7 +170,8 @@ def trends(
         [('a', 'increasing', 1.0), ('b', 'none', 0.0)]
     """
     if isinstance(frame, Mapping):
-        return for_each_run(trends, frame, column, by, confidence=confidence, time=time)
+        of_runs = for_each_run(trends, frame, column, by=by, confidence=confidence, time=time)
+        return cast("Frame", of_runs)
     confidence = require_confidence(confidence)
     frame = messages_instead(frame, by, column)
     timed: Timed[Frame] = Timed.of(unmixed(frame, by) if column == "value" else frame, time, column)

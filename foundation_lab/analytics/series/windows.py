@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from fractions import Fraction
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import numpy as np
 import polars as pl
@@ -108,12 +108,12 @@ def tumbling(
         [(0.0, 2, 0.2, 3.0), (10.0, 1, 0.1, 5.0), (20.0, 0, 0.0, None), (30.0, 1, 0.1, 7.0)]
     """
     if isinstance(frame, Mapping):
-        return for_each_run(
+        of_runs = for_each_run(
             tumbling,
             frame,
             window,
             column,
-            by,
+            by=by,
             start=start,
             end=end,
             q=q,
@@ -121,6 +121,7 @@ def tumbling(
             time=time,
             width=width,
         )
+        return cast("Frame", of_runs)
     frame = messages_instead(frame, by, column)
     chooses = window is None and width is None
     timed: Timed[Frame] = Timed.of(
@@ -444,9 +445,18 @@ def red_metrics(
         [(0.0, 2, 0.2, 0.5, 0.2, 0.2)]
     """
     if isinstance(frame, Mapping):
-        return for_each_run(
-            red_metrics, frame, column, window, by, q=q, outcome=outcome, success=success, time=time
+        of_runs = for_each_run(
+            red_metrics,
+            frame,
+            column,
+            window,
+            by=by,
+            q=q,
+            outcome=outcome,
+            success=success,
+            time=time,
         )
+        return cast("Frame", of_runs)
     length = window_length(window, None)
     warn_of_sample(dataframes.sample_rate_of(frame))
     frame = messages_instead(frame, by, column)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, replace
+from textwrap import shorten
 from typing import Any, Final, TypeVar
 
 import polars as pl
@@ -25,6 +26,7 @@ from foundation_lab.analytics.frames import (
 from foundation_lab.analytics.runs import RUN, stacked
 from foundation_lab.analytics.subjects import TAKE_RUNS, in_model_time, refuse_several, unmixed
 from foundation_lab.clock import Clock
+from foundation_lab.errors import warn
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.dates import dated
 from foundation_lab.recording.overview import text_of_sample_rate
@@ -90,6 +92,9 @@ _OF_SERIES: Final[dict[str, Callable[[pl.DataFrame, About], Chart]]] = {
 }
 """The figures that show one column over time, by analysis. All other frames are drawn as lines."""
 
+_LONGEST_LIST: Final = 100
+"""The characters of a subtitle that fit into the width of a notebook."""
+
 _TIMES: Final = {"time", "start", "end", "low", "high"}
 """The columns of results in which durations are times since the start."""
 
@@ -141,6 +146,8 @@ def plot(
         return impact_chart(result)
     if isinstance(result, Changes):
         return change_plots.changes(result)
+    if isinstance(result, Recording) and isinstance(series, Recording):
+        warn("only the first run is drawn; for both, give {'before': first, 'after': second}")
     about = about_of(result) or About()
     if isinstance(result, Trend):
         chart = _of_trend(result, about, series, column, time)
@@ -157,7 +164,7 @@ def plot(
         raise TypeError(f"{type(result).__name__} is not a frame, and has no figure; {remedy}")
     sample = text_of_sample_rate(dataframes.sample_rate_of(result))
     if RUN in about.groups:  # the list of the runs must not push the other notes out of sight
-        notes = [sample, *chart.notes, shortened(about.rows, LONGEST_TITLE)]
+        notes = [sample, *chart.notes, shorten(about.rows, _LONGEST_LIST, placeholder=" …")]
         return replace(chart, notes=tuple(filter(None, notes)))
     return replace(chart, notes=(*filter(None, [sample, about.rows]), *chart.notes))
 
@@ -168,6 +175,11 @@ def _of_runs(
     """Return the figure of several runs, or of a result for each."""
     if runs and all(map(_can_be_stacked, runs.values())):
         return plot(stacked(runs), column=column, time=time)
+    if any(about and about.analysis != "calls" for about in map(about_of, runs.values())):
+        raise TypeError(
+            "these results have no common figure; draw them one by one, or give the dict of runs "
+            f"to one of {', '.join(TAKE_RUNS)}"
+        )
     if runs and all(map(_has_mainly_requests, runs.values())) and column is None and by is None:
         return uncovered(comparison({str(name): run for name, run in runs.items()}))
     return plot(tumbling(runs, column=column or "value", by=by or (), time=time))
