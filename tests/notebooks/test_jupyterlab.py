@@ -100,10 +100,12 @@ from foundation_lab.output import progress
 from foundation_lab.reporting import views
 
 progress.DELAY = 0
-run = lab.run("first_run", until=10)
+run = lab.run("first_run", until=2)
 
 @ipywidgets.interact(seed=(1, 3))
 def replay(seed=1):
+    with progress.Progress("a long run", "seconds") as bar:
+        bar.update(1, 2)
     runs = {"first": run, f"seed {seed}": lab.run(run, seed=seed)}
     display(analytics.percentiles(runs, by="service"), views.playback(runs[f"seed {seed}"]))
     return lab.plot(runs)

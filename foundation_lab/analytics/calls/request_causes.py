@@ -13,7 +13,7 @@ import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import add_inner_calls, by_parent, path_steps
 from foundation_lab.analytics.calls.session_causes import explain, listed
-from foundation_lab.errors import TimedOut
+from foundation_lab.errors import DeadlinePassed, TimedOut
 from foundation_lab.formatting import count_text, duration_text, event_text
 from foundation_lab.instants import passed
 from foundation_lab.recording.recording import Recording
@@ -40,6 +40,12 @@ _GAVE_UP: Final = ("timeout", "cancelled")
 
 _RELAYS: Final = ("client", "retry", "hedge", "timeout", "circuit_breaker")
 """These kinds of simulated calls do no work, so time that seems to be theirs went elsewhere."""
+
+_CARRIERS: Final = ("network_link", "transit")
+"""These kinds of calls need time to bring an error back."""
+
+_NOUNS: Final = {"connection": "pool", "load_shed": "load shedder", "transit": "connection to"}
+"""The words for the kinds of calls whose names do not fit into a sentence."""
 
 
 class Account(NamedTuple):
@@ -135,15 +141,21 @@ def _failed_within(call: Row, inner: list[Row]) -> Row | None:
     went_on = any(
         _end(each) > _end(last) and not passed(each["start"], last["time"]) for each in inner
     )
-    has_own_timeout = call["outcome"] == "timeout" and not _passes_on(call, last)
-    return None if went_on or has_own_timeout else last
+    inherits_timeout = last["outcome"] == "timeout" and not call["is_relay"]
+    has_own_timeout = call["outcome"] == "timeout" and not inherits_timeout
+    return None if went_on or (has_own_timeout and not _passes_on(call, last)) else last
 
 
 def _passes_on(call: Row, inner: Row) -> bool:
-    """Return whether a call ended at once with the error of an inner one."""
-    # A server answers with an error of its own, and some events do not name their error.
-    is_same = call["kind"] == "server" or inner["error"] in {None, call["error"]}
-    return is_same and not _outlasts(call, inner)
+    """Return whether a call ended with the error of an inner one, without doing anything else."""
+    if call["error"] is None:  # some events do not name their error
+        is_same = call["outcome"] == inner["outcome"]
+    else:
+        is_same = inner["error"] in {None, call["error"]}
+    if call["kind"] in _CARRIERS:
+        return bool(is_same)
+    # A server answers with an error of its own.
+    return (is_same or call["kind"] == "server") and not _outlasts(call, inner)
 
 
 def _awaited(call: Row, children: Children) -> Row | None:
@@ -228,6 +240,7 @@ def _other_failures(failed: list[Row], chain: list[Row]) -> list[str]:
         f"{_name(call)} ({call['error'] or call['outcome']})"
         for call in failed
         if call["sequence"] not in told
+        if call["error"] != DeadlinePassed.__name__  # it only follows from a timeout around it
     )
     texts = [f"{count_text(count, 'call')} of {name}" for name, count in others.items()]
     heading = "Failed within it" if len(chain) == 1 else "Also failed"
@@ -255,7 +268,8 @@ def _error(call: Row) -> str:
 def _name(call: Row) -> str:
     if call["operation"] and call["operation"] != call["service"]:
         return f"{call['service']} ({call['operation']})"
-    return f"the {(call['kind'] or 'service').replace('_', ' ')} '{call['service']}'"
+    noun = _NOUNS.get(call["kind"], call["kind"] or "service")
+    return f"the {noun.replace('_', ' ')} '{call['service']}'"
 
 
 def _field(recording: Recording, call: Row, name: str) -> Any:
@@ -294,7 +308,7 @@ def _failed_sessions(recording: Recording, correlation_id: str | None) -> dict[i
 
 
 def _faults(recording: Recording, request: Row, services: set[str]) -> dict[int, str]:
-    """Return the faults that struck a request, and the others that its services had meanwhile."""
+    """Return the faults that struck a request, and others that were active during it."""
     strikes = _strikes(recording, request["correlation_id"])
     texts = {
         each["sequence"]: f"The request was struck by {_fault(each)}."
@@ -302,14 +316,18 @@ def _faults(recording: Recording, request: Row, services: set[str]) -> dict[int,
         if not _outlasts(each, request)
     }
     cleared = recording.frame(events.fault.Cleared).filter(pl.col("time") <= request["start"])
-    others = recording.frame(events.fault.Injected).filter(
-        pl.col("service").is_in(list(services)),
+    active = recording.frame(events.fault.Injected).filter(
         pl.col("time") <= request["time"],
         ~pl.col("fault_id").is_in([*cleared["fault_id"], *(each["fault_id"] for each in strikes)]),
     )
-    for each in others.to_dicts():
-        since = recording.clock.text(each["time"])
-        texts[each["sequence"]] = f"Meanwhile, {_fault(each)} was active, from {since} on."
+    if not texts and request.get("outcome") in _FAILED:
+        # It may have failed in front of the faulty service, as in a pool that others had drained.
+        is_alike = pl.col("client").eq_missing(request["client"]) & (pl.col("kind") != "consumer")
+        services = services | set(recording.calls.filter(is_alike)["service"].unique())
+    others = active.filter(pl.col("service").is_in(list(services))).to_dicts()
+    if others:
+        named = [f"{_fault(each)} (from {recording.clock.text(each['time'])})" for each in others]
+        texts[others[0]["sequence"]] = f"Active meanwhile, and perhaps related: {listed(named)}."
     return texts
 
 

@@ -11,6 +11,8 @@ from foundation_lab import (
     CircuitBreaker,
     ErrorRate,
     Hang,
+    LoadShedder,
+    NetworkLink,
     Retry,
     Simulation,
     Timeout,
@@ -66,9 +68,11 @@ def test_a_failure_is_followed_through_a_retry_to_its_fault(world):
 
 def test_a_rejection_says_why_the_breaker_was_open(world):
     db, breaker = broken(world, "db"), CircuitBreaker(world, "guard", failure_threshold=2)
+    broken(world, "unused")
     text = why(world, lambda: breaker.call(db.request), requests=3, pause=2)
     assert "because the circuit breaker 'guard' rejected the call" in text
     assert "opened at 4 s (2 failures in a row), on a request that was struck by" in text
+    assert text.endswith("perhaps related: the fault error_rate of db (from 0 s).")
 
 
 def test_a_timeout_names_what_it_waited_for_and_where_the_time_went(world):
@@ -131,6 +135,16 @@ def test_an_error_of_the_callers_own_only_comes_after_an_inner_one(world):
     assert ", after the backend 'cache' failed" in why(world, page)
 
 
+@pytest.mark.parametrize(
+    ("wrapper", "options"), [(NetworkLink, {"latency": 0.1}), (LoadShedder, {"max_concurrent": 2})]
+)
+def test_a_wrapper_that_passes_a_timeout_on_is_not_blamed(world, wrapper, options):
+    outer, limit = wrapper(world, "outer", **options), Timeout(world, "limit", 1)
+    db = Backend(world, "db", service_time=2)
+    text = why(world, lambda: outer.call(lambda: limit.call(db.request)))
+    assert "because the timeout 'limit' timed out after 1 s while waiting for the backend" in text
+
+
 def test_an_open_request_names_the_fault_that_holds_it(world):
     text = why(world, broken(world, "db", Hang()).request)
     assert "still open at the end, after 49 s" in text
@@ -142,9 +156,7 @@ def test_a_fault_that_strikes_no_request_is_named_only_while_it_lasts(world):
     for start in (0, 1.5, 9):
         inject(world, db, CapacityLoss(share=0.5), when=Window(start=start, duration=0.75))
     text = why(world, db.request)
-    assert text.split("Meanwhile, ")[1:] == [
-        "the fault capacity_loss of db was active, from 1.5 s on."
-    ]
+    assert text.split("perhaps related: ")[1:] == ["the fault capacity_loss of db (from 1.5 s)."]
 
 
 @pytest.mark.parametrize("kind", ["nested", "traces", "broker", "agents"])
