@@ -324,7 +324,7 @@ def test_figure_follows_the_theme_of_jupyterlab_and_leaves_other_figures_alone(p
     figure = charts.latency(incident())
     outputs = [figure.to_html(full_html=False), notebook_style()]
     outputs.append(figure.to_html(full_html=False, include_plotlyjs=False))
-    cell = "".join(f'<div class="jp-OutputArea-child">{each}</div>' for each in outputs)
+    cell = "".join(f'<div class="jp-OutputArea-child"><div>{each}</div></div>' for each in outputs)
     page.set_content(f"<!DOCTYPE html><main>{cell}</main>")
     for is_light in ("true", "false"):
         page.evaluate(f"document.body.dataset.jpThemeLight = '{is_light}'")
