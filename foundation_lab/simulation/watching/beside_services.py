@@ -6,11 +6,12 @@ resources. Their use goes to a `UsageLog`; events would change the digest of the
 
 from __future__ import annotations
 
+import gc
 from collections import Counter, deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
-from itertools import count, islice
+from itertools import chain, count, islice
 from types import FunctionType, MethodType
 from typing import TYPE_CHECKING, Any, Final, cast
 
@@ -37,6 +38,8 @@ _DEEPEST: Final = 6
 
 _PLAIN: Final = frozenset({str, bytes, int, float, bool, type(None)})
 
+_Attributes = Callable[[str, object], list[tuple[str, Any]]]
+
 
 class LoggedResources:
     """The resources that were found for one simulation."""
@@ -58,7 +61,9 @@ class LoggedResources:
             if each.kind != "agent"
         ]
         self._searched = len(components)
-        for name, resource in _resources_of(new):
+        if not any(_resources_of(new, _unnamed_attributes)):
+            return
+        for name, resource in _resources_of(new, _named_attributes):
             if vars(resource).get("_env") is self._sim and _can_be_watched(resource):
                 self._names[name] += 1
                 number = "" if self._names[name] == 1 else f" #{self._names[name]}"
@@ -123,10 +128,12 @@ def _can_be_watched(resource: Any) -> bool:
     return not other_references(lists, "users") and other_references(lists, "put_queue") == aliases
 
 
-def _resources_of(components: list[Component]) -> Iterator[tuple[str, Any]]:
+def _resources_of(
+    components: list[Component], attributes: _Attributes
+) -> Iterator[tuple[str, Any]]:
     """Yield the resources that components can reach, each with a name; the nearest first."""
     seen = {id(each) for each in components}
-    level = [part for each in components for part in _named_attributes(each.name, each)]
+    level = [part for each in components for part in attributes(each.name, each)]
     for _ in range(_DEEPEST):
         deeper: list[tuple[str, Any]] = []
         for name, thing in level:
@@ -136,11 +143,11 @@ def _resources_of(components: list[Component]) -> Iterator[tuple[str, Any]]:
             if issubclass(type(thing), simpy.Resource):
                 yield name, thing
             elif len(deeper) < MOST_OBJECTS:
-                deeper += _parts(name, thing)
+                deeper += _parts(name, thing, attributes)
         level = deeper
 
 
-def _parts(name: str, thing: Any) -> list[tuple[str, Any]]:
+def _parts(name: str, thing: Any, attributes: _Attributes) -> list[tuple[str, Any]]:
     """Return what an object refers to, without running code of the model."""
     cls = type(thing)
     if cls is FunctionType:
@@ -153,7 +160,7 @@ def _parts(name: str, thing: Any) -> list[tuple[str, Any]]:
         items = islice(thing.items() if cls is dict else enumerate(thing), MOST_ITEMS)
         return [(f"{name}[{key}]", item) for key, item in items if type(key) in _PLAIN]
     is_foreign = str(cls.__module__).partition(".")[0] in {_PACKAGE, "simpy", "builtins"}
-    return [] if is_foreign else _named_attributes(name, thing)
+    return [] if is_foreign else attributes(name, thing)
 
 
 def _named_attributes(name: str, thing: object) -> list[tuple[str, Any]]:
@@ -162,6 +169,16 @@ def _named_attributes(name: str, thing: object) -> list[tuple[str, Any]]:
         for key, value in attributes_of(thing)
         if type(value) not in _PLAIN
     ]
+
+
+def _unnamed_attributes(name: str, thing: object) -> list[tuple[str, Any]]:
+    """Return the attributes of an object without reading its ``__dict__``.
+
+    Before Python 3.13, that slows every later access, and so a run of services by a fifth.
+    """
+    held = [each for each in gc.get_referents(thing) if each is not type(thing)]
+    stored = [islice(each.values(), MOST_ITEMS) for each in held if type(each) is dict]
+    return [(name, value) for value in chain(held, *stored)]
 
 
 def _variables(function: FunctionType) -> Iterator[tuple[str, Any]]:
