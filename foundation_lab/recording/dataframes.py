@@ -97,7 +97,7 @@ def to_polars(frame: Any) -> pl.DataFrame:
     if isinstance(frame, pl.Series):
         return frame.to_frame(series_name(frame))
     if not is_pandas(frame):
-        hint = ", or open a path with lab.read" if isinstance(frame, str | PathLike) else ""
+        hint = ", such as lab.read(path).work()" if isinstance(frame, str | PathLike) else ""
         raise TypeError(
             f"{type(frame).__name__} is not a frame; give one of polars or pandas{hint}"
         )
