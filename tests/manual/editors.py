@@ -12,6 +12,7 @@ import sys
 from importlib.metadata import distribution
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import get_overloads
 
 from foundation_lab import analytics
 from tests.manual.blocks import PAGES, README, RECIPES, blocks_of
@@ -82,7 +83,8 @@ def assertions_on_analyses():
         function = getattr(analytics, name)
         if not inspect.isfunction(function):
             continue
-        signature = inspect.signature(function)
+        of_one_run, *_ = *get_overloads(function), function
+        signature = inspect.signature(of_one_run)
         if signature.return_annotation not in {"Frame", "pl.DataFrame", "Any"}:
             continue
         _, *others = signature.parameters.values()

@@ -30,6 +30,7 @@ pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")  # broken systems
 
 
 @pytest.mark.grid
+@pytest.mark.timeout(360)  # some systems are run dozens of times, by sweeps and searches
 @pytest.mark.parametrize("number", sorted({*NUMBERS, *ONCE_MISJUDGED}))
 def test_system_gets_no_wrong_verdict(number, tmp_path):
     case = Case(number, tmp_path)

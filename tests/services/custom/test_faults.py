@@ -1,3 +1,4 @@
+# lab: allow-sleep-in-file every sleep is on the virtual clock
 """Crashes and faults do to a user's service what they do to a backend, however it is written."""
 
 import asyncio
