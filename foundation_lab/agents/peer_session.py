@@ -46,7 +46,6 @@ class PeerSession:
     Attributes:
         session_id: ``PROTOCOL-SUBJECT``, with ``#2`` and so on if a running session has that id.
         leader: The id of the agent that started it.
-        running: Whether the session has not ended.
         result: The result of a completed session, as text.
         error: The reason of a failed session.
 
@@ -92,7 +91,7 @@ class PeerSession:
         self.agents = tuple(self._others)
         self.result: str | None = None
         self.error: str | None = None
-        self.running = True
+        self._is_running = True
         agent._refuse_if_down("starts no session")
         self._started = self.sim.now
         self._dependencies: dict[str, dict[PeerSession, None]] = {}
@@ -123,10 +122,15 @@ class PeerSession:
                 best = each
         return best
 
+    @property
+    def running(self) -> bool:
+        """Whether the session has not ended."""
+        return self._is_running
+
     def complete(self, result: object = "done") -> None:
         """End the session with a result, which is recorded as text."""
         text = str(result)
-        if self.running:
+        if self._is_running:
             self.result = text
             self._close()
             self.sim.telemetry._emit_leaf(self.Completed(self.session_id, text, self._age()))
@@ -147,7 +151,7 @@ class PeerSession:
             outcome = self.sim.outcome_of(reason)
             reason = outcome if outcome in ("timeout", "cancelled") else error_name(reason)
         _word("reason", reason, "a short label such as 'no_quorum', or an exception")
-        if self.running:
+        if self._is_running:
             self.error = reason
             self._close()
             text = str(detail) if detail else None
@@ -163,7 +167,7 @@ class PeerSession:
         If the session fails or stays open, the last such statement is shown as its result.
         """
         counts = whole("reached", reached, least=0), whole("goal", goal, least=0)
-        if self.running:
+        if self._is_running:
             self.sim.telemetry._emit_leaf(self.Progressed(self.session_id, *counts))
 
     def __deepcopy__(self, _memo: object) -> Self:
@@ -208,7 +212,7 @@ class PeerSession:
         self.fail(SessionTimedOut.reason)
 
     def _close(self) -> None:
-        self.running = False
+        self._is_running = False
         self._directory.running.discard(self.session_id)
         for dependants in self._dependencies.values():
             dependants.pop(self, None)
