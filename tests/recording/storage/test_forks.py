@@ -23,6 +23,9 @@ def events(seed):
 def rows(seed):
     return busy(seed=seed, steps=2).recording.events.height
 
+def start_threads():
+    busy(seed=3, steps=2).recording.events.group_by("event").len()
+
 if __name__ == "__main__":
     PREPARED
     with ProcessPoolExecutor(2, mp_context=multiprocessing.get_context("METHOD")) as pool:
@@ -64,7 +67,7 @@ def printed(tmp_path: Path, method: str, prepared: str) -> list[str]:
 
 
 def test_frames_raise_in_a_forked_process_without_polars_threads(tmp_path: Path) -> None:
-    counted, *refused = printed(tmp_path, "fork", "rows(3)")
+    counted, *refused = printed(tmp_path, "fork", "start_threads()")
     assert counted == "[20, 20]"
     assert len(refused) == 2
     for message in refused:
@@ -72,7 +75,9 @@ def test_frames_raise_in_a_forked_process_without_polars_threads(tmp_path: Path)
         assert "mp_context=multiprocessing.get_context('spawn')" in message
 
 
-@pytest.mark.parametrize(("method", "prepared"), [("spawn", "rows(3)"), ("fork", "events(3)")])
+@pytest.mark.parametrize(
+    ("method", "prepared"), [("spawn", "start_threads()"), ("fork", "events(3)")]
+)
 def test_frames_can_be_read_where_polars_has_its_threads(
     method: str, prepared: str, tmp_path: Path
 ) -> None:
