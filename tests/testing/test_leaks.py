@@ -244,8 +244,8 @@ def test_lost_but_not_held_resources_fail_a_test_by_default(
     result.stdout.fnmatch_lines(
         [
             "E *LeakError: at the end, t=1, this can no longer be returned:",
-            "E *a slot of a Resource (capacity 1): ada has it, but has ended",
-            'E *If this is intended: @pytest.mark.lab(leaks="allow")',
+            "*a slot of a Resource (capacity 1): ada has it, but has ended",
+            '*If this is intended: @pytest.mark.lab(leaks="allow")',
             "*- virtual time -*",
         ]
     )

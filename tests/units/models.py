@@ -86,6 +86,17 @@ def plain_model(wrapper: type[Any]) -> Model:
 
 
 @model
+def custom_service_that_crashes_as_a_call_ends(sim: Simulation, s: Unit) -> None:
+    class Printer(fl.CustomService):
+        def request(self):
+            yield from self.work(s(3))
+
+    printer = Printer(sim, "printer")
+    inject(sim, printer, fl.Crash(), when=fl.Window(start=s(7), duration=s(4)))
+    every(sim, s(1), printer.request)
+
+
+@model
 def breaker_of_failures_in_a_row(sim: Simulation, s: Unit) -> None:
     breaker = CircuitBreaker(sim, "b", failure_threshold=3, reset_timeout=s(4))
     every(sim, s(1), lambda: breaker.call(sometimes(sim, "xxx.x..")))

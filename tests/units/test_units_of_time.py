@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 import foundation_lab
-from foundation_lab import Simulation, Timeout
+from foundation_lab import CustomService, Simulation, Timeout
 from foundation_lab.faults.fault import Fault
 from foundation_lab.quantities import PositiveSeconds
 from foundation_lab.services.service import Service
@@ -67,6 +67,8 @@ def test_models_cover_every_service_fault_and_workload():
     for model in MODELS.values():
         _, sim = course(model, 1.0)
         found |= {type(component).__name__ for component in sim.components.values()}
+        if any(isinstance(each, CustomService) for each in sim.components.values()):
+            found.add("CustomService")  # only its subclasses take calls
         if "foundation.fault.injected" in sim.recording.counts:
             found |= set(sim.recording.frame("fault.injected")["kind"])
     services = {cls.__name__ for cls in (*kinds(Service), *kinds(Sender))}

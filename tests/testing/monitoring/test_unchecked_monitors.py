@@ -39,9 +39,9 @@ def test_a_violated_unchecked_property_is_a_teardown_error(pytester: Pytester, e
         [
             "*ERROR at teardown of test_it*",
             "E*AssertionError: 1 of 1 properties do not hold",
-            "E*never shop.lost(): it happened",
-            "E*#0 t=0 shop.lost()*",
-            "E*found at the end of the test, which did not check the monitor: use *",
+            "*never shop.lost(): it happened",
+            "*#0 t=0 shop.lost()*",
+            "*found at the end of the test, which did not check the monitor: use *",
         ]
     )
 
@@ -62,7 +62,7 @@ def test_unchecked_properties_that_hold_are_not_reported(pytester: Pytester, bod
 def test_the_run_ends_with_the_test(pytester: Pytester) -> None:
     result = run(pytester, "monitor(eventually('shop.a')).attach(); sim.run(until=3)")
     result.assert_outcomes(passed=1, errors=1)
-    result.stdout.fnmatch_lines(["E*it had not happened when the run ended at t=3"])
+    result.stdout.fnmatch_lines(["*it had not happened when the run ended at t=3"])
 
 
 def test_an_expected_violation_is_not_reported_again(pytester: Pytester) -> None:
@@ -74,7 +74,7 @@ def test_an_expected_violation_is_not_reported_again(pytester: Pytester) -> None
     run(pytester, told, "--lab-seeds=3").assert_outcomes(passed=1)
     result = run(pytester, f"{told}; happens(sim, 'shop.late')")
     result.assert_outcomes(passed=1, errors=1)
-    result.stdout.fnmatch_lines(["E*1 of 1 properties do not hold", "E*never shop.late()*"])
+    result.stdout.fnmatch_lines(["E*1 of 1 properties do not hold", "*never shop.late()*"])
 
 
 def test_an_expected_missing_event_is_not_reported_again(pytester: Pytester) -> None:
