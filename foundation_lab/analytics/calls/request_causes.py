@@ -235,11 +235,11 @@ def _longest_step(recording: Recording, request: Row, children: Children) -> lis
 
 def _other_failures(failed: list[Row], chain: list[Row]) -> list[str]:
     """Return a sentence on the innermost failures that did not end the request."""
-    told = {call["sequence"] for call in chain} | {call["parent"] for call in failed}
+    described = {call["sequence"] for call in chain} | {call["parent"] for call in failed}
     others = Counter(
         f"{_name(call)} ({call['error'] or call['outcome']})"
         for call in failed
-        if call["sequence"] not in told
+        if call["sequence"] not in described
         if call["error"] != DeadlinePassed.__name__  # it only follows from a timeout around it
     )
     texts = [f"{count_text(count, 'call')} of {name}" for name, count in others.items()]

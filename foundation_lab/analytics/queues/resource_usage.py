@@ -110,7 +110,7 @@ def resource_usage(
         - `rejected`: requests that a service refused on arrival
         - `waits_for`: the resource that its holders wait for, if that is why it is full
         - `is_bottleneck`: whether enlarging it should save the most waiting. No resource is, if
-          hardly any request waits; null if that cannot be told, and the caption says why.
+          hardly any request waits; null if that is unknown, and the caption says why.
 
         Figures are null if the model hid the changes that they rest on, as by replacing a queue
         during the run; the `notes` of the recording's facts give the reason.

@@ -70,7 +70,7 @@ class Bottleneck(msgspec.Struct, frozen=True):
     Attributes:
         resource: The name of the bottleneck; ``None`` if no waiting matters.
         waits_for: For each resource whose queue is due to another one, the name of that.
-        clauses: What else a reader must know; without a resource, why it cannot be told.
+        clauses: What else a reader must know; without a resource, why the bottleneck is unknown.
     """
 
     resource: str | None = None
@@ -159,7 +159,7 @@ def _links(
     steps, spans, size = history.steps, history.spans, len(history.resources)
     weight = Integral(steps, _is_short(history) * np.maximum(steps.waiting, 1), *period)
     holds = np.flatnonzero((spans.phase == HOLDING) & outers[spans.resource] & (who >= 0))
-    # A request on shared cores waits for a part of its hold. Nobody waits for a queue's consumers.
+    # A request on shared cores waits for a part of its hold. Publishers do not wait for consumers.
     is_shared = np.array([each.is_shared for each in history.resources])
     slowed = ratio(figures["mean_queue"], figures["mean_queue"] + figures["mean_level"])
     waiting = np.where(spans.phase < HOLDING, 1, np.nan_to_num(slowed * is_shared)[spans.resource])

@@ -29,7 +29,7 @@ class Resource(NamedTuple):
         service: The name of its service.
         is_shared: Whether requests share its slots, instead of taking turns.
         is_complete: Whether the requests that have no event are known.
-        lost: ``level`` or ``all``, if these figures cannot be told.
+        lost: ``level`` or ``all``, if these figures are unknown.
     """
 
     name: str
