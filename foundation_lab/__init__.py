@@ -13,7 +13,7 @@ __version__ = "0.4.0"
 
 
 def _twin_for_report(run):  # noqa: ANN001, ANN202  (`_repeats` has the types, which are slow to load)
-    from foundation_lab.experiments.replays.twins import twin_for_report  # noqa: PLC0415  (heavy)
+    from foundation_lab.experiments.replays.counterfactuals import twin_for_report  # noqa: PLC0415  (heavy)
 
     return twin_for_report(run)
 

@@ -41,7 +41,7 @@ def lazy_names(
             return getattr(import_module(homes[name]), name)
         if module := module_of(package, name):
             return module
-        from foundation_lab._guesses import unknown_attribute  # noqa: PLC0415  (rarely needed)
+        from foundation_lab._suggestions import unknown_attribute  # noqa: PLC0415  (rarely needed)
 
         own = [*homes, *_modules(file)]
         raise unknown_attribute(f"module {package!r}", name, own, packages=suggested)

@@ -8,7 +8,7 @@ import polars as pl
 from foundation_lab import analytics, lab
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.figures.figure import Figure
+from foundation_lab.reporting.plotly.figure import Figure
 from foundation_lab.scenario.load import load_scenario
 
 HERE = Path(__file__).parent

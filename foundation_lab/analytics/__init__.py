@@ -11,7 +11,7 @@ Start with `samples/percentiles`.
 
 from typing import TYPE_CHECKING
 
-from foundation_lab._guesses import unknown_attribute
+from foundation_lab._suggestions import unknown_attribute
 from foundation_lab.analytics.calls.call_trees import (
     critical_path,
     incoming,

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 import polars as pl
 
-from foundation_lab._guesses import unknown_attribute
+from foundation_lab._suggestions import unknown_attribute
 from foundation_lab.recording import dataframes, overview
 
 Result = TypeVar("Result")

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab._guesses import refuse_unknown_keywords
+from foundation_lab._suggestions import refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
 from foundation_lab.experiments import saved
@@ -22,7 +22,7 @@ from foundation_lab.experiments.comparison import tables
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.failures import shortfall
 from foundation_lab.experiments.forecasts.ranges import range_of
-from foundation_lab.experiments.forecasts.trust import Trust, caution_lines, trust_of
+from foundation_lab.experiments.forecasts.reliability import Trust, caution_lines, trust_of
 from foundation_lab.experiments.intervals import Interval, holm, wilson
 from foundation_lab.experiments.metrics import (
     MET,
@@ -398,7 +398,7 @@ class Results:
         Raises:
             UnknownName: There is no such metric or parameter.
         """
-        from foundation_lab.reporting.figures.figure import figure_of  # noqa: PLC0415  (plotly is heavy)
+        from foundation_lab.reporting.plotly.figure import figure_of  # noqa: PLC0415  (plotly is heavy)
 
         options = {"x": x, "title": title, "labels": labels, "log_x": log_x, "log_y": log_y}
         return figure_of(self._chart(*metrics, confidence=confidence, **options))

@@ -18,7 +18,7 @@ from typing import Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab._guesses import explains_options
+from foundation_lab._suggestions import explains_options
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.experiments.cautions import cautions_of
 from foundation_lab.experiments.cautions.broken import bad_news, on_unjudged_work
@@ -26,7 +26,7 @@ from foundation_lab.experiments.comparison import tables
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.failures import shortfall
 from foundation_lab.experiments.forecasts.ranges import FASTER, SLOWER, at_end
-from foundation_lab.experiments.forecasts.trust import Trust, caution_lines
+from foundation_lab.experiments.forecasts.reliability import Trust, caution_lines
 from foundation_lab.experiments.intervals import Interval
 from foundation_lab.experiments.metrics import (
     Limit,

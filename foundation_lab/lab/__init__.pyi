@@ -3,7 +3,7 @@
 from foundation_lab.alerting import AlertHistory as AlertHistory, backtest as backtest
 from foundation_lab.analytics import Investigation as Investigation, investigate as investigate
 from foundation_lab.collecting import Collected as Collected, collect as collect
-from foundation_lab.experiments.forecasts.checked import Checked as Checked
+from foundation_lab.experiments.forecasts.validation import Checked as Checked
 from foundation_lab.experiments.gating.gate import Verdicts as Verdicts, gate as gate
 from foundation_lab.experiments.replays.measuring import impact as impact
 from foundation_lab.experiments.results import Results as Results

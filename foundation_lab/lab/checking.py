@@ -7,9 +7,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.errors import InvalidRecording
-from foundation_lab.experiments.forecasts.checked import FIGURES, Checked, Period
+from foundation_lab.experiments.forecasts.validation import FIGURES, Checked, Period
 from foundation_lab.experiments.models.files import reference_in
 from foundation_lab.experiments.models.scenario import ScenarioSource
 from foundation_lab.experiments.results import Results

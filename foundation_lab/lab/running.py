@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import require_events
 from foundation_lab.simulation.ending.ending import warn_of_defects

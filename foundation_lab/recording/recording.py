@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, overload
 import polars as pl
 
 from foundation_lab import _saved_sweeps
-from foundation_lab._guesses import explains_keywords, unknown_attribute
+from foundation_lab._suggestions import explains_keywords, unknown_attribute
 from foundation_lab.clock import Clock
 from foundation_lab.errors import InvalidRecording, UnknownName
 from foundation_lab.output.ownership import RECORDING, is_experiment

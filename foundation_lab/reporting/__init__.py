@@ -4,8 +4,8 @@
 are in `foundation_lab.reporting.charts`; import it only where needed, since it imports plotly.
 
 Start with `report`. It shows the `summary`, the `views`, and the charts `of_recordings`; those
-`of_results` plot analyses. Both are built with `drawing`, and drawn by `figures` (plotly) or by
-`picture` (SVG). `cells` has what a notebook shows for a recording or a result, and
+`of_results` plot analyses. Both are built with `drawing`, and drawn by `plotly` or by
+`svg`. `cells` has what a notebook shows for a recording or a result, and
 `text_tables` the tables of experiments.
 """
 

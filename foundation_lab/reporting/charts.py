@@ -21,10 +21,9 @@ Import this module only where needed: plotly takes half a second to import.
 from functools import wraps
 from typing import Any
 
-from foundation_lab._guesses import refuse_unknown_keywords
+from foundation_lab._suggestions import refuse_unknown_keywords
 from foundation_lab.recording.recording import opened_result
 from foundation_lab.reporting.drawing.chart import Chart
-from foundation_lab.reporting.figures.figure import as_figure
 from foundation_lab.reporting.of_recordings import (
     agents,
     alert_charts,
@@ -37,6 +36,7 @@ from foundation_lab.reporting.of_recordings import (
     waterfall as waterfall_chart,
 )
 from foundation_lab.reporting.of_results import plots
+from foundation_lab.reporting.plotly.figure import as_figure
 
 __all__ = [
     "alert_settings",

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 import msgspec
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import duration_text, event_text, number_text, share_text
 from foundation_lab.output.memory import free_bytes
@@ -227,7 +227,7 @@ def render(
     """Return the HTML page that `write_report` writes; see there for arguments and errors."""
     from jinja2 import Environment, PackageLoader, StrictUndefined
 
-    from foundation_lab.reporting.picture.elements import theme_rules
+    from foundation_lab.reporting.svg.elements import theme_rules
     from foundation_lab.reporting.template_cache import template_cache
     from foundation_lab.reporting.views.view import in_script, page
 
@@ -515,7 +515,7 @@ def _picture(evidence: Evidence, clock: Clock) -> list[Section]:
 
 def _drawn(anchor: str, chart: Chart, evidence: Evidence, clock: Clock) -> Section:
     """Return a chart on the page's clock, with the incidents that the page lists."""
-    from foundation_lab.reporting.picture.inline import inline
+    from foundation_lab.reporting.svg.inline import inline
 
     if not chart.marks:
         return Section(anchor, chart.title, "<p>There is no data.</p>")

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.reporting.drawing.canvas import empty_chart
-from foundation_lab.reporting.figures.writing import base_layout, label
 from foundation_lab.reporting.palette import BLACK, BLUE, CREAM, GREEN, GREY, RED, SKY, translucent
+from foundation_lab.reporting.plotly.writing import base_layout, label
 from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of
 
 if TYPE_CHECKING:
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.clock import Moment
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.figures.figure import Figure
+    from foundation_lab.reporting.plotly.figure import Figure
 
 ROW_PIXELS: Final = 26
 ROWS_BETWEEN_NAMES: Final = 18
@@ -58,7 +58,7 @@ def sequence_diagram(
     Raises:
         ValueError: A column is missing, or no message has this agent or request.
     """
-    from foundation_lab.reporting.figures import figure  # noqa: PLC0415  (reports need no plotly)
+    from foundation_lab.reporting.plotly import figure  # noqa: PLC0415  (reports need no plotly)
 
     rows, total = rows_of(messages, agent=agent, request=request, start=start, end=end, fold=fold)
     title = "Messages between agents"

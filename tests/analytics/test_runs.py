@@ -25,7 +25,7 @@ from foundation_lab.formatting import duration_text
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.drawing.marks import Box
 from foundation_lab.reporting.of_results.plots import plot
-from foundation_lab.reporting.picture.page import picture
+from foundation_lab.reporting.svg.page import picture
 from tests.analytics import kinds
 
 OPTIONS = {

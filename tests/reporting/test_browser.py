@@ -11,8 +11,8 @@ from foundation_lab.reporting import charts, views, write_report
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Bars, Points
-from foundation_lab.reporting.figures.figure import figure_of
-from foundation_lab.reporting.figures.theme import notebook_style
+from foundation_lab.reporting.plotly.figure import figure_of
+from foundation_lab.reporting.plotly.theme import notebook_style
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
 from tests.reporting.drawn import assert_near, scale_of
 from tests.reporting.pages import ATTACK

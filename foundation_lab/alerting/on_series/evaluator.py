@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.alerting.on_series.beginning import beginnings
 from foundation_lab.alerting.on_series.estimates import ConfirmingEvaluation, confirmed
+from foundation_lab.alerting.on_series.missing_history import beginnings
 from foundation_lab.alerting.on_series.notes import notes_on, time_text
 from foundation_lab.alerting.on_series.plan import ALERTS, SINCE, Schedule, Step, planned
 from foundation_lab.alerting.on_series.rules import (
@@ -97,7 +97,7 @@ class SeriesEvaluator:
         interval: The interval of groups without their own; by default `default_interval`.
         prometheus: The major version of Prometheus.
         epoch: The Unix time of time 0.
-        begins: For imported data, the time of their first sample; see `beginning` and `spacing`.
+        begins: For imported data, the time of their first sample; see `missing_history`.
         confirmations: The result of `confirmations` after an earlier evaluation of these rules.
         phases: For each group, the seconds from the multiples of its interval to its ticks.
 

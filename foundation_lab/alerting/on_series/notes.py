@@ -43,7 +43,7 @@ def notes_on(steps: Sequence[Step], store: Store, clock: Clock) -> list[str]:
 
 
 def _on_beginning(step: Step, clock: Clock) -> Iterator[str]:
-    """Yield the notes on the missing past of imported data; see `beginning`."""
+    """Yield the notes on the missing past of imported data; see `missing_history`."""
     if step.beginning is None:
         return
     if step.beginning.withheld:

@@ -22,7 +22,7 @@ from foundation_lab.telemetry.metrics.selector import Selector, Subquery
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from foundation_lab.alerting.on_series.beginning import Beginning
+    from foundation_lab.alerting.on_series.missing_history import Beginning
     from foundation_lab.alerting.on_series.rules import RecordingRule, RuleGroup
     from foundation_lab.alerting.promql.labels import Labels
     from foundation_lab.alerting.promql.store import Store

@@ -18,7 +18,6 @@ from foundation_lab.alerting.on_events.alert import Transition
 from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator
 from foundation_lab.alerting.on_series.notes import some, time_text
 from foundation_lab.alerting.on_series.rules import AlertRule, RuleGroup, alert_rules, series_rules
-from foundation_lab.alerting.on_servers.cutting import Cutter, interval_of, without_unread
 from foundation_lab.alerting.on_servers.notes import (
     first_data,
     on_missing_series,
@@ -26,6 +25,7 @@ from foundation_lab.alerting.on_servers.notes import (
     uncertain_rules,
     unmatched,
 )
+from foundation_lab.alerting.on_servers.pushdown import Cutter, interval_of, without_unread
 from foundation_lab.alerting.on_servers.results import Results
 from foundation_lab.alerting.on_servers.schedules import lead_of, phase_of, with_interval
 from foundation_lab.alerting.promql import checked_version

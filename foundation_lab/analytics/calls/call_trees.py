@@ -16,7 +16,7 @@ from typing import Any, Final, cast
 
 import polars as pl
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     require_columns,
     require_unused_names,

@@ -11,7 +11,7 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.changes.sides import AFTER, BEFORE, Sides
+from foundation_lab.analytics.changes.populations import AFTER, BEFORE, Sides
 from foundation_lab.recording.texts.secrets import column_without_secrets
 
 Measure: TypeAlias = Literal["latency", "tail", "errors", "traffic"]

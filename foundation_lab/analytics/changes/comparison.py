@@ -10,15 +10,15 @@ from typing import Any, Final, Literal, get_args
 import numpy as np
 import polars as pl
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.changes import significance
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure, cells_of
 from foundation_lab.analytics.changes.of_runs import TwoRuns, merged
+from foundation_lab.analytics.changes.populations import AFTER, BEFORE, NAMES, Sides, sides_of
 from foundation_lab.analytics.changes.result import GROSS_MOVE, Change, Changes
 from foundation_lab.analytics.changes.search import LEAST_RATIO, MAX_CONDITIONS, Estimate, Search
 from foundation_lab.analytics.changes.settings import replay_of
-from foundation_lab.analytics.changes.sides import AFTER, BEFORE, NAMES, Sides, sides_of
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.formatting import share_text
 from foundation_lab.recording.recording import Recording, opened

@@ -11,10 +11,10 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST
+from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.analytics.changes.search import LEAST_MOVE, LEAST_RATIO
 from foundation_lab.analytics.changes.settings import is_same_model
-from foundation_lab.analytics.changes.sides import NAMES
 from foundation_lab.analytics.replays.comparison import Measure, Pair, compare
 from foundation_lab.analytics.replays.ledger import Pieces, ledger_of
 from foundation_lab.analytics.replays.noise import BATCHES

@@ -14,7 +14,7 @@ import numpy as np
 
 from foundation_lab.analytics.changes import significance
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure
-from foundation_lab.analytics.changes.sides import AFTER, BEFORE
+from foundation_lab.analytics.changes.populations import AFTER, BEFORE
 from foundation_lab.analytics.changes.significance import Test
 
 LEAST_RATIO: Final[dict[Measure, float]] = {

@@ -21,7 +21,7 @@ from foundation_lab.analytics.investigation.result import (
 )
 from foundation_lab.analytics.investigation.timeline import INCIDENTS
 from foundation_lab.analytics.investigation.verdict import with_sole_cause
-from foundation_lab.analytics.series.drift import drift_of
+from foundation_lab.analytics.series.latency_drift import drift_of
 from foundation_lab.formatting import duration_text
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.recording import Recording

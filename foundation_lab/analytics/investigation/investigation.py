@@ -10,7 +10,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.calls.call_trees import requests as requests_of
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.investigation.backlogs import with_backlogs
@@ -26,8 +26,8 @@ from foundation_lab.analytics.investigation.result import (
     describe_inner_change,
     listed,
 )
+from foundation_lab.analytics.investigation.search.detection_limit import describe_reach
 from foundation_lab.analytics.investigation.search.incidents import Change, unit_of
-from foundation_lab.analytics.investigation.search.reach import describe_reach
 from foundation_lab.analytics.investigation.search.signals import FAILURES, GAPS, LATENCY
 from foundation_lab.analytics.investigation.search.spikes import is_usual_spike, rank_incidents
 from foundation_lab.analytics.investigation.search.windows import Table
@@ -42,13 +42,13 @@ from foundation_lab.analytics.investigation.timeline import (
     number_findings,
 )
 from foundation_lab.analytics.investigation.verdict import Verdict
-from foundation_lab.analytics.series.drift import drift_of
+from foundation_lab.analytics.series.latency_drift import drift_of
 from foundation_lab.analytics.series.windows import red_metrics
 from foundation_lab.clock import Clock, Moment
 from foundation_lab.recording.calls import imported_calls
+from foundation_lab.recording.clock_outliers import strays_of
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording, opened
-from foundation_lab.recording.strays import strays_of
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.work.kinds import REQUESTS, main_work, work_of

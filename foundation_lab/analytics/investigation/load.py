@@ -17,9 +17,9 @@ from typing import Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.investigation.chance import least_score, score_of_means
 from foundation_lab.analytics.investigation.shapes import ENDPOINT, FEWEST_VISITS
 from foundation_lab.analytics.investigation.traces import IS_ENTRY
+from foundation_lab.analytics.investigation.z_scores import least_score, score_of_means
 from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.traces.placed import IS_SPAN
 

@@ -13,7 +13,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.analytics.investigation.blame import Ranking
+from foundation_lab.analytics.investigation.attribution import Ranking
 from foundation_lab.analytics.investigation.clues import without_pod
 from foundation_lab.analytics.investigation.shapes import list_steps
 from foundation_lab.analytics.investigation.traces import annotate_calls

@@ -11,7 +11,6 @@ import polars as pl
 
 from foundation_lab.analytics.calls.recordings import UNNAMED_SERVICE
 from foundation_lab.analytics.display import Redirecting
-from foundation_lab.analytics.investigation.chance import score_of_shares
 from foundation_lab.analytics.investigation.clues import CLUES, Source
 from foundation_lab.analytics.investigation.period import ENOUGH_REQUESTS
 from foundation_lab.analytics.investigation.search.incidents import CLEARLY_SLOWER
@@ -24,6 +23,7 @@ from foundation_lab.analytics.investigation.timeline import (
     explain_silence,
     has_burst,
 )
+from foundation_lab.analytics.investigation.z_scores import score_of_shares
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import duration_text, share_text
 

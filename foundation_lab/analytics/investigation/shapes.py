@@ -15,8 +15,8 @@ from typing import Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.investigation.chance import certain_increase
 from foundation_lab.analytics.investigation.traces import IS_ENTRY
+from foundation_lab.analytics.investigation.z_scores import certain_increase
 from foundation_lab.recording.traces.placed import IS_SPAN
 
 RARE: Final = 0.2

@@ -21,10 +21,10 @@ from foundation_lab.analytics.investigation.search.windows import Table
 from foundation_lab.analytics.investigation.sources.logs import LOG, Logs
 from foundation_lab.analytics.investigation.sources.metrics import Metrics
 from foundation_lab.recording.calls import imported_calls
+from foundation_lab.recording.clock_outliers import strays_of
 from foundation_lab.recording.excerpt import between, is_in_sample
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
-from foundation_lab.recording.strays import strays_of
 from foundation_lab.recording.traces.routes import without_ids
 
 LARGE = 1_500_000

@@ -13,7 +13,7 @@ from foundation_lab.analytics.investigation.search.episodes import Episode
 from foundation_lab.analytics.investigation.search.incidents import Change
 from foundation_lab.analytics.investigation.search.spikes import OUTLASTING
 from foundation_lab.analytics.investigation.search.windows import Table
-from foundation_lab.analytics.series.drift import Drift
+from foundation_lab.analytics.series.latency_drift import Drift
 from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.texts.secrets import without_secrets
 

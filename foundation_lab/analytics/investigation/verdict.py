@@ -7,7 +7,7 @@ from typing import Literal, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.investigation.blame import Ranking
+from foundation_lab.analytics.investigation.attribution import Ranking
 from foundation_lab.analytics.investigation.clues import (
     NOTABLE,
     USUAL,

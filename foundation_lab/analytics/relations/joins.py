@@ -8,7 +8,7 @@ from typing import Any, Literal, cast, get_args
 
 import polars as pl
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.request_causes import Account, explain_call, explain_request
 from foundation_lab.analytics.calls.session_causes import details_of, explain, session_named

@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.autocorrelation import correlation_time
 from foundation_lab.analytics.display import About, Described, about_of, as_sentence, described

@@ -9,7 +9,7 @@ from typing import Any, Final, cast
 import numpy as np
 import polars as pl
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import group_columns, require_confidence
 from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.frames import (

@@ -8,7 +8,7 @@ import numpy as np
 import polars as pl
 from numpy.lib.stride_tricks import sliding_window_view
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     group_columns,
     require_unused_names,

@@ -8,7 +8,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     group_columns,
     positive_seconds,

@@ -8,14 +8,14 @@ from typing import Final
 import numpy as np
 import polars as pl
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     require_count,
     require_positive,
 )
 from foundation_lab.analytics.floats import Numbers, magnitude
 from foundation_lab.analytics.frames import Frame, Rows, Timed
-from foundation_lab.analytics.series.drifts import replace_stairs
+from foundation_lab.analytics.series.piecewise_trends import replace_stairs
 from foundation_lab.analytics.series.segmentation import (
     explained,
     noise,

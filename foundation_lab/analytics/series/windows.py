@@ -10,7 +10,7 @@ from typing import Any, Final, cast
 import numpy as np
 import polars as pl
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     group_columns,
     require_columns,

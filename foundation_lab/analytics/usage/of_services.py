@@ -9,7 +9,7 @@ from itertools import repeat
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.usage import unstated
+from foundation_lab.analytics.usage import of_old_recordings
 from foundation_lab.analytics.usage.history import (
     Array,
     Capacities,
@@ -26,13 +26,13 @@ from foundation_lab.telemetry.resource_facts import HOLDING, SPAN_FIELDS, WITHDR
 
 def history_of_services(recording: Recording, taken: Collection[str] = ()) -> History:
     """Return the history of all services with slots, under other names than those `taken`."""
-    stated = recording.facts.resources or unstated.resources_in_events(recording)
+    stated = recording.facts.resources or of_old_recordings.resources_in_events(recording)
     parts, recorded = [_stated_spans(stated)], recording.counts
     for source in SOURCES:
         if source.event.event_name in recorded:
             parts += _spans_of_events(recording, source, stated)
     spans = Spans.joined(parts)
-    resources = unstated.with_losses(named(stated, taken), recording)
+    resources = of_old_recordings.with_losses(named(stated, taken), recording)
     steps = Steps.of(spans, _capacities(stated))
     if any(each.is_shared for each in resources):
         steps = _with_sharing(steps, stated, *recording.horizon)

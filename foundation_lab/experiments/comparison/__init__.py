@@ -2,5 +2,5 @@
 
 Start with `verdicts.py`, which decides what is marked. `tables.py` has the texts for terminals and
 notebooks, and `page.py` writes the view. If the settings form a `grid`, the view has `sliders`,
-whose charts come from `courses` and `paths`.
+whose charts come from `time_series` and `paths`.
 """

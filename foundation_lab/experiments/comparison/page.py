@@ -30,11 +30,11 @@ from foundation_lab.experiments.comparison.verdicts import (
     judge,
 )
 from foundation_lab.experiments.forecasts.ranges import meaning
-from foundation_lab.experiments.forecasts.trust import COLLAPSE_MEANS
+from foundation_lab.experiments.forecasts.reliability import COLLAPSE_MEANS
 from foundation_lab.experiments.outcome import FINAL_WINDOWS, WINDOWS
 from foundation_lab.experiments.settings import VARIANT
 from foundation_lab.formatting import count_text, duration_text
-from foundation_lab.reporting.picture.page import picture
+from foundation_lab.reporting.svg.page import picture
 from foundation_lab.reporting.tables import table_of
 from foundation_lab.reporting.views.drawing import Windows, area, legend, safe, stretched
 from foundation_lab.reporting.views.view import Opening, View
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.experiments.comparison.verdicts import Judged, Row, Verdict
-    from foundation_lab.experiments.forecasts.trust import Trust
+    from foundation_lab.experiments.forecasts.reliability import Trust
     from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results, Runs
     from foundation_lab.reporting.drawing.chart import Chart

@@ -10,9 +10,9 @@ import html
 import math
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from foundation_lab.experiments.comparison.courses import WIDTH, charts_of
 from foundation_lab.experiments.comparison.paths import Paths
 from foundation_lab.experiments.comparison.tables import difference_text, estimate_text
+from foundation_lab.experiments.comparison.time_series import WIDTH, charts_of
 from foundation_lab.formatting import count_text
 from foundation_lab.reporting.drawing.scales import Tick
 from foundation_lab.reporting.drawing.texts import shortened
@@ -22,8 +22,8 @@ from foundation_lab.reporting.views.view import asset
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from foundation_lab.experiments.comparison.courses import Chart
     from foundation_lab.experiments.comparison.grid import Dimension, Grid
+    from foundation_lab.experiments.comparison.time_series import Chart
     from foundation_lab.experiments.comparison.verdicts import Judged, Row
     from foundation_lab.experiments.results import Results
 

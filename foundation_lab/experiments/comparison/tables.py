@@ -12,7 +12,7 @@ from foundation_lab.experiments.comparison.verdicts import (
 )
 from foundation_lab.experiments.consumers import FROM_PUBLISHING
 from foundation_lab.experiments.forecasts.ranges import meaning, range_of
-from foundation_lab.experiments.forecasts.trust import COLLAPSE_MEANS
+from foundation_lab.experiments.forecasts.reliability import COLLAPSE_MEANS
 from foundation_lab.experiments.settings import as_text
 from foundation_lab.formatting import number_text
 from foundation_lab.reporting.text_tables import Table, Tables

@@ -1,1 +1,4 @@
-"""Repeats of a run without its faults: `twins` makes them, and `measuring` has `lab.impact`."""
+"""Repeats of a run without its faults.
+
+`counterfactuals` makes them, and `measuring` has `lab.impact`.
+"""

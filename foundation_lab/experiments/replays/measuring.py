@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.errors import warn
 from foundation_lab.experiments.models.source import ModelFunction, with_function
-from foundation_lab.experiments.replays.twins import model_for_twins, twin_without
+from foundation_lab.experiments.replays.counterfactuals import model_for_twins, twin_without
 from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.reporting.impact.result import Impact

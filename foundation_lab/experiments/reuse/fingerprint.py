@@ -46,7 +46,7 @@ from typing import Any, Final, NamedTuple
 
 from foundation_lab._own_code import PRODUCT, is_own_module
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION, entries_of
-from foundation_lab.experiments.reuse.uses import Uses, compiled_reading
+from foundation_lab.experiments.reuse.references import Uses, compiled_reading
 
 MISSING: Final = "<missing variable>"
 """The value of a variable that does not exist."""

@@ -15,7 +15,7 @@ import polars as pl
 
 from foundation_lab.formats.agents.conventions import MARKS, part_of
 from foundation_lab.formats.agents.model_calls import model_calls
-from foundation_lab.formats.agents.strays import adopt_strays
+from foundation_lab.formats.agents.reparenting import adopt_strays
 from foundation_lab.formats.agents.trees import Node, trees_of
 from foundation_lab.formats.schema import CALL
 from foundation_lab.recording.traces.agents import AGENT, KINDS, MODEL

@@ -21,10 +21,10 @@ from foundation_lab.formats.contents import Contents, name_of
 from foundation_lab.formats.sampling import sample_rate, stated_rates
 from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE, iso
 from foundation_lab.formats.selection import TimesAreDates
+from foundation_lab.recording.clock_outliers import strays_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import DOES_NOT_FIT, SPINE, Facts, TableFacts
 from foundation_lab.recording.storage.parts import FramePart, Part
-from foundation_lab.recording.strays import strays_of
 
 _OF_CALLS = (
     "service", "client", "kind", "operation", "outcome", "error", "attempt", "start", "duration",

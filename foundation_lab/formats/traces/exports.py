@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 import polars as pl
 
-from foundation_lab._guesses import explains_keywords
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.clock import latest
 from foundation_lab.formats.otlp_values import SPAN_KINDS
 from foundation_lab.formats.sampling import trace_state_of

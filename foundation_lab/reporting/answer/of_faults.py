@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.series.drift import drift_of
+from foundation_lab.analytics.series.latency_drift import drift_of
 from foundation_lab.formatting import share_text
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, RESOURCE_USES
 from foundation_lab.reporting.answer.wording import Line, drift_text

@@ -8,7 +8,7 @@ from foundation_lab.formatting import duration_text
 from foundation_lab.reporting.impact.faults import capitalised
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.series.drift import Drift
+    from foundation_lab.analytics.series.latency_drift import Drift
 
 LISTED: Final = 3
 """The names or findings that one sentence lists. It only counts the others, and so stays short."""

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.series.drift import drift_of
+from foundation_lab.analytics.series.latency_drift import drift_of
 from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.recording.traces.attributes import with_routes

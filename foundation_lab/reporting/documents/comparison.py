@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from foundation_lab.analytics.changes.private import for_pages
+from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.reporting.cells import without_advice
 from foundation_lab.reporting.of_results.change_plots import changes
-from foundation_lab.reporting.picture.page import picture
+from foundation_lab.reporting.svg.page import picture
 from foundation_lab.reporting.tables import table_of
 from foundation_lab.reporting.views.view import Opening, View
 

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import polars as pl
 
 from foundation_lab import analytics
-from foundation_lab.analytics.investigation.blame import find_inner_services
-from foundation_lab.analytics.series.drift import Drift, drift_of
+from foundation_lab.analytics.investigation.attribution import find_inner_services
 from foundation_lab.analytics.series.excursions import FEWEST_VALUES
+from foundation_lab.analytics.series.latency_drift import Drift, drift_of
 from foundation_lab.analytics.series.unusual_periods import periods_of_calls
 from foundation_lab.formatting import duration_text
 from foundation_lab.recording.call_roles import kinds_with_role

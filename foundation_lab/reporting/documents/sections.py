@@ -25,7 +25,7 @@ from foundation_lab.reporting.documents.comparison import comparison
 from foundation_lab.reporting.documents.foreign_html import inert
 from foundation_lab.reporting.documents.plotly_figures import obstacle, without_webgl
 from foundation_lab.reporting.documents.time_axes import in_seconds
-from foundation_lab.reporting.picture.page import picture
+from foundation_lab.reporting.svg.page import picture
 from foundation_lab.reporting.tables import MAX_ROWS, Table, table_of
 from foundation_lab.reporting.views.view import PLOTLY, View, in_script
 
@@ -126,7 +126,7 @@ class Sections:
 
     def _figure(self, figure: Any) -> str:
         """Return a figure as SVG or, if it has other traces than ours, for plotly's script."""
-        from foundation_lab.reporting.figures.figure import Figure, chart_of
+        from foundation_lab.reporting.plotly.figure import Figure, chart_of
 
         if problem := obstacle(figure):
             warn(f"{problem}; give IPython.display.Image(figure.to_image()) instead", UserWarning)

@@ -9,7 +9,7 @@ from typing import Final
 from foundation_lab.formatting import UNITS
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.scales import round_step
-from foundation_lab.reporting.picture.placing import plots_of
+from foundation_lab.reporting.svg.placing import plots_of
 
 _TITLE: Final = re.compile(r"((?:virtual )?time) \((min|h|d)\)")
 """The titles that `Timeline` and `TimeColumn` give to an axis with a larger unit than seconds."""

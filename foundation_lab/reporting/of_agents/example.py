@@ -12,11 +12,11 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.guessed_in_old_recordings import NO_RESULT
 from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.reporting.figures.reading import from_plotly
 from foundation_lab.reporting.of_agents.findings import example_session, role_of
-from foundation_lab.reporting.picture.page import picture
+from foundation_lab.reporting.plotly.reading import from_plotly
 from foundation_lab.reporting.sequence_diagram import traces_and_layout
 from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of
+from foundation_lab.reporting.svg.page import picture
 
 _MOST_EVENTS: Final = 1_000_000
 """Finding the messages of a larger recording would double the time of its report."""

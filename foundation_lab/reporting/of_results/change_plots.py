@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.analytics.changes.private import for_pages
+from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.formatting import unit_of
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis

@@ -1,7 +1,7 @@
 """`plot`: the figure of any result of an analysis.
 
 A result says what it is in its `About`. For a frame that has none, because it was filtered or comes
-from elsewhere, `guesses` makes one from the names of its columns.
+from elsewhere, `inference` makes one from the names of its columns.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ from foundation_lab.reporting.of_recordings.investigation_chart import investiga
 from foundation_lab.reporting.of_results import (
     change_plots,
     distribution_plots,
-    guesses,
+    inference,
     last_window,
     period_plots,
     relation_plots,
@@ -209,7 +209,7 @@ def _of_frame(result: Any, about: About, series: Any, column: str | None, time: 
     has_own_plot = about.analysis in {*_OF_TABLES, *_OF_SERIES, "align"}
     is_plain_table = not has_own_plot and _is_table_of_groups(rows, about)
     if not has_own_plot and not is_plain_table:
-        about = guesses.about_rows(rows, about)
+        about = inference.about_rows(rows, about)
     if is_plain_table:
         chart = _titled(usage_plots.figures_of_groups(rows, about, column), about)
     elif about.analysis in _OF_TABLES and column not in rows.columns:
@@ -249,18 +249,18 @@ def _over_time(
     about = _on_series(about, series, time, at)
     analysed = rows if about.series is None else about.series
     if not about.title and not about.groups:
-        about = replace(about, groups=guesses.groups(analysed, at))
+        about = replace(about, groups=inference.groups(analysed, at))
     if about.analysis == "anomalies" and "usual_error_ratio" in rows.columns:
         return _titled(period_plots.unusual_periods(rows, about), about)
     draw = _OF_SERIES.get(about.analysis)
     if draw is None:
-        shown = guesses.measures(rows, about) if column is None else [column]
-        guesses.require_measures(rows, shown)
+        shown = inference.measures(rows, about) if column is None else [column]
+        inference.require_measures(rows, shown)
         chart = series_plots.lines(rows, about, shown)
         return _titled(chart, about) if column is None else chart
     is_bare = about.analysis == "change_points" and about.series is None
     if not is_bare and column != about.column and (column or not about.column):
-        column = guesses.value_column(analysed, at, column)
+        column = inference.value_column(analysed, at, column)
         is_seconds = column in about.seconds or holds_seconds(given, None, column)
         about = replace(about, title="", column=column, is_seconds=is_seconds)
     return _titled(draw(rows, about), about)
@@ -272,7 +272,7 @@ def _of_trend(result: Trend, about: About, series: Any, column: str | None, time
     if about.series is None:
         raise ValueError("a trend is drawn on its series; give it: charts.plot(trend, series)")
     known = about.column if about.column in about.series.columns else None
-    column = guesses.value_column(about.series, "time", column or known)
+    column = inference.value_column(about.series, "time", column or known)
     return series_plots.trend(result, about.series, replace(about, column=column))
 
 

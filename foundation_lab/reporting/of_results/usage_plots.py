@@ -20,7 +20,7 @@ from foundation_lab.reporting.of_recordings.usage import (
     most_loaded,
     with_lines,
 )
-from foundation_lab.reporting.of_results import guesses
+from foundation_lab.reporting.of_results import inference
 from foundation_lab.reporting.of_results.parts import (
     MOST_ROWS,
     ValueAxis,
@@ -159,8 +159,8 @@ def messages(rows: pl.DataFrame, _about: About) -> Chart:
 
 def figures_of_groups(table: pl.DataFrame, about: About, column: str | None) -> Chart:
     """Return a panel of bars for each figure of a table that has no plot of its own."""
-    figures = guesses.measures(table, about) if column is None else [column]
-    guesses.require_measures(table, figures)
+    figures = inference.measures(table, about) if column is None else [column]
+    inference.require_measures(table, figures)
     panels: list[tuple[Axis, Measures]] = []
     for name in [each for each in figures if each != "count"] or figures:
         is_seconds = name in about.seconds

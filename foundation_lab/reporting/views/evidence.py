@@ -16,7 +16,7 @@ import polars as pl
 from foundation_lab import analytics
 from foundation_lab.analytics.investigation.result import Requests
 from foundation_lab.analytics.investigation.survey import is_large
-from foundation_lab.analytics.series.drift import Drift, drift_of
+from foundation_lab.analytics.series.latency_drift import Drift, drift_of
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.excerpt import between, excerpt, is_in_sample
 from foundation_lab.recording.recording import Recording

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from foundation_lab.testing.plugin.hanging import watch
-from foundation_lab.testing.plugin.own_names import uses_our_fixture
+from foundation_lab.testing.plugin.name_conflicts import uses_our_fixture
 from foundation_lab.testing.plugin.repetitions import bench_of
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from foundation_lab.testing.plugin.own_names import setting
+from foundation_lab.testing.plugin.name_conflicts import setting
 from foundation_lab.testing.plugin.plan import uses_simulation
 
 if TYPE_CHECKING:

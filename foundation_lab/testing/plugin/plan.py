@@ -10,7 +10,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from foundation_lab.testing.plugin.own_names import is_declared_by_others, setting, uses_our_fixture
+from foundation_lab.testing.plugin.name_conflicts import (
+    is_declared_by_others,
+    setting,
+    uses_our_fixture,
+)
 
 if TYPE_CHECKING:
     import argparse

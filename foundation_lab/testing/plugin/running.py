@@ -10,7 +10,7 @@ import pytest
 from foundation_lab.testing import thread_origins
 from foundation_lab.testing.expecting.pending import Attempt, begin_attempt
 from foundation_lab.testing.plugin.long_tracebacks import put_reason_first
-from foundation_lab.testing.plugin.own_names import uses_our_fixture
+from foundation_lab.testing.plugin.name_conflicts import uses_our_fixture
 from foundation_lab.testing.plugin.plan import (
     asks_for_real_time,
     budget_of,
@@ -95,7 +95,7 @@ def _before_the_first_test(session: pytest.Session) -> None:
     config = session.config
     searches_all = config.getoption("--lab-search") or budget_of(config, config.option)
     if searches_all or any(map(is_marked_for_search, session.items)):
-        from foundation_lab.testing.plugin.search_rounds.beginnings import beginnings_of  # noqa: PLC0415
+        from foundation_lab.testing.plugin.search_rounds.initial_states import beginnings_of  # noqa: PLC0415
 
         beginnings_of(session)
 
@@ -208,8 +208,8 @@ def _explain(
 
 def _hang(bench: Bench, error: BaseException) -> Iterator[tuple[str, str]]:
     """Yield where tasks and threads waited, if a time limit has ended the test."""
+    from foundation_lab.testing.searching.failure_trace import wait_lines  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.searching.hangs import waits_at  # noqa: PLC0415  (heavy)
-    from foundation_lab.testing.searching.story import wait_lines  # noqa: PLC0415  (as the others)
 
     waits = waits_at(error, bench.watch.hang)
     if waits:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab._tracebacks import chain_of
 from foundation_lab.errors import DeadlockError, LivelockError
-from foundation_lab.simulation.asyncio_loop.places import file_name
+from foundation_lab.simulation.asyncio_loop.locations import file_name
 from foundation_lab.testing.searching.tracing import is_under_test
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any
 from weakref import WeakSet
 
-from foundation_lab.simulation.asyncio_loop.places import file_name, waiting_place
+from foundation_lab.simulation.asyncio_loop.locations import file_name, waiting_place
 from foundation_lab.testing.searching.hangs import HangWatch
 from foundation_lab.testing.searching.loops import setter_of_limit
 from foundation_lab.testing.searching.threads import can_switch, scheduler_of_a_race

@@ -13,7 +13,7 @@ from weakref import WeakSet
 
 from foundation_lab.errors import DeadlockError, LivelockError
 from foundation_lab.simulation.asyncio_loop.handles import TimerHandle
-from foundation_lab.simulation.asyncio_loop.places import (
+from foundation_lab.simulation.asyncio_loop.locations import (
     INNERMOST,
     calls_of,
     place_of,

@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any, Final
 from foundation_lab.instants import passed
 from foundation_lab.simulation.asyncio_loop.blocking import block_the_loop
 from foundation_lab.simulation.asyncio_loop.handles import SleepingTasks, TimerHandle
+from foundation_lab.simulation.asyncio_loop.locations import place_of, waiting_frames, waiting_place
 from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
-from foundation_lab.simulation.asyncio_loop.places import place_of, waiting_frames, waiting_place
 from foundation_lab.simulation.asyncio_loop.tasks import OURS, _frames, is_user_code
 from foundation_lab.simulation.kernel.events import GONE
 from foundation_lab.testing.searching.hangs import Wait, is_limit

@@ -18,7 +18,7 @@ from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.testing.searching.accesses import Traits
-from foundation_lab.testing.searching.deaths import Deaths
+from foundation_lab.testing.searching.failure_trace import Step, ThreadLine
 from foundation_lab.testing.searching.failures import (
     CONNECTION_FAULTS,
     Failure,
@@ -28,9 +28,9 @@ from foundation_lab.testing.searching.hangs import HangWatch, Wait, waits_at
 from foundation_lab.testing.searching.loops import LoopDisturbances
 from foundation_lab.testing.searching.orders import Overtaking
 from foundation_lab.testing.searching.points import FirstUseMark, Point, Site
-from foundation_lab.testing.searching.story import Step, ThreadLine
 from foundation_lab.testing.searching.threads import ThreadDisturbances
 from foundation_lab.testing.searching.tracing import Monitoring, TraceFunction
+from foundation_lab.testing.searching.unhandled_exceptions import Deaths
 
 CALLBACK_STEPS: Final = 5
 """The steps that a callback counts as, since it costs about as much as five lines of a thread."""

@@ -10,13 +10,13 @@ from itertools import count, islice, takewhile
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.simulation.asyncio_loop.places import file_name
+from foundation_lab.simulation.asyncio_loop.locations import file_name
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.disturbances import TURN
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.testing.searching.accesses import Traits, access_of, contested_lines, size_of
+from foundation_lab.testing.searching.failure_trace import ThreadLine
 from foundation_lab.testing.searching.hangs import source_of
-from foundation_lab.testing.searching.story import ThreadLine
 from foundation_lab.testing.searching.tracing import is_importing, is_under_test, outside_tracing
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.system_waits import Waits

@@ -9,14 +9,14 @@ from traceback import walk_stack
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
 
-from foundation_lab.simulation.asyncio_loop.loop import Idle
-from foundation_lab.simulation.asyncio_loop.network.memory import network_of
-from foundation_lab.simulation.asyncio_loop.places import (
+from foundation_lab.simulation.asyncio_loop.locations import (
     INNERMOST,
     calls_of,
     place_of,
     waiting_frames,
 )
+from foundation_lab.simulation.asyncio_loop.loop import Idle
+from foundation_lab.simulation.asyncio_loop.network.memory import network_of
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.disturbances import TURN
 from foundation_lab.virtual_runtime.hosts.freezing import (

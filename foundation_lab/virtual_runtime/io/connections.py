@@ -18,8 +18,8 @@ from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.virtual_runtime.io.endpoints import endpoints_of
 from foundation_lab.virtual_runtime.io.lookups import lookup_patches
 from foundation_lab.virtual_runtime.io.memory_sockets import memory_socket_patches
-from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
+from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -27,8 +27,8 @@ from foundation_lab.virtual_runtime.io.endpoints import (
     endpoints_of,
 )
 from foundation_lab.virtual_runtime.io.sockets import wait_until_connected
-from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.system_waits import Waits, cooperative
+from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 IS_SUPPORTED: Final = sys.platform == "linux"
 """Whether sockets can move into memory. Elsewhere a client is relayed, and a host cannot listen."""

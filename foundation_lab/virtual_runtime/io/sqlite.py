@@ -15,8 +15,8 @@ from types import TracebackType
 from typing import Any, Final, Literal
 
 from foundation_lab.simulation.patching.patches import Patch
-from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, ident_of_running
+from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 PAUSE: Final = 0.01
 """Virtual seconds between attempts to access a locked file."""

@@ -19,8 +19,8 @@ from foundation_lab.simulation.asyncio_loop.standalone import StandaloneLoop
 from foundation_lab.simulation.asyncio_loop.tasks import Future, Numbered, settle
 from foundation_lab.simulation.patching.originals import running_thread
 from foundation_lab.simulation.patching.patches import replaced, undone_by
-from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
+from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

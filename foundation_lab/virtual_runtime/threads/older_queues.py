@@ -18,10 +18,10 @@ from typing import Any, Final
 from foundation_lab.simulation.asyncio_loop.poller import Watch
 from foundation_lab.simulation.patching.c_functions import is_supported
 from foundation_lab.simulation.patching.patches import MethodsInC, Patch
-from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
+from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 _real_get: Final[Any] = SimpleQueue.get
 _real_put: Final[Any] = SimpleQueue.put

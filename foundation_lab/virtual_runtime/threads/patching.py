@@ -32,7 +32,6 @@ from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.simulation.patching.originals import PRIMITIVES, keep_trio_real, start_thread
 from foundation_lab.simulation.patching.patches import Patch, outermost, replaced
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
-from foundation_lab.virtual_runtime.stand_ins import in_place_of, picklable_originals
 from foundation_lab.virtual_runtime.threads.body import ThreadBody, mark_as_ended
 from foundation_lab.virtual_runtime.threads.event_loops import VirtualExecutor
 from foundation_lab.virtual_runtime.threads.locals import owner_of_values
@@ -47,6 +46,7 @@ from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT, ThreadScheduler
 from foundation_lab.virtual_runtime.threads.sent_exceptions import sending_patches
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
+from foundation_lab.virtual_runtime.wrappers import in_place_of, picklable_originals
 
 _PythonQueue: Final[Any] = vars(queue)["_PySimpleQueue"]
 

@@ -24,10 +24,10 @@ from foundation_lab.simulation.asyncio_loop.tasks import Numbered
 from foundation_lab.simulation.patching.dispatch import real
 from foundation_lab.simulation.patching.originals import running_thread
 from foundation_lab.simulation.patching.patches import Patch, replaced
-from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
+from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 LONGEST_RUN: Final = 1e7
 """Longest run of a loop, in virtual seconds, for which its clock resolution is sufficient."""

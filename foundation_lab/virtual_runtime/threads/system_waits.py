@@ -24,8 +24,8 @@ from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.patching import dispatch as clock_dispatch
 from foundation_lab.simulation.patching.originals import fcntl, running_thread
 from foundation_lab.simulation.patching.patches import replaced
-from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
+from foundation_lab.virtual_runtime.wrappers import in_place_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator

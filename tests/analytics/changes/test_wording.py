@@ -6,7 +6,7 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics import what_changed
-from foundation_lab.analytics.changes.private import for_pages
+from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.analytics.changes.verdict import verdict
 

@@ -5,8 +5,8 @@ import math
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.investigation.chance import certain_increase
 from foundation_lab.analytics.investigation.shapes import shape_changes
+from foundation_lab.analytics.investigation.z_scores import certain_increase
 
 USUAL = {"cart": 1, "stock": 1, "pay": 1}
 INNER = {"cart": {"db", "tax", "web"}, "stock": {"shelf"}}

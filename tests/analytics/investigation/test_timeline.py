@@ -10,7 +10,7 @@ from foundation_lab.analytics.investigation import timeline
 from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.incidents import Change
 from foundation_lab.analytics.investigation.search.signals import FAILURES, OWN_TIME, SILENCE
-from foundation_lab.analytics.series.drift import Drift
+from foundation_lab.analytics.series.latency_drift import Drift
 from tests.analytics.investigation.search.made import episode, series, table
 
 TABLE = table(series(np.zeros(99), FAILURES), series(np.zeros(1), service="db"))

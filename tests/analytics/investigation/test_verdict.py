@@ -3,7 +3,7 @@
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.investigation.blame import Ranking
+from foundation_lab.analytics.investigation.attribution import Ranking
 from foundation_lab.analytics.investigation.clues import Clue
 from foundation_lab.analytics.investigation.investigation import (
     _events,

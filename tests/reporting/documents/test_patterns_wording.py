@@ -14,7 +14,7 @@ from foundation_lab import (
     formats,
     poisson,
 )
-from foundation_lab.analytics.series.drift import Drift
+from foundation_lab.analytics.series.latency_drift import Drift
 from foundation_lab.reporting.documents.patterns import patterns
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.telemetry import events

@@ -14,7 +14,7 @@ from foundation_lab.reporting import charts
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS
 from foundation_lab.reporting.drawing.incidents import MAX_BANDS
 from foundation_lab.reporting.drawing.timeline import Timeline
-from foundation_lab.reporting.figures.writing import label
+from foundation_lab.reporting.plotly.writing import label
 from foundation_lab.services import Backend
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e

@@ -4,6 +4,6 @@
 `episodes` finds the rises in one series. `incidents` joins the episodes of all series, separates
 incidents from harmless changes, and ranks them. Start with `signals`.
 
-`anomalies` adds the periods of `analytics.anomalies`, and `reach` says what a search could have
-found. `spikes` puts brief slowdowns behind the main incident.
+`anomalies` adds the periods of `analytics.anomalies`, and `detection_limit` says what a search
+could have found. `spikes` puts brief slowdowns behind the main incident.
 """

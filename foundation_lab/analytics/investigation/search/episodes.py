@@ -16,7 +16,6 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.floats import Numbers
-from foundation_lab.analytics.investigation.chance import score_of_shares
 from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.search.signals import (
     GAPS,
@@ -26,6 +25,7 @@ from foundation_lab.analytics.investigation.search.signals import (
     Signal,
 )
 from foundation_lab.analytics.investigation.shapes import RARE
+from foundation_lab.analytics.investigation.z_scores import score_of_shares
 from foundation_lab.analytics.series.gaps import Gap, find_gaps
 
 LEAST_SCORE: Final = 5.0

@@ -11,7 +11,6 @@ from typing import Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics.investigation.chance import least_score, score_of_shares
 from foundation_lab.analytics.investigation.clues import (
     HINT,
     NOTABLE,
@@ -23,6 +22,7 @@ from foundation_lab.analytics.investigation.clues import (
 )
 from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.search.windows import Table
+from foundation_lab.analytics.investigation.z_scores import least_score, score_of_shares
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.recording import Recording

@@ -12,12 +12,12 @@ import polars as pl
 
 from foundation_lab.analytics.changes.cells import Measure
 from foundation_lab.analytics.changes.comparison import what_changed
-from foundation_lab.analytics.changes.private import without_values
+from foundation_lab.analytics.changes.redaction import without_values
 from foundation_lab.analytics.changes.result import Change
 from foundation_lab.analytics.changes.search import LEAST_RATIO
-from foundation_lab.analytics.investigation.chance import least_score
 from foundation_lab.analytics.investigation.clues import HINT, USUAL, Clue, below
 from foundation_lab.analytics.investigation.period import Period
+from foundation_lab.analytics.investigation.z_scores import least_score
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import is_shown
 from foundation_lab.recording.traces.headings import without_copies

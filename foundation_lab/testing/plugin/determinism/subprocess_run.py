@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.output.scratch import Scratch
-from foundation_lab.testing.plugin.own_names import PLUGIN
+from foundation_lab.testing.plugin.name_conflicts import PLUGIN
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

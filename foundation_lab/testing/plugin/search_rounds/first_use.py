@@ -19,7 +19,7 @@ from foundation_lab.testing.plugin.hanging import timeout_paused
 from foundation_lab.testing.plugin.pacing.pace import SHORTEST_GRACE, pace_of
 from foundation_lab.testing.plugin.plan import Plan, runs_unchanged
 from foundation_lab.testing.plugin.repetitions import Round, command_of, run_round
-from foundation_lab.testing.plugin.search_rounds.beginnings import (
+from foundation_lab.testing.plugin.search_rounds.initial_states import (
     Beginnings,
     beginnings_of,
     set_up_wider_fixtures,

@@ -13,10 +13,10 @@ import plotly.graph_objects as go
 from plotly.io import templates
 
 from foundation_lab.reporting.drawing.chart import Chart
-from foundation_lab.reporting.figures.reading import from_plotly
-from foundation_lab.reporting.figures.theme import notebook_style
-from foundation_lab.reporting.figures.writing import to_plotly
-from foundation_lab.reporting.picture.page import picture
+from foundation_lab.reporting.plotly.reading import from_plotly
+from foundation_lab.reporting.plotly.theme import notebook_style
+from foundation_lab.reporting.plotly.writing import to_plotly
+from foundation_lab.reporting.svg.page import picture
 
 Arguments = ParamSpec("Arguments")
 

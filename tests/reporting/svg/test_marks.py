@@ -26,9 +26,9 @@ from foundation_lab.reporting.drawing.marks import (
     period,
     vertical_rule,
 )
-from foundation_lab.reporting.figures.reading import from_plotly
-from foundation_lab.reporting.figures.writing import to_plotly
 from foundation_lab.reporting.palette import BLUE, RED, translucent
+from foundation_lab.reporting.plotly.reading import from_plotly
+from foundation_lab.reporting.plotly.writing import to_plotly
 from tests.reporting.drawn import InReport, Picture, assert_near, box
 
 

@@ -8,7 +8,7 @@ import yaml
 
 from foundation_lab import Backend, Simulation, Workload, lab, poisson
 from foundation_lab.errors import InvalidRecording
-from foundation_lab.experiments.forecasts.checked import Checked, Period
+from foundation_lab.experiments.forecasts.validation import Checked, Period
 from tests.cli.running import command_line, refused
 from tests.experiments.failing import with_failing_runs
 from tests.scenario.small import small

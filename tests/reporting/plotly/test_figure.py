@@ -9,10 +9,10 @@ import plotly.io
 import pytest
 
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.figures.figure import Figure
+from foundation_lab.reporting.plotly.figure import Figure
 from tests.reporting.drawn import CHARTS, Picture, assert_near, box
 from tests.reporting.pages import ATTACK
-from tests.reporting.picture.recorded import RECORDING
+from tests.reporting.svg.recorded import RECORDING
 from tests.reporting.views.recordings import burst
 from tests.reporting.worlds import incident
 

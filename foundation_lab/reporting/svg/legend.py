@@ -19,7 +19,7 @@ from foundation_lab.reporting.drawing.marks import (
     Points,
     Symbol,
 )
-from foundation_lab.reporting.picture import elements, shades
+from foundation_lab.reporting.svg import colour_scale, elements
 
 KEY_WIDTH: Final = 20
 """The width in pixels of the widest shape."""
@@ -76,10 +76,10 @@ def _first_symbol(marker: Marker) -> Symbol:
 
 def _shade_keys(heat: Heat) -> list[Key]:
     """Return the colours of the lowest, the middle and the highest value."""
-    lowest, highest = shades.limits(heat)
+    lowest, highest = colour_scale.limits(heat)
     keys = []
     for share in (0, 0.5, 1):
-        colour = shades.shade(heat, share * shades.STEPS)
+        colour = colour_scale.shade(heat, share * colour_scale.STEPS)
         value = number_text(lowest + share * (highest - lowest))
         keys.append(Key(swatch(colour), f"{value} {heat.name}".rstrip()))
     return keys

@@ -5,7 +5,12 @@ import math
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.investigation.blame import Ranking, _join, _Suspect, _transit_owners
+from foundation_lab.analytics.investigation.attribution import (
+    Ranking,
+    _join,
+    _Suspect,
+    _transit_owners,
+)
 from foundation_lab.analytics.investigation.result import NO_SLOWER_ON_AVERAGE
 
 

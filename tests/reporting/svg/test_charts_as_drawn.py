@@ -9,12 +9,12 @@ import pytest
 
 from foundation_lab import analytics
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.figures.figure import as_figure
 from foundation_lab.reporting.of_recordings import bars, line_charts
 from foundation_lab.reporting.of_recordings.in_report import CHARTS
+from foundation_lab.reporting.plotly.figure import as_figure
 from foundation_lab.reporting.report import render
 from tests.reporting.drawn import InReport, Picture, assert_near, box
-from tests.reporting.picture.recorded import RECORDING
+from tests.reporting.svg.recorded import RECORDING
 from tests.reporting.worlds import checkout_under_outage
 
 

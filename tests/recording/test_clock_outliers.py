@@ -6,7 +6,7 @@ import pytest
 
 from foundation_lab import analytics, formats
 from foundation_lab.analytics.investigation import survey
-from foundation_lab.recording.strays import strays_of
+from foundation_lab.recording.clock_outliers import strays_of
 
 BEGIN = 10**7
 

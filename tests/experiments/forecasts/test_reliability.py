@@ -3,7 +3,7 @@
 import pytest
 
 from foundation_lab.experiments.forecasts.basis import Basis, Caution
-from foundation_lab.experiments.forecasts.trust import trust_of
+from foundation_lab.experiments.forecasts.reliability import trust_of
 from foundation_lab.experiments.load import Load
 from foundation_lab.experiments.outcome import Outcome
 

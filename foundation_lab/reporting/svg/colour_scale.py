@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.reporting.picture.elements import channels
+from foundation_lab.reporting.svg.elements import channels
 
 if TYPE_CHECKING:
     from foundation_lab.reporting.drawing.marks import Heat

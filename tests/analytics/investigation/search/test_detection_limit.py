@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from foundation_lab.analytics.investigation.search.reach import describe_reach
+from foundation_lab.analytics.investigation.search.detection_limit import describe_reach
 from foundation_lab.analytics.investigation.search.signals import (
     FAILURES,
     LATENCY,

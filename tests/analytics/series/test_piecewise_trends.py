@@ -4,8 +4,8 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.series.drift import drift_of
-from foundation_lab.analytics.series.drifts import replace_stairs
+from foundation_lab.analytics.series.latency_drift import drift_of
+from foundation_lab.analytics.series.piecewise_trends import replace_stairs
 
 PLACES = np.arange(120.0)
 STAIRS = [20, 40, 60, 80, 100]

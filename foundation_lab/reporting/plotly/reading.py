@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.reporting.drawing.chart import ScaleName
     from foundation_lab.reporting.drawing.marks import Guide, Mark, Values
-    from foundation_lab.reporting.figures.writing import Attributes
+    from foundation_lab.reporting.plotly.writing import Attributes
 
 # The defaults of plotly.js.
 _HEIGHT: Final = 450

@@ -25,7 +25,7 @@ from foundation_lab.reporting.drawing.marks import (
     Steps,
 )
 from foundation_lab.reporting.drawing.texts import text_width
-from foundation_lab.reporting.picture import elements, shades
+from foundation_lab.reporting.svg import colour_scale, elements
 from foundation_lab.reporting.views.drawing import safe
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.reporting.drawing.marks import Guide, Marker, Position, Value
     from foundation_lab.reporting.drawing.scales import Numbers, Scale, Tick
-    from foundation_lab.reporting.picture.placing import Placed, Plot
+    from foundation_lab.reporting.svg.placing import Placed, Plot
 
 _MOST_BAR_TOOLTIPS: Final = 200
 """The number of bars above which they are too narrow to point at, and share one path."""
@@ -203,14 +203,14 @@ class Frame:
         return self._stretched(elements.area("".join(outlines), band.colour))
 
     def _heat(self, heat: Heat, xs: Numbers, ys: Numbers) -> str:
-        steps = shades.steps_of(heat)
+        steps = colour_scale.steps_of(heat)
         areas = []
         for step in np.unique(steps[np.isfinite(steps)]):
             cells = (
                 elements.rectangle(xs[column : column + 2], ys[row : row + 2])
                 for row, column in np.argwhere(steps == step)
             )
-            areas.append(elements.area("".join(cells), shades.shade(heat, step)))
+            areas.append(elements.area("".join(cells), colour_scale.shade(heat, step)))
         x_middles, y_middles = (xs[:-1] + xs[1:]) / 2, (ys[:-1] + ys[1:]) / 2
         labels = (
             self._pinned(x, y, elements.text(label, 0, 0))

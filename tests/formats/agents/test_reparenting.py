@@ -4,7 +4,7 @@ import polars as pl
 import pytest
 
 from foundation_lab.formats.agents.conventions import Part, Usage
-from foundation_lab.formats.agents.strays import adopt_strays
+from foundation_lab.formats.agents.reparenting import adopt_strays
 from foundation_lab.formats.agents.trees import Node
 
 API = '{"url.full":"https://llm.test/v1/chat/completions"}'

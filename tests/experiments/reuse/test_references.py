@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab.experiments.reuse.uses import Uses
+from foundation_lab.experiments.reuse.references import Uses
 
 
 def uses_of(body):

@@ -16,7 +16,12 @@ from typing import Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.investigation.chance import (
+from foundation_lab.analytics.investigation.load import IS_DURING, NOTICEABLE, Load
+from foundation_lab.analytics.investigation.period import FAILURE
+from foundation_lab.analytics.investigation.result import NO_SLOWER_ON_AVERAGE, SERVICES
+from foundation_lab.analytics.investigation.shapes import list_steps, shape_changes
+from foundation_lab.analytics.investigation.traces import IS_ENTRY, IS_WAIT, annotate_calls
+from foundation_lab.analytics.investigation.z_scores import (
     QUEUEING,
     STANDARD_ERRORS,
     certain_increase,
@@ -25,11 +30,6 @@ from foundation_lab.analytics.investigation.chance import (
     score_of_means,
     score_of_shares,
 )
-from foundation_lab.analytics.investigation.load import IS_DURING, NOTICEABLE, Load
-from foundation_lab.analytics.investigation.period import FAILURE
-from foundation_lab.analytics.investigation.result import NO_SLOWER_ON_AVERAGE, SERVICES
-from foundation_lab.analytics.investigation.shapes import list_steps, shape_changes
-from foundation_lab.analytics.investigation.traces import IS_ENTRY, IS_WAIT, annotate_calls
 from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.traces.agents import MODEL
 from foundation_lab.recording.traces.placed import IS_SPAN, place_frame
