@@ -9,7 +9,7 @@ from foundation_lab import _repeats, _saved_sweeps
 from foundation_lab._former_modules import FormerModules
 from foundation_lab._lazy_names import lazy_names
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
 
 
 def _twin_for_report(run):  # noqa: ANN001, ANN202  (`_repeats` has the types, which are slow to load)
