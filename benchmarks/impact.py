@@ -1,4 +1,4 @@
-"""The cost of `lab.impact` for each twin, beside the simulation; the target is 1.3.
+"""The cost of `lab.impact` for each counterfactual, beside the simulation; the target is 1.3.
 
 The figures are the lowest CPU times of several rounds, each on a new run.
 """
@@ -17,10 +17,10 @@ def measure(name: str) -> None:
         run = lab.run(name, progress=False)
         simulated = time.process_time()
         faults = len(lab.impact(run).sentences)
-        twins = faults + (faults > 1)  # one more has no fault at all
+        counterfactuals = faults + (faults > 1)  # one more has no fault at all
         simulations.append(simulated - began)
-        impacts.append((time.process_time() - simulated) / twins)
-    print(f"{name}: {min(impacts) / min(simulations):.2f} simulations for each twin")
+        impacts.append((time.process_time() - simulated) / counterfactuals)
+    print(f"{name}: {min(impacts) / min(simulations):.2f} simulations for each counterfactual")
 
 
 if __name__ == "__main__":

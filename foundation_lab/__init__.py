@@ -12,10 +12,10 @@ from foundation_lab._lazy_names import lazy_names
 __version__ = "0.5.0"
 
 
-def _twin_for_report(run):  # noqa: ANN001, ANN202  (`_repeats` has the types, which are slow to load)
-    from foundation_lab.experiments.replays.counterfactuals import twin_for_report  # noqa: PLC0415  (heavy)
+def _counterfactual_for_report(run):  # noqa: ANN001, ANN202  (`_repeats` has the types, which are slow to load)
+    from foundation_lab.experiments.replays.counterfactuals import counterfactual_for_report  # noqa: PLC0415  (heavy)
 
-    return twin_for_report(run)
+    return counterfactual_for_report(run)
 
 
 def _load_sweep(folder):  # noqa: ANN001, ANN202  (`_saved_sweeps` has the types)
@@ -25,7 +25,7 @@ def _load_sweep(folder):  # noqa: ANN001, ANN202  (`_saved_sweeps` has the types
 
 
 _saved_sweeps.load = _load_sweep
-_repeats.twin_for_report = _twin_for_report
+_repeats.counterfactual_for_report = _counterfactual_for_report
 sys.meta_path.append(FormerModules())
 
 if "IPython" in sys.modules:

@@ -30,7 +30,6 @@ MOVED: Final = {
     "experiments.plot": "experiments.comparison.plot",
     "experiments.pool": "experiments.running.pool",
     "experiments.reuse.uses": "experiments.reuse.references",
-    "experiments.running.shipment": "experiments.running.serialization",
     "experiments.scenario_model": "experiments.models.scenario",
     "experiments.store": "experiments.reuse.store",
     "experiments.unfinished": "experiments.cautions",

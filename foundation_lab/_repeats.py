@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.summary.faults import Twin
+    from foundation_lab.summary.faults import Counterfactual
 
-twin_for_report: Callable[[Recording], Twin | str]
-"""Returns the twin of a run without any fault, or else a clause that says why it has none."""
+counterfactual_for_report: Callable[[Recording], Counterfactual | str]
+"""Returns the repeat of a run without any fault, or else a clause that says why it has none."""

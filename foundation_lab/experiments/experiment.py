@@ -32,7 +32,7 @@ from foundation_lab.experiments.reuse.inputs import Input
 from foundation_lab.experiments.reuse.installation import packages_digest, product_digest
 from foundation_lab.experiments.running import forwarding
 from foundation_lab.experiments.running.pool import Job, Pool, Task
-from foundation_lab.experiments.running.serialization import Finished
+from foundation_lab.experiments.running.shipment import Finished
 from foundation_lab.experiments.settings import INT64, Masks, Overrides, Setting, labels, printable
 from foundation_lab.formatting import count_text
 from foundation_lab.output.ownership import RUNS

@@ -16,24 +16,24 @@ if TYPE_CHECKING:
 _EVENTS: Final = ("foundation.request.finished", "call.finished")
 
 _MOST: Final = 0.02
-"""The largest share of strays on each side; more calls are a period of their own."""
+"""The largest share of outliers on each side; more calls are a period of their own."""
 
 _FEWEST_CALLS: Final = 200
 """Fewer calls do not show which period is the usual one."""
 
 _STRETCH: Final = 10
-"""Strays make the recording so many times as long; a quiet night beside a busy day does not."""
+"""Outliers make the recording so many times as long; a quiet night beside a busy day does not."""
 
 _SHORTEST: Final = 3_000
-"""The seconds by which strays must lengthen it. A wrong time zone is off by an hour, and a pause
+"""The seconds by which outliers must lengthen it. A wrong time zone is off by an hour, and a pause
 before a load test is shorter."""
 
 _SAMPLED: Final = 100_000
 """The number of calls, evenly spread, from which the usual period is estimated."""
 
 
-class Strays(NamedTuple):
-    """The number of stray calls, and the period of the others in seconds."""
+class ClockOutliers(NamedTuple):
+    """The number of outliers, and the period of the others in seconds."""
 
     calls: int
     start: float
@@ -47,8 +47,8 @@ class Strays(NamedTuple):
         return f"{lie} far outside the time of all others, {period} {clock.zone}".rstrip()
 
 
-def strays_of(recording: Recording) -> Strays | None:
-    """Return the strays of an import, if it has any; no column is loaded whole."""
+def clock_outliers_of(recording: Recording) -> ClockOutliers | None:
+    """Return the outliers of an import, if it has any; no column is loaded whole."""
     first, last = recording.horizon
     if not recording.facts.files or last - first < _SHORTEST:
         return None
@@ -66,12 +66,12 @@ def strays_of(recording: Recording) -> Strays | None:
         return None
     is_near = start.is_between(low - (high - low), high + (high - low))
     figures = starts.select(
-        strays=(~is_near).sum(),
+        outliers=(~is_near).sum(),
         begin=pl.when(is_near).then(start).min(),
         end=pl.when(is_near).then(start).max(),
         length=start.max() - start.min(),
     )
-    strays, begin, end, length = figures.collect(engine="streaming").row(0)
+    outliers, begin, end, length = figures.collect(engine="streaming").row(0)
     if length < max(_STRETCH * (end - begin), end - begin + _SHORTEST):
         return None
-    return Strays(strays, begin, math.nextafter(end, math.inf))
+    return ClockOutliers(outliers, begin, math.nextafter(end, math.inf))

@@ -1,4 +1,4 @@
-"""The faults of a run, and their effects as a *twin* shows them: the same run without them."""
+"""The effects of a run's faults, as its *counterfactual* shows them: a repeat without them."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from foundation_lab.summary.spans import fault_spans
 from foundation_lab.telemetry.events import fault
 
 
-class Twin(NamedTuple):
+class Counterfactual(NamedTuple):
     """What is kept of a repeat: its work, its reactions, and the plans that it left out.
 
     `edits` names what had changed in the model between the run and this repeat.
@@ -46,22 +46,22 @@ class FaultEffects:
         self._reactions = reactions_of(run)
         self._strikes = run.frame(fault.Struck, ["time"])["time"]
 
-    def jointly(self, twin: Twin) -> list[Finding]:
-        """Return the episodes, given the twin without any fault."""
-        episodes = episodes_of(self._pairs(twin), self.faults)
-        return [self._finding(each, twin.reactions, each.end) for each in episodes]
+    def jointly(self, counterfactual: Counterfactual) -> list[Finding]:
+        """Return the episodes, given the counterfactual without any fault."""
+        episodes = episodes_of(self._pairs(counterfactual), self.faults)
+        return [self._finding(each, counterfactual.reactions, each.end) for each in episodes]
 
-    def added(self, twin: Twin) -> Finding:
-        """Return what the faults that a twin left out added to the others."""
-        episode = episode_of(self._pairs(twin), self._left_out(twin))
-        return self._finding(episode, twin.reactions, episode.end)
+    def added(self, counterfactual: Counterfactual) -> Finding:
+        """Return what the faults that a counterfactual left out added to the others."""
+        episode = episode_of(self._pairs(counterfactual), self._left_out(counterfactual))
+        return self._finding(episode, counterfactual.reactions, episode.end)
 
-    def without_twin(self) -> list[Finding]:
+    def without_counterfactual(self) -> list[Finding]:
         """Return the episodes as the run alone shows them."""
         findings = []
         for episode in episodes_within(self.ledger, self.faults):
             end = max(each.end for each in episode.faults)
-            # The equally long time just before the faults stands in for the twin.
+            # The equally long time just before the faults stands in for the counterfactual.
             shifted = pl.col("time") + (end - episode.period.start)
             earlier = {
                 word: rows.with_columns(shifted).filter(pl.col("time") < end)
@@ -70,21 +70,23 @@ class FaultEffects:
             findings.append(self._finding(episode, earlier, end))
         return findings
 
-    def begins_like(self, twin: Twin) -> bool:
-        """Return whether a twin equals the run until a fault begins, as it must."""
-        first = min(each.start for each in self._left_out(twin))
-        earlier = (each.between(self.ledger.horizon[0], first) for each in self._pairs(twin))
+    def begins_like(self, counterfactual: Counterfactual) -> bool:
+        """Return whether a counterfactual equals the run until a fault begins, as it must."""
+        first = min(each.start for each in self._left_out(counterfactual))
+        earlier = (
+            each.between(self.ledger.horizon[0], first) for each in self._pairs(counterfactual)
+        )
         # Some kinds of work are recorded only at their end, which a fault may prevent.
         return all(
             each.before[~each.before.is_open].equals(each.after[~each.after.is_open])
             for each in earlier
         )
 
-    def _pairs(self, twin: Twin) -> list[Pair]:
-        return compare(twin.ledger, self.ledger)
+    def _pairs(self, counterfactual: Counterfactual) -> list[Pair]:
+        return compare(counterfactual.ledger, self.ledger)
 
-    def _left_out(self, twin: Twin) -> list[Occurrence]:
-        plans = set(twin.left_out)
+    def _left_out(self, counterfactual: Counterfactual) -> list[Occurrence]:
+        plans = set(counterfactual.left_out)
         return [each for each in self.faults if each.plan in plans]
 
     def _finding(self, episode: Episode, usual: dict[str, pl.DataFrame], end: float) -> Finding:

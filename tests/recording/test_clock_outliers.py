@@ -6,7 +6,7 @@ import pytest
 
 from foundation_lab import analytics, formats
 from foundation_lab.analytics.investigation import survey
-from foundation_lab.recording.clock_outliers import strays_of
+from foundation_lab.recording.clock_outliers import clock_outliers_of
 
 BEGIN = 10**7
 
@@ -23,20 +23,22 @@ def read(*others):
 @pytest.mark.parametrize(
     ("others", "count"), [([-(10**6)], 1), ([10**6, 10**6 + 1], 2), ([-(10**4), 10**4], 2)]
 )
-def test_the_import_warns_of_strays(others, count):
+def test_the_import_warns_of_outliers(others, count):
     with pytest.warns(formats.DoesNotFit, match=f"{count} calls? lies? far outside"):
         recording = read(*others)
-    assert strays_of(recording) == pytest.approx((count, BEGIN, BEGIN + 599.8), rel=0, abs=1e-3)
+    assert clock_outliers_of(recording) == pytest.approx(
+        (count, BEGIN, BEGIN + 599.8), rel=0, abs=1e-3
+    )
 
 
 @pytest.mark.parametrize("others", [[], [-2_000], 10**6 + np.arange(300)])
 def test_a_pause_or_a_second_period_is_not_a_fault(others):
-    assert strays_of(read(*others)) is None
+    assert clock_outliers_of(read(*others)) is None
 
 
 @pytest.mark.filterwarnings("ignore::foundation_lab.formats.DoesNotFit")
 @pytest.mark.parametrize("large", [1_000, survey.LARGE])
-def test_an_incident_is_found_beside_a_stray(monkeypatch, large):
+def test_an_incident_is_found_beside_an_outlier(monkeypatch, large):
     monkeypatch.setattr(survey, "LARGE", large)
     found = analytics.investigate(read(-(10**6)))
     assert (found.start - BEGIN, found.end - BEGIN) == pytest.approx((300, 400), abs=3)

@@ -11,7 +11,7 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.changes.populations import AFTER, BEFORE, Sides
+from foundation_lab.analytics.changes.populations import AFTER, BEFORE, Populations
 from foundation_lab.recording.texts.secrets import column_without_secrets
 
 Measure: TypeAlias = Literal["latency", "tail", "errors", "traffic"]
@@ -76,7 +76,7 @@ class Cells:
     sums: dict[Measure, np.ndarray]
 
 
-def cells_of(sides: Sides) -> Cells:
+def cells_of(sides: Populations) -> Cells:
     """Return the cells of two sides, with sums for the measures that both sides have data for."""
     counts = np.bincount(sides.side)
     block = np.concatenate(
@@ -143,7 +143,7 @@ def _ranks(values: np.ndarray) -> np.ndarray:
     return (pl.Series(values).rank("dense").cast(pl.Int64) - 1).to_numpy()
 
 
-def _terms(sides: Sides) -> dict[Measure, tuple[np.ndarray, ...]]:
+def _terms(sides: Populations) -> dict[Measure, tuple[np.ndarray, ...]]:
     """Return the terms of each measure. Each request is held against its own route before."""
     everything = np.ones(len(sides.side))
     stratum = np.zeros(len(sides.side), dtype=np.int64)
@@ -167,7 +167,9 @@ def _codes(column: pl.Series) -> np.ndarray:
     return labels.cast(pl.Enum(labels.unique().sort())).to_physical().to_numpy()
 
 
-def _against_usual_durations(sides: Sides, stratum: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+def _against_usual_durations(
+    sides: Populations, stratum: np.ndarray
+) -> tuple[np.ndarray, np.ndarray]:
     """Return the logarithm of each duration over its route's usual one, and where its tail is."""
     is_positive = sides.duration > 0
     resolution = sides.duration[is_positive].min() if is_positive.any() else 1.0

@@ -15,7 +15,13 @@ from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.changes import significance
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure, cells_of
 from foundation_lab.analytics.changes.of_runs import TwoRuns, merged
-from foundation_lab.analytics.changes.populations import AFTER, BEFORE, NAMES, Sides, sides_of
+from foundation_lab.analytics.changes.populations import (
+    AFTER,
+    BEFORE,
+    NAMES,
+    Populations,
+    populations_of,
+)
 from foundation_lab.analytics.changes.result import GROSS_MOVE, Change, Changes
 from foundation_lab.analytics.changes.search import LEAST_RATIO, MAX_CONDITIONS, Estimate, Search
 from foundation_lab.analytics.changes.settings import replay_of
@@ -105,7 +111,7 @@ def what_changed(
     confidence = require_confidence(confidence)
     if _is_whole_run(before) and _is_whole_run(after):
         return _of_runs(before, after, by, wanted, confidence)
-    found = _searched(sides_of(before, after, by), wanted, confidence)
+    found = _searched(populations_of(before, after, by), wanted, confidence)
     return replace(found, notes=(*found.notes, *_on_other_work(before, after)))
 
 
@@ -114,7 +120,7 @@ def _is_whole_run(side: object) -> bool:
 
 
 def _searched(
-    sides: Sides, measures: list[Measure], confidence: float, *, mirror: bool = False
+    sides: Populations, measures: list[Measure], confidence: float, *, mirror: bool = False
 ) -> Changes:
     """Return the result of the search; with `mirror`, that of the swapped sides, turned back."""
     sides = sides.swapped() if mirror else sides
@@ -142,7 +148,7 @@ def _of_runs(
             (), (), (), (len(main.before), len(main.after)), (), (), (), main.kind.noun
         )
     else:  # the search takes its baseline from the first side, which must be the calmer run
-        sides = sides_of(before, after, by)
+        sides = populations_of(before, after, by)
         searched = _searched(sides, measures, confidence, mirror=sides.calmer == AFTER)
     findings = merged(found, searched)
     return replace(
@@ -185,7 +191,9 @@ def _on_samples(before: float, after: float) -> list[str]:
 class _Comparison:
     """Collects the findings and notes of one measure after another."""
 
-    def __init__(self, sides: Sides, cells: Cells, error_rate: float, *, mirror: bool) -> None:
+    def __init__(
+        self, sides: Populations, cells: Cells, error_rate: float, *, mirror: bool
+    ) -> None:
         self._mirror = mirror
         self._later = BEFORE if mirror else AFTER
         self._sides, self._cells, self._error_rate = sides, cells, error_rate

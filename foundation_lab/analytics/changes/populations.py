@@ -62,7 +62,7 @@ _SEARCHED: Final = 2_000
 
 
 @dataclass(frozen=True)
-class Sides:
+class Populations:
     """The requests of both sides; those of `BEFORE` come first, and each side is in order of time.
 
     Attributes:
@@ -104,7 +104,7 @@ class Sides:
 
         return min((BEFORE, AFTER), key=trouble)
 
-    def swapped(self) -> Sides:
+    def swapped(self) -> Populations:
         """Return the same requests with the later side first."""
         order = np.argsort(-self.side, kind="stable")
         return replace(
@@ -120,7 +120,7 @@ class Sides:
         )
 
 
-def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
+def populations_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Populations:
     """Return the requests of two recordings or frames.
 
     Raises:
@@ -154,7 +154,7 @@ def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
     are_simultaneous = times is not None and not is_undated and _overlap(*times)
     sample_rates = _sample_rate(before), _sample_rate(after)
     is_sampled_alike = sample_rates[BEFORE] == sample_rates[AFTER]
-    return Sides(
+    return Populations(
         side=side,
         duration=duration if failed is None else np.where(failed, np.nan, duration),
         failed=failed,

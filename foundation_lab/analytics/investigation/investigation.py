@@ -46,7 +46,7 @@ from foundation_lab.analytics.series.latency_drift import drift_of
 from foundation_lab.analytics.series.windows import red_metrics
 from foundation_lab.clock import Clock, Moment
 from foundation_lab.recording.calls import imported_calls
-from foundation_lab.recording.clock_outliers import strays_of
+from foundation_lab.recording.clock_outliers import clock_outliers_of
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.recording.texts.secrets import without_secrets
@@ -172,15 +172,15 @@ def investigate(
         ('changed', 'search', 'strong')
     """
     recording = as_recording(opened(recording))
-    strays = strays_of(recording) if start is None and end is None else None
+    outliers = clock_outliers_of(recording) if start is None and end is None else None
     usual = recording
-    if strays and not is_large(recording):  # the `Survey` leaves them out itself
-        usual = recording.between(strays.start, strays.end)
+    if outliers and not is_large(recording):  # the `Survey` leaves them out itself
+        usual = recording.between(outliers.start, outliers.end)
     asked = _read_period(usual.clock, at, start, end)
     found = _investigate_calls(usual, asked, None if at is None else usual.clock.seconds(at))
     found = with_backlogs(found, usual, _investigate_calls, asked)
-    if strays:
-        left_out = f"{strays.text(recording)}; only that time was searched."
+    if outliers:
+        left_out = f"{outliers.text(recording)}; only that time was searched."
         found = replace(found, scope=f"{left_out} {found.scope or ''}".rstrip())
     if found.status == "unchanged" and _has_overdue_work(usual, asked):
         found = replace(found, status="changed")

@@ -21,7 +21,7 @@ from foundation_lab.analytics.investigation.search.windows import Table
 from foundation_lab.analytics.investigation.sources.logs import LOG, Logs
 from foundation_lab.analytics.investigation.sources.metrics import Metrics
 from foundation_lab.recording.calls import imported_calls
-from foundation_lab.recording.clock_outliers import strays_of
+from foundation_lab.recording.clock_outliers import clock_outliers_of
 from foundation_lab.recording.excerpt import between, is_in_sample
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
@@ -51,7 +51,7 @@ def is_large(recording: Recording) -> bool:
 
 
 class Survey:
-    """The series of a large recording, without its strays.
+    """The series of a large recording, without its outliers.
 
     Attributes:
         table: The series.
@@ -60,8 +60,8 @@ class Survey:
 
     def __init__(self, recording: Recording) -> None:
         self._recording, self.weight = recording, 1 / (recording.facts.sample_rate or 1)
-        strays = strays_of(recording)
-        self._begin, self._end = (strays.start, strays.end) if strays else recording.horizon
+        outliers = clock_outliers_of(recording)
+        self._begin, self._end = (outliers.start, outliers.end) if outliers else recording.horizon
         self._width = (self._end - self._begin) / _PARTS or 1.0
         self.table = Table(self._begin, self._end)
         if _REQUEST in recording.counts:
@@ -118,8 +118,8 @@ class Survey:
         """Return the calls of an event as `Table.add_requests` takes them, and a sample of them."""
         has_operations = "operation" in self._recording.schema(event)
         operation = pl.col("operation") if has_operations else pl.lit(None, pl.String)
-        is_no_stray = pl.col("start").is_between(self._begin, self._end)
-        calls = self._recording.lazy_table(event).filter(is_no_stray)
+        is_no_outlier = pl.col("start").is_between(self._begin, self._end)
+        calls = self._recording.lazy_table(event).filter(is_no_outlier)
         share = LOADED / self._recording.counts[event]
         sample = calls.filter(is_in_sample(pl.col("sequence"), share))
         time = pl.col("start") + pl.col("duration").fill_null(0)

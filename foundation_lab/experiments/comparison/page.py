@@ -26,7 +26,7 @@ from foundation_lab.experiments.comparison.verdicts import (
     FINAL_SUCCESS,
     LARGE_DIFFERENCE,
     SAME_RUNS,
-    Course,
+    TimeSeries,
     judge,
 )
 from foundation_lab.experiments.forecasts.ranges import meaning
@@ -335,24 +335,24 @@ class _Charts:
     """
 
     def __init__(self, results: Results, client: str | None) -> None:
-        self._courses = {
-            runs: [Course.of(outcome, client) for outcome in runs.finished if outcome.windows]
+        self._series = {
+            runs: [TimeSeries.of(outcome, client) for outcome in runs.finished if outcome.windows]
             for runs in results.runs
         }
-        every_course = [course for own in self._courses.values() for course in own]
-        self.horizons = {float(course.ends[-1]) for course in every_course}
-        self._top = max((course.goodput.max() for course in every_course), default=0.0)
+        every_series = [series for own in self._series.values() for series in own]
+        self.horizons = {float(series.ends[-1]) for series in every_series}
+        self._top = max((series.goodput.max() for series in every_series), default=0.0)
         self._windows = Windows((0.0, max(self.horizons, default=0.0)), Clock())
 
     def panel(self, runs: Runs) -> str:
         """Return the chart of a setting: the lowest, median and highest rates of its runs."""
-        courses = self._courses[runs]
-        if not courses:
+        of_seeds = self._series[runs]
+        if not of_seeds:
             return "<small>no events kept</small>"
-        heights = np.array([course.goodput for course in courses]) / (self._top or 1)
+        heights = np.array([series.goodput for series in of_seeds]) / (self._top or 1)
         lowest, median, highest = np.quantile(heights, [0, 0.5, 1], axis=0)
         pale = f'<g fill-opacity=".3">{area(highest, "ok")}{area(median, "ok")}</g>'
-        ends = courses[0].ends
+        ends = of_seeds[0].ends
         width = len(ends) * self._windows.span / ends[-1]  # a shorter run fills only a part
         shapes = stretched(pale + area(lowest, "ok"), width)
         faults = runs.finished[0].faults
@@ -366,9 +366,9 @@ class _Charts:
     def legend(self) -> str:
         """Return the legend, which also gives the scale of the charts."""
         scale = f"0 to {self._top:,.4g} per second"
-        if any(len(courses) > 1 for courses in self._courses.values()):
+        if any(len(of_seeds) > 1 for of_seeds in self._series.values()):
             scale += "; paler: only with some seeds"
         entries = [("var(--ok)", scale)]
-        if any(outcome.faults for runs in self._courses for outcome in runs.finished):
+        if any(outcome.faults for runs in self._series for outcome in runs.finished):
             entries.append(("var(--band)", "fault on"))
         return legend(entries)

@@ -8,7 +8,7 @@ import numpy as np
 
 from foundation_lab.clock import Clock
 from foundation_lab.experiments.comparison.paths import Paths
-from foundation_lab.experiments.comparison.verdicts import Course
+from foundation_lab.experiments.comparison.verdicts import TimeSeries
 from foundation_lab.experiments.metrics import Metric
 from foundation_lab.experiments.outcome import LATENCY, WINDOWS
 from foundation_lab.formatting import number_text, share_text
@@ -77,32 +77,32 @@ def _percentiles(results: Results, client: str | None) -> list[Chart]:
 
 
 def _over_time(results: Results, client: str | None) -> list[Chart]:
-    courses = [_mean_course(runs, client) for runs in results.runs]
-    end = max((float(each.ends[-1]) for each in courses if each is not None), default=0.0)
+    means = [_mean_series(runs, client) for runs in results.runs]
+    end = max((float(each.ends[-1]) for each in means if each is not None), default=0.0)
     if not end:
         return []
     axis = Windows((0.0, end), Clock()).axis(_TIME_LABELS)
     faults = [_faults(runs, end) for runs in results.runs]
 
-    def chart(title: str, values_of: Callable[[Course], Floats], kind: Kind) -> Chart:
-        curves = [[] if own is None else _points(own, values_of(own), end) for own in courses]
+    def chart(title: str, values_of: Callable[[TimeSeries], Floats], kind: Kind) -> Chart:
+        curves = [[] if own is None else _points(own, values_of(own), end) for own in means]
         values = [0.0, *(value for curve in curves for _, value in curve)]
         paths = Paths(values, share_text if kind == "shares" else number_text, kind)
         return Chart(title, paths.axis, axis, [paths.line(each) for each in curves], faults)
 
     return [
-        chart("failed requests", lambda course: course.failed_share, "shares"),
-        chart("successful requests per second", lambda course: course.goodput, "rates"),
+        chart("failed requests", lambda series: series.failed_share, "shares"),
+        chart("successful requests per second", lambda series: series.goodput, "rates"),
     ]
 
 
-def _mean_course(runs: Runs, client: str | None) -> Course | None:
-    courses = [Course.of(outcome, client) for outcome in runs.finished if outcome.windows]
-    return Course(*np.mean(courses, axis=0)) if courses else None
+def _mean_series(runs: Runs, client: str | None) -> TimeSeries | None:
+    of_seeds = [TimeSeries.of(outcome, client) for outcome in runs.finished if outcome.windows]
+    return TimeSeries(*np.mean(of_seeds, axis=0)) if of_seeds else None
 
 
-def _points(course: Course, values: Floats, end: float) -> list[Point]:
-    middles = WIDTH * (course.starts + course.ends) / 2 / end
+def _points(series: TimeSeries, values: Floats, end: float) -> list[Point]:
+    middles = WIDTH * (series.starts + series.ends) / 2 / end
     return list(zip(middles.round(1).tolist(), values.tolist(), strict=True))
 
 

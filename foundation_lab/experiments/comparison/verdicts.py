@@ -47,7 +47,7 @@ _HIGHER_IS_BETTER: Final = ("success", "goodput")
 _NEUTRAL: Final[dict[Verdict | None, Verdict]] = {"better": "lower", "worse": "higher"}
 
 
-class Course(NamedTuple):
+class TimeSeries(NamedTuple):
     """The requests of one run over time; each array has an entry for each window."""
 
     starts: Floats
@@ -56,8 +56,8 @@ class Course(NamedTuple):
     ok: Floats
 
     @classmethod
-    def of(cls, outcome: Outcome, client: str | None) -> Course:
-        """Return the course of one client's requests, or of all, in a run that kept events."""
+    def of(cls, outcome: Outcome, client: str | None) -> TimeSeries:
+        """Return the time series of one client's requests, or of all, in a run that kept events."""
         tables = {name: np.array(windows).T for name, windows in outcome.windows.items()}
         starts, ends, _, _ = next(iter(tables.values()))
         finished = np.zeros_like(starts)
@@ -200,10 +200,10 @@ def _with_final_success(results: Results, client: str | None) -> Results:
 
 def final_success(outcome: Outcome, client: str | None) -> float | None:
     """Return the success rate in the last windows; ``None`` if they have no requests."""
-    course = Course.of(outcome, client)
+    series = TimeSeries.of(outcome, client)
     overdue = sum(count for name, count in outcome.final_overdue.items() if client in {None, name})
-    due = course.finished[-FINAL_WINDOWS:].sum() + overdue
-    return float(course.ok[-FINAL_WINDOWS:].sum() / due) if due else None
+    due = series.finished[-FINAL_WINDOWS:].sum() + overdue
+    return float(series.ok[-FINAL_WINDOWS:].sum() / due) if due else None
 
 
 def _verdict(metric: Metric, row: Row, baseline: Row) -> Verdict | None:

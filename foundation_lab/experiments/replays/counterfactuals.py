@@ -1,4 +1,4 @@
-"""The twins of a run: the same model, values and seed, without one fault or without any."""
+"""Counterfactuals: repeats with the same model, values and seed, but without one fault or any."""
 
 from __future__ import annotations
 
@@ -13,32 +13,32 @@ from foundation_lab.experiments.models.source import repeatable
 from foundation_lab.recording.origin import Repeatable
 from foundation_lab.recording.recording import Recording
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.summary.faults import Twin
+from foundation_lab.summary.faults import Counterfactual
 from foundation_lab.summary.spans import fault_spans
 
-_TWINS: Final[WeakKeyDictionary[Recording, dict[tuple[str | None, str | None], Twin]]] = (
-    WeakKeyDictionary()
-)
-"""The twins that each recording remembers, by the arguments of `twin_without`."""
+_COUNTERFACTUALS: Final[
+    WeakKeyDictionary[Recording, dict[tuple[str | None, str | None], Counterfactual]]
+] = WeakKeyDictionary()
+"""The repeats that each recording remembers, by the arguments of `counterfactual_without`."""
 
 
-def twin_for_report(run: Recording) -> Twin | str:
-    """Return the twin without any fault, or else a clause that says why there is none."""
-    if known := _TWINS.get(run, {}).get((None, None)):
+def counterfactual_for_report(run: Recording) -> Counterfactual | str:
+    """Return the counterfactual without any fault, or else a clause that says why there is none."""
+    if known := _COUNTERFACTUALS.get(run, {}).get((None, None)):
         return known
     try:
-        edits = model_for_twins(run).edits()
+        edits = model_for_counterfactuals(run).edits()
     except InvalidRecording:
         return "its model cannot be run again"
     if edits:
         return f"{', '.join(edits)} changed after the run"
     try:
-        return twin_without(run)
+        return counterfactual_without(run)
     except Exception as error:  # noqa: BLE001  (the user's model may raise anything)
         return f"its repeat without faults failed with {type(error).__name__}"
 
 
-def model_for_twins(run: Recording) -> Repeatable:
+def model_for_counterfactuals(run: Recording) -> Repeatable:
     """Return the model of a run.
 
     Raises:
@@ -54,20 +54,22 @@ def model_for_twins(run: Recording) -> Repeatable:
     return model
 
 
-def twin_without(run: Recording, plan: str | None = None, work: str | None = None) -> Twin:
-    """Return a run's twin without one fault, or without any; `work` selects one kind of work.
+def counterfactual_without(
+    run: Recording, plan: str | None = None, work: str | None = None
+) -> Counterfactual:
+    """Repeat a run without one fault, or without any; `work` selects one kind of work.
 
     Raises:
         InvalidRecording: The run cannot be repeated, or a fault began while the model was built.
         SimulationFailed: The model fails without the fault.
     """
-    known = _TWINS.setdefault(run, {})
+    known = _COUNTERFACTUALS.setdefault(run, {})
     if (plan, work) in known:
         return known[plan, work]
-    model = model_for_twins(run)
+    model = model_for_counterfactuals(run)
     plans = fault_spans(run)["plan"].unique(maintain_order=True).to_list()
     if plans == [plan]:
-        return twin_without(run, None, work)
+        return counterfactual_without(run, None, work)
     edits = model.edits()
     repeat, left_out = _repeat(model, plan, plans)
 
@@ -75,12 +77,12 @@ def twin_without(run: Recording, plan: str | None = None, work: str | None = Non
     if repeat.horizon[1] > run.horizon[1]:  # the run was cut short
         pieces = {name: each.between(*run.horizon) for name, each in ledger.pieces.items()}
         ledger = ledger._replace(pieces=pieces, horizon=run.horizon)
-    twin = Twin(ledger, reactions_of(repeat), left_out, edits)
+    counterfactual = Counterfactual(ledger, reactions_of(repeat), left_out, edits)
     if not edits:
-        known[plan, work] = twin
+        known[plan, work] = counterfactual
         if len(left_out) == len(plans):
-            known[None, work] = twin
-    return twin
+            known[None, work] = counterfactual
+    return counterfactual
 
 
 def _repeat(

@@ -7,11 +7,14 @@ from pathlib import Path
 from foundation_lab._suggestions import explains_keywords
 from foundation_lab.errors import warn
 from foundation_lab.experiments.models.source import ModelFunction, with_function
-from foundation_lab.experiments.replays.counterfactuals import model_for_twins, twin_without
+from foundation_lab.experiments.replays.counterfactuals import (
+    counterfactual_without,
+    model_for_counterfactuals,
+)
 from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.reporting.impact.result import Impact
-from foundation_lab.summary.faults import FaultEffects, Twin
+from foundation_lab.summary.faults import Counterfactual, FaultEffects
 
 
 @explains_keywords
@@ -20,13 +23,14 @@ def impact(
 ) -> Impact:
     """Measure what the faults of a run did, together and each one, by repeating it without them.
 
-    A repeat, or *twin*, has the same model, values and seed. The twin without any fault shows the
-    joint effect, and whether the system recovered. The twin without one fault shows what that fault
-    added to the others. A fault that recurs, or has several targets, is left out as a whole. Each
-    twin costs one simulation, and the recording remembers it.
+    A repeat, or *counterfactual*, has the same model, values and seed. The counterfactual without
+    any fault shows the joint effect, and whether the system recovered. The counterfactual without
+    one fault shows what that fault added to the others. A fault that recurs, or has several
+    targets, is left out as a whole. Each counterfactual costs one simulation, and the recording
+    remembers it.
 
-    A fault changes the order of random draws, so twins may also differ by chance. If an effect is
-    no larger than this noise, its sentence says so; a sweep over seeds then tells more.
+    A fault changes the order of random draws, so the runs may also differ by chance. If an effect
+    is no larger than this noise, its sentence says so; a sweep over seeds then tells more.
 
     Args:
         run: A result of `run` for a scenario or a model function, or its folder.
@@ -62,33 +66,40 @@ def impact(
         )
     if work is not None:
         work_named(run, work)  # refuses an unknown name
-    model_for_twins(run)  # refuses a run that cannot be repeated
+    model_for_counterfactuals(run)  # refuses a run that cannot be repeated
     measured = FaultEffects(run, work)
     if not measured.faults:
         return Impact(run, ())
-    twins: list[Twin] = []
+    counterfactuals: list[Counterfactual] = []
     for fault in measured.faults:
-        if not any(fault.plan in each.left_out for each in twins):
-            twins.append(twin_without(run, fault.plan, work))
-    without_any = twins[0] if len(twins) == 1 else twin_without(run, None, work)
-    if not measured.ledger.kinds and not all(each.ledger.kinds for each in (*twins, without_any)):
+        if not any(fault.plan in each.left_out for each in counterfactuals):
+            counterfactuals.append(counterfactual_without(run, fault.plan, work))
+    without_any = (
+        counterfactuals[0] if len(counterfactuals) == 1 else counterfactual_without(run, None, work)
+    )
+    if not measured.ledger.kinds and not all(
+        each.ledger.kinds for each in (*counterfactuals, without_any)
+    ):
         raise ValueError(
             f"{run.facts.name} has no requests, messages or sessions on which a fault could show; "
             "add a Workload, or emit an event of your own with a duration"
         )
 
     caution = ""
-    if edits := max((each.edits for each in (*twins, without_any)), key=len):
+    if edits := max((each.edits for each in (*counterfactuals, without_any)), key=len):
         caution = (
             f"{', '.join(edits)} changed after the run, so these figures may include that edit."
         )
         warn(f"{caution} Run the model again, and measure the new run", UserWarning)
-    elif not all(map(measured.begins_like, twins)):
+    elif not all(map(measured.begins_like, counterfactuals)):
         caution = "The model is not deterministic, so these figures include chance."
         warn(
             f"{run.facts.name} is not deterministic: its repeat differs before the fault begins. "
             "Draw random numbers from sim.stream(name), and create all state in the function",
             UserWarning,
         )
-    added, jointly = tuple(map(measured.added, twins)), tuple(measured.jointly(without_any))
+    added, jointly = (
+        tuple(map(measured.added, counterfactuals)),
+        tuple(measured.jointly(without_any)),
+    )
     return Impact(run, added, jointly, caution)

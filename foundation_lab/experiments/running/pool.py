@@ -26,7 +26,7 @@ from foundation_lab.experiments.outcome import Outcome, failure
 from foundation_lab.experiments.reuse.fingerprint import Fingerprint, Variable
 from foundation_lab.experiments.reuse.inputs import Input, Watch
 from foundation_lab.experiments.running import worker
-from foundation_lab.experiments.running.serialization import (
+from foundation_lab.experiments.running.shipment import (
     Finished,
     Mismatch,
     Shipment,

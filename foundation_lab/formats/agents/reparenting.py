@@ -40,7 +40,7 @@ _MODEL_API: Final = re.compile(
 _START: Final = attrgetter("start")
 
 
-def adopt_strays(nodes: list[Node], attributes: pl.Series) -> list[Node]:
+def reparent(nodes: list[Node], attributes: pl.Series) -> list[Node]:
     """Give stray spans their parents, and return the spans that have moved.
 
     Args:

@@ -15,7 +15,7 @@ import polars as pl
 
 from foundation_lab.formats.agents.conventions import MARKS, part_of
 from foundation_lab.formats.agents.model_calls import model_calls
-from foundation_lab.formats.agents.reparenting import adopt_strays
+from foundation_lab.formats.agents.reparenting import reparent
 from foundation_lab.formats.agents.trees import Node, trees_of
 from foundation_lab.formats.schema import CALL
 from foundation_lab.recording.traces.agents import AGENT, KINDS, MODEL
@@ -43,7 +43,7 @@ def with_agents(rows: pl.DataFrame) -> pl.DataFrame:
     nodes = trees_of(spans, parts)
     _remove_workflows(nodes)
     _name_failed_models(nodes)
-    moved = adopt_strays(nodes, spans["attributes"])
+    moved = reparent(nodes, spans["attributes"])
     names = _service_names(nodes, spans)
     calls = model_calls(nodes, spans, names)
     wrappers = _remove_wrappers(nodes)

@@ -21,7 +21,7 @@ from foundation_lab.formats.contents import Contents, name_of
 from foundation_lab.formats.sampling import sample_rate, stated_rates
 from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE, iso
 from foundation_lab.formats.selection import TimesAreDates
-from foundation_lab.recording.clock_outliers import strays_of
+from foundation_lab.recording.clock_outliers import clock_outliers_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import DOES_NOT_FIT, SPINE, Facts, TableFacts
 from foundation_lab.recording.storage.parts import FramePart, Part
@@ -145,9 +145,9 @@ def described(
         keep_fields=contents.attributes.keep,
     )
     recording = Recording(parts, facts, keep_alive=keep_alive)
-    if not contents.is_export and (strays := strays_of(recording)):
+    if not contents.is_export and (outliers := clock_outliers_of(recording)):
         remedy = "if a clock was wrong, give that period as start and end"
-        contents.doubt(files[0], f"{strays.text(recording)}; {remedy}")
+        contents.doubt(files[0], f"{outliers.text(recording)}; {remedy}")
     doubts = (f"{DOES_NOT_FIT} {doubt}" for doubt in contents.doubts)
     notes = (*doubts, *totals(recording), *contents.notes, *contents.attributes.notes)
     recording.facts = msgspec.structs.replace(facts, notes=notes)

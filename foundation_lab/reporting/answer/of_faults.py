@@ -35,7 +35,7 @@ def other_episodes(faults: Faults, clock: Clock) -> tuple[tuple[str, ...], ...]:
     rows = []
     for finding in others:
         episode = finding.episode
-        if faults.twin is None:
+        if faults.counterfactual is None:
             effect = sentences.observed(episode)
         elif episode.harms:
             effect = f"{sentences.harm(episode)}. {capitalised(sentences.ending(episode, clock))}"
@@ -45,14 +45,14 @@ def other_episodes(faults: Faults, clock: Clock) -> tuple[tuple[str, ...], ...]:
         rows.append((capitalised(name), f"{capitalised(effect)}."))
     if further := faults.findings[_MOST_EPISODES:]:
         rows.append((f"{len(further):,} more", "The report's findings list them."))
-    return ("Other faults", "Effect" if faults.twin else "Meanwhile"), *rows
+    return ("Other faults", "Effect" if faults.counterfactual else "Meanwhile"), *rows
 
 
-def trouble_without_faults(twin: Ledger) -> tuple[list[str], bool]:
-    """Return a sentence on what went badly in the twin, if anything did, and if work was lost."""
+def trouble_without_faults(counterfactual: Ledger) -> tuple[list[str], bool]:
+    """Return a sentence on what went badly even without faults, and whether work was lost."""
     losses, rises = [], []
-    for name, pieces in twin.pieces.items():
-        kind, ended = twin.kinds[name], pieces.ended_rows()
+    for name, pieces in counterfactual.pieces.items():
+        kind, ended = counterfactual.kinds[name], pieces.ended_rows()
         if kind in {AGENT_MESSAGES, RESOURCE_USES}:  # models lose or withdraw these by design
             continue
         if has_failures(ended):
@@ -80,11 +80,11 @@ def reasons(faults: Faults, clock: Clock) -> list[Line]:
     ]
     if reactions:
         lines.append(("Reactions", "\n".join(reactions)))
-    if faults.twin is not None:
+    if faults.counterfactual is not None:
         method = "The run was repeated once, with the same seed and without any fault."
         lines.append(("Basis", f'{method} Figures after "instead of" are those of that repeat.'))
     return lines
 
 
 def _sentences(faults: Faults, finding: Finding, clock: Clock) -> str:
-    return (sentences.statement if faults.twin else sentences.observation)(finding, clock)
+    return (sentences.statement if faults.counterfactual else sentences.observation)(finding, clock)

@@ -57,7 +57,9 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     opening += _sentence(grave_trouble(evidence, summary))
     trouble = _unexplained_trouble(evidence, summary)
     anyway, has_losses = (
-        of_faults.trouble_without_faults(faults.twin.ledger) if faults.twin else ([], False)
+        of_faults.trouble_without_faults(faults.counterfactual.ledger)
+        if faults.counterfactual
+        else ([], False)
     )
     is_trouble = bool(opening or faults.harms or trouble or has_losses)
 
@@ -68,7 +70,7 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     elif not faults.findings:
         rest = _without_faults(evidence, trouble, is_broken=bool(opening))
     elif is_trouble or anyway:
-        rest = _sentence(trouble + ([] if faults.twin else rise(evidence)))
+        rest = _sentence(trouble + ([] if faults.counterfactual else rise(evidence)))
     else:
         rest = _sentence(_figures(evidence))
     lines = [" ".join([*anyway, *rest])]
@@ -112,13 +114,15 @@ def _sentence(clauses: list[str]) -> list[str]:
 
 
 def _unexplained_trouble(evidence: Evidence, summary: Summary) -> list[str]:
-    """Return clauses on the trouble that the sentences on the faults and on the twin leave out."""
+    """Return clauses on the trouble that the sentences before them leave out."""
     faults = evidence.faults
     failing = _fully_stated(faults.harms, "errors", lambda each: each.is_failed)
     hanging = _fully_stated(faults.harms, "unfinished", lambda each: each.is_overdue)
-    twin = {} if faults.twin is None else faults.twin.ledger.pieces
-    failing_anyway = {name for name, each in twin.items() if has_failures(each.ended_rows())}
-    hanging |= {name for name, each in twin.items() if each.is_overdue.any()}
+    counterfactual = {} if faults.counterfactual is None else faults.counterfactual.ledger.pieces
+    failing_anyway = {
+        name for name, each in counterfactual.items() if has_failures(each.ended_rows())
+    }
+    hanging |= {name for name, each in counterfactual.items() if each.is_overdue.any()}
     is_explained = evidence.work is not None and evidence.work[0].name in failing_anyway
     return [
         *([] if is_explained else _failures_beside_faults(evidence, summary)),

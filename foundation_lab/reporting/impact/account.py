@@ -9,7 +9,7 @@ from foundation_lab import _repeats
 from foundation_lab.analytics.replays.episodes import Effect, Episode, period_of
 from foundation_lab.analytics.replays.periods import observed_spans
 from foundation_lab.recording.recording import Recording
-from foundation_lab.summary.faults import FaultEffects, Finding, Twin
+from foundation_lab.summary.faults import Counterfactual, FaultEffects, Finding
 from foundation_lab.telemetry.events import fault
 
 MOST_REPEATED_EVENTS: Final = 1_000_000
@@ -18,10 +18,10 @@ seconds, which a user will wait for a report."""
 
 
 class Faults(NamedTuple):
-    """The episodes in order of time, and either the `twin` or the `obstacle` to a repeat."""
+    """The episodes in order of time, and either the `counterfactual` or the `obstacle` to one."""
 
     findings: Sequence[Finding] = ()
-    twin: Twin | None = None
+    counterfactual: Counterfactual | None = None
     obstacle: str | None = None
 
     @property
@@ -45,7 +45,7 @@ class Faults(NamedTuple):
     def spans(self) -> list[tuple[float, float]]:
         """The periods in which a harmful fault was on, or is known to have had an effect."""
         harmful = [each.episode for each in self.findings if each.episode.harms]
-        if self.twin is None:
+        if self.counterfactual is None:
             return [
                 span for each in harmful for span in observed_spans(each.faults, each.period.until)
             ]
@@ -57,21 +57,24 @@ def faults_of(run: Recording, *, may_call_function: bool) -> Faults:
     if fault.Injected.event_name not in run.counts:
         return Faults()
     measured = FaultEffects(run)
-    twin: Twin | str
+    counterfactual: Counterfactual | str
     if len(run) > MOST_REPEATED_EVENTS:
-        twin = "repeating it would take long"
+        counterfactual = "repeating it would take long"
     elif run.facts.function is not None and not may_call_function:
-        twin = "only lab.impact and lab.report repeat a model function"
+        counterfactual = "only lab.impact and lab.report repeat a model function"
     else:
-        twin = _repeats.twin_for_report(run)
+        counterfactual = _repeats.counterfactual_for_report(run)
 
-    if not measured.ledger.kinds and (isinstance(twin, str) or not twin.ledger.kinds):
+    if not measured.ledger.kinds and (
+        isinstance(counterfactual, str) or not counterfactual.ledger.kinds
+    ):
         episode = Episode(tuple(measured.faults), period_of(measured.faults, run.horizon[1]), ())
         return Faults([Finding(episode, [], has_struck=False)])
-    if isinstance(twin, str):
-        return Faults(measured.without_twin(), obstacle=twin)
-    if not measured.begins_like(twin):
+    if isinstance(counterfactual, str):
+        return Faults(measured.without_counterfactual(), obstacle=counterfactual)
+    if not measured.begins_like(counterfactual):
         return Faults(
-            measured.without_twin(), obstacle="a repeat differs even before the first fault"
+            measured.without_counterfactual(),
+            obstacle="a repeat differs even before the first fault",
         )
-    return Faults(measured.jointly(twin), twin)
+    return Faults(measured.jointly(counterfactual), counterfactual)

@@ -55,9 +55,9 @@ class Impact(Redirecting):
         - `recovered`: from when all work was served as without any fault, and stayed so until the
           next episode or the end. It is null unless the run shows that.
         - `extra_failures`, `extra_wait` and `extra_unfinished`: the failures, the sum of all
-          durations and the work that had not ended, less those of the twin. They cover the whole
-          run, and work that had not ended has waited until its end.
-        - `is_clear`: whether the difference is more than the noise between the twins.
+          durations and the work that had not ended, less those of the counterfactual. They cover
+          the whole run, and work that had not ended has waited until its end.
+        - `is_clear`: whether the difference is more than the noise between the runs.
         - `work`: the kind of work that these figures are about, which is the most harmed one.
         """
         rows = [_row(each.episode, self._recovery_from(each.episode)) for each in self.effects]
@@ -104,7 +104,7 @@ class Impact(Redirecting):
 
 def _row(added: Episode, recovered: float | None) -> tuple[Any, ...]:
     faults, worst = added.faults, added.effects[0]
-    twin, run = worst.of_kind.before, worst.of_kind.after
+    counterfactual, run = worst.of_kind.before, worst.of_kind.after
     return (
         faults[0].plan,
         faults[0].kind,
@@ -113,9 +113,9 @@ def _row(added: Episode, recovered: float | None) -> tuple[Any, ...]:
         added.period.start,
         max(each.end for each in faults),
         recovered,
-        int(run.is_failed.sum() - twin.is_failed.sum()),
-        float(run.wait.sum() - twin.wait.sum()),
-        int(run.is_open.sum() - twin.is_open.sum()),
+        int(run.is_failed.sum() - counterfactual.is_failed.sum()),
+        float(run.wait.sum() - counterfactual.wait.sum()),
+        int(run.is_open.sum() - counterfactual.is_open.sum()),
         worst.is_clear,
         worst.pair.kind.name,
     )

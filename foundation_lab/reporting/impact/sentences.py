@@ -27,7 +27,7 @@ _STRIKING: Final = {"error_rate", "hang", "lost_request", "lost_response", "outa
 
 
 def statement(finding: Finding, clock: Clock) -> str:
-    """Return what the faults of an episode did, as a twin shows it, and how that ended."""
+    """Return what the faults of an episode caused, and how that ended."""
     episode = finding.episode
     faults = named_with_times(episode.faults, clock)
     if not episode.harms:
@@ -36,7 +36,7 @@ def statement(finding: Finding, clock: Clock) -> str:
 
 
 def observation(finding: Finding, clock: Clock) -> str:
-    """Return what happened during the faults of an episode, for a run without a twin."""
+    """Return what happened during the faults of an episode, for a run without a counterfactual."""
     episode = finding.episode
     faults = named_with_times(episode.faults, clock)
     if not episode.effects:

@@ -1,4 +1,4 @@
-"""A run and its twins on one clock."""
+"""A run and its counterfactuals on one clock."""
 
 from __future__ import annotations
 
@@ -20,19 +20,19 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.impact.result import Impact
 
-_TWIN_COLOURS: Final = (BLUE, ORANGE, GREEN, PINK)
-"""One colour for each twin that is drawn. The lines of further twins would hide each other."""
+_COUNTERFACTUAL_COLOURS: Final = (BLUE, ORANGE, GREEN, PINK)
+"""One colour for each counterfactual that is drawn. More lines would hide each other."""
 
 
 def impact_chart(impact: Impact) -> Chart:
-    """Return latency and failures over time, with a line for the run and one for each twin."""
+    """Return latency and failures over time, for the run and for each counterfactual."""
     title = "The run, and its repeat without each fault"
     if not impact.effects:
         return empty_chart(title, repr(impact))
     effects = [effect for each in impact.episodes for effect in each.episode.effects]
     worst = max(effects, key=lambda each: each.severity).of_kind
     kind, run = worst.kind, worst.after
-    twins = {
+    counterfactuals = {
         f"{number}: without {named(each.episode.faults)}": effect.of_kind.before
         for number, each in enumerate(impact.effects, 1)
         for effect in each.episode.effects
@@ -40,9 +40,9 @@ def impact_chart(impact: Impact) -> Chart:
     }
     timeline = Timeline(impact.recording)
     width = window_for(len(run), timeline.span)
-    drawn = dict(list(twins.items())[: len(_TWIN_COLOURS)])
-    colours = [*_TWIN_COLOURS[: len(drawn)], BLACK]
-    if len(twins) > 1:
+    drawn = dict(list(counterfactuals.items())[: len(_COUNTERFACTUAL_COLOURS)])
+    colours = [*_COUNTERFACTUAL_COLOURS[: len(drawn)], BLACK]
+    if len(counterfactuals) > 1:
         drawn["without any fault"] = worst.before
         colours.insert(-1, GREY)
     drawn["the run"] = run
@@ -71,8 +71,10 @@ def impact_chart(impact: Impact) -> Chart:
             )
             canvas.add(line)
     canvas.notes.append(f"in windows of {duration_text(width)}")
-    if len(twins) > len(_TWIN_COLOURS):
-        canvas.notes.append(f"the first {len(_TWIN_COLOURS)} of {len(twins):,} faults")
+    if len(counterfactuals) > len(_COUNTERFACTUAL_COLOURS):
+        canvas.notes.append(
+            f"the first {len(_COUNTERFACTUAL_COLOURS)} of {len(counterfactuals):,} faults"
+        )
     return canvas.finish(has_joint_tooltip=True)
 
 

@@ -88,13 +88,13 @@ class Ending:
         loop = self._sim._coroutines.loop
         if loop is None:
             return ()
-        deaths: list[tuple[Any, Any]] = [
+        unhandled: list[tuple[Any, Any]] = [
             (each.get("task") or each.get("future"), each.get("exception"))
             for each in loop.unhandled
         ]
-        deaths += [(task, task._exception) for task in loop._unseen()]
+        unhandled += [(task, task._exception) for task in loop._unseen()]
         sentences: dict[str, str] = {}
-        for task, error in deaths:
+        for task, error in unhandled:
             bug = _bug_in(error, self._sim.endings)
             if bug is None:
                 continue

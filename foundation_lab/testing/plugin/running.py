@@ -95,9 +95,9 @@ def _before_the_first_test(session: pytest.Session) -> None:
     config = session.config
     searches_all = config.getoption("--lab-search") or budget_of(config, config.option)
     if searches_all or any(map(is_marked_for_search, session.items)):
-        from foundation_lab.testing.plugin.search_rounds.initial_states import beginnings_of  # noqa: PLC0415
+        from foundation_lab.testing.plugin.search_rounds.initial_states import initial_states_of  # noqa: PLC0415
 
-        beginnings_of(session)
+        initial_states_of(session)
 
 
 def _needs_a_round(item: pytest.Item, plan: Plan) -> bool:

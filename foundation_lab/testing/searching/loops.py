@@ -142,7 +142,7 @@ class LoopDisturbances:
             if self._run.story is not None and is_of_the_program:
                 self._tell_step(task)
             if task.done() and not loop.is_remote:
-                self._run.deaths.add_task(task)
+                self._run.task_errors.add_task(task)
         self._offer_expiries(loop, last_step)
         if loop._here:  # a loop in a thread is held up like any other thread
             self._offer_stall(loop, last_step)
@@ -158,7 +158,7 @@ class LoopDisturbances:
             self._run.tell(wait.actor, f"waits in {wait.calls}", source=wait.source)
         elif task.cancelled():
             self._run.tell(task.get_name(), "ends, cancelled")
-        elif task._exception is None:  # `Deaths` tells the rest
+        elif task._exception is None:  # `TaskErrors` tells the rest
             self._run.tell(task.get_name(), "ends")
 
     # -- limits --------------------------------------------------------------------------------

@@ -59,7 +59,7 @@ class FirstUseMark(NamedTuple):
     """
 
     serves_in_memory: bool = True
-    usual_deaths: frozenset[str] | None = frozenset()
+    usual_exceptions: frozenset[str] | None = frozenset()
 
     @classmethod
     def parse(cls, text: str) -> FirstUseMark | None:
@@ -72,7 +72,7 @@ class FirstUseMark(NamedTuple):
     def __str__(self) -> str:
         """Return the text that `parse` reads."""
         sockets = [] if self.serves_in_memory else ["sockets"]
-        return ".".join(["first", *sockets, *sorted(self.usual_deaths or ())])
+        return ".".join(["first", *sockets, *sorted(self.usual_exceptions or ())])
 
 
 class Site:

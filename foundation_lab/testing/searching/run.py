@@ -30,7 +30,7 @@ from foundation_lab.testing.searching.orders import Overtaking
 from foundation_lab.testing.searching.points import FirstUseMark, Point, Site
 from foundation_lab.testing.searching.threads import ThreadDisturbances
 from foundation_lab.testing.searching.tracing import Monitoring, TraceFunction
-from foundation_lab.testing.searching.unhandled_exceptions import Deaths
+from foundation_lab.testing.searching.unhandled_exceptions import TaskErrors
 
 CALLBACK_STEPS: Final = 5
 """The steps that a callback counts as, since it costs about as much as five lines of a thread."""
@@ -97,7 +97,7 @@ class Survey(NamedTuple):
         ran_out: The lines of the limits that ran out in full.
         callers: For each line that has set a limit, the functions that were running then.
         lines: The lines that threads have run, and those at which tasks have waited.
-        classes_of_deaths: See `Run.classes_of_deaths`.
+        unhandled_classes: See `Run.unhandled_classes`.
     """
 
     outcome: Outcome
@@ -111,7 +111,7 @@ class Survey(NamedTuple):
     ran_out: set[str]
     callers: dict[object, set[str]]
     lines: set[str]
-    classes_of_deaths: frozenset[str]
+    unhandled_classes: frozenset[str]
 
 
 class Conditions(NamedTuple):
@@ -120,7 +120,8 @@ class Conditions(NamedTuple):
     Attributes:
         has_threads: Whether it has threads; a test without them pays nothing for tracing.
         takes_time: Whether time passes in it, or nearly so; else a nap equals a hold.
-        usual_deaths: The classes of the exceptions that end its threads, tasks or callbacks also
+        usual_exceptions: The classes of the exceptions that end its threads, tasks or callbacks
+        also
             without disturbances, by name; ``None`` until that is known.
         serves_in_memory: Whether it passes with servers on localhost in memory, where connections
             can break.
@@ -130,7 +131,7 @@ class Conditions(NamedTuple):
 
     has_threads: bool
     takes_time: bool = True
-    usual_deaths: frozenset[str] | None = None
+    usual_exceptions: frozenset[str] | None = None
     serves_in_memory: bool = True
     most_steps: float = math.inf
     mark: FirstUseMark | None = None
@@ -151,7 +152,7 @@ class Run(HangWatch):
         steps: The work so far, in lines of threads; see `CALLBACK_STEPS`.
         story: The steps in words, if they are kept.
         error: The first exception of the test's setup, call or teardown.
-        deaths: The exceptions that have ended tasks and callbacks.
+        task_errors: The exceptions that have ended tasks and callbacks.
         elapsed: The virtual seconds that the test function took.
         is_endless: Whether the run has taken too many steps.
         waits: Where tasks and threads waited when the test failed, if the story is kept.
@@ -173,7 +174,7 @@ class Run(HangWatch):
         self.steps = 0
         self.story: list[Step] | None = [] if tells else None
         self.error: BaseException | None = None
-        self.deaths = Deaths(self.tell)
+        self.task_errors = TaskErrors(self.tell)
         self.waits: list[Wait] = []
         self.elapsed = self.began = 0.0
         self.is_endless = False
@@ -237,34 +238,34 @@ class Run(HangWatch):
             threading.excepthook = excepthook
             _LOG_OF_FUTURES.removeFilter(note_callback_error)
             self._sim, self.elapsed = None, sim.now - self.began
-            self.deaths.keep_tasks()
+            self.task_errors.keep_tasks()
         for error in filter(self._is_unusual, self._thread_errors):
             raise error
 
-    def fail_with_a_death(self) -> BaseException | None:
+    def fail_with_unhandled_exception(self) -> BaseException | None:
         """Fail a run that has passed if a task or callback has died of a bug; return the exception.
 
         Only after the teardown is it certain that no code retrieves an exception. An injected error
         is no bug, and neither is that of a connection whose other end has given up.
         """
-        for death in self.deaths.unhandled() if self.error is None else ():
-            is_lost_connection = any(map(reports_broken_connection, chain_of(death.error)))
-            is_expected = is_lost_connection or self._is_excused(death.error)
-            if self._is_unusual(death.error) and not is_expected:
-                self.error = death.error
+        for raised in self.task_errors.unhandled() if self.error is None else ():
+            is_lost_connection = any(map(reports_broken_connection, chain_of(raised.error)))
+            is_expected = is_lost_connection or self._is_excused(raised.error)
+            if self._is_unusual(raised.error) and not is_expected:
+                self.error = raised.error
                 if self.story is not None:
-                    step = self.story[death.step]
-                    self.story[death.step] = step._replace(words=step.words + UNSEEN, mark="!")
-                return death.error
+                    step = self.story[raised.step]
+                    self.story[raised.step] = step._replace(words=step.words + UNSEEN, mark="!")
+                return raised.error
         return None
 
-    def classes_of_deaths(self) -> frozenset[str]:
+    def unhandled_classes(self) -> frozenset[str]:
         """Return the names of the exceptions that have ended threads, tasks and callbacks."""
-        errors = [*self._thread_errors, *(death.error for death in self.deaths.unhandled())]
+        errors = [*self._thread_errors, *(raised.error for raised in self.task_errors.unhandled())]
         return frozenset(type(error).__name__ for error in errors)
 
     def _is_unusual(self, error: BaseException) -> bool:
-        usual = self._conditions.usual_deaths
+        usual = self._conditions.usual_exceptions
         return usual is not None and type(error).__name__ not in usual
 
     def _is_excused(self, error: BaseException) -> bool:
@@ -309,7 +310,7 @@ class Run(HangWatch):
             ran_out=self.loop_points.ran_out,
             callers=self.loop_points.callers,
             lines=self.loop_points.waiting_lines | threads.lines(),
-            classes_of_deaths=self.classes_of_deaths(),
+            unhandled_classes=self.unhandled_classes(),
         )
 
     # -- points --------------------------------------------------------------------------------
@@ -414,10 +415,10 @@ class Run(HangWatch):
             self.loop_points.after_callback(loop, handle)
 
     def exception_logged(self, context: dict[str, Any]) -> None:
-        """Note the death of a callback, or that no code has retrieved that of a task."""
+        """Note the exception of a callback, or that no code has retrieved that of a task."""
         if self._sim is not None:
-            self.deaths.add_callback(context)
-        self.deaths.mark_as_logged(context.get("exception"))
+            self.task_errors.add_callback(context)
+        self.task_errors.mark_as_logged(context.get("exception"))
 
     def thread_added(self) -> None:
         """Trace the code that has started a thread."""

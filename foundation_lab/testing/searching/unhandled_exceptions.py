@@ -12,7 +12,7 @@ from typing import Any
 
 
 @dataclass
-class Death:
+class TaskError:
     """An exception that has ended a task or a callback.
 
     Attributes:
@@ -33,8 +33,8 @@ class Death:
         return self.is_logged or getattr(self.task(), "_log_traceback", False)
 
 
-class Deaths:
-    """Collects the deaths in a test function, except while `asyncio.run` shuts down.
+class TaskErrors:
+    """Collects these exceptions in a test function, except while `asyncio.run` shuts down.
 
     Args:
         tell: Adds an actor and its words to the story, and returns their position.
@@ -42,7 +42,7 @@ class Deaths:
 
     def __init__(self, tell: Callable[[str, str], int]) -> None:
         self._tell = tell
-        self._deaths: list[Death] = []
+        self._errors: list[TaskError] = []
         self._kept_tasks: list[Any] = []
 
     def add_task(self, task: Any) -> None:
@@ -58,16 +58,16 @@ class Deaths:
 
     def mark_as_logged(self, error: object) -> None:
         """Note that the exception handler of a loop has received an exception."""
-        for death in self._deaths:
-            death.is_logged |= death.error is error
+        for raised in self._errors:
+            raised.is_logged |= raised.error is error
 
     def keep_tasks(self) -> None:
         """Keep the tasks alive that still are, since a fixture may yet retrieve an exception."""
-        self._kept_tasks = [death.task() for death in self._deaths]
+        self._kept_tasks = [raised.task() for raised in self._errors]
 
-    def unhandled(self) -> list[Death]:
-        """Return the deaths whose exception no code has retrieved, the earliest first."""
-        return [death for death in self._deaths if death.is_unhandled]
+    def unhandled(self) -> list[TaskError]:
+        """Return the exceptions that no code has retrieved, the earliest first."""
+        return [raised for raised in self._errors if raised.is_unhandled]
 
     def _add(self, error: object, task: Callable[[], Any], actor: str) -> None:
         if error is None:
@@ -75,7 +75,7 @@ class Deaths:
         step = self._tell(actor, f"ends with {type(error).__name__}")
         # A task that was cancelled has no exception, but `result` raises one in its done-callback.
         if isinstance(error, Exception | asyncio.CancelledError) and not _is_shutting_down():
-            self._deaths.append(Death(error, task, step))
+            self._errors.append(TaskError(error, task, step))
 
 
 def _is_shutting_down() -> bool:

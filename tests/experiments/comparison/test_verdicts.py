@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from foundation_lab.experiments.comparison.verdicts import Course, final_success, judge
+from foundation_lab.experiments.comparison.verdicts import TimeSeries, final_success, judge
 from foundation_lab.experiments.outcome import Outcome
 from tests.experiments.made_up import results_of, shifted, simulated
 
@@ -77,4 +77,4 @@ def test_course_sums_the_chosen_clients_and_ends_with_its_last_tenth():
     assert finals == [0.25, 1, 0.7, None]
     outcome.final_overdue = {"app": 12}
     assert (final_success(outcome, "app"), final_success(outcome, "web")) == (0.75, 0.25)
-    assert np.array_equal(Course.of(outcome, None).goodput, [5] * 54 + [3.5] * 6)
+    assert np.array_equal(TimeSeries.of(outcome, None).goodput, [5] * 54 + [3.5] * 6)

@@ -153,11 +153,11 @@ def test_a_simulation_without_its_function_is_refused():
         impact_of(shop(("db", Outage(), WINDOW))())
 
 
-def test_the_plot_has_the_failures_of_the_run_and_of_its_twin():
+def test_the_plot_has_the_failures_of_the_run_and_of_its_counterfactual():
     figure = lab.plot(impact_of(shop(("db", Outage(), WINDOW))))
-    twin, run = (each for each in figure.data if each.yaxis == "y2")
-    assert (twin.name, run.name) == ("1: without the outage of db", "the run")
-    assert max(twin.y) == 0
+    counterfactual, run = (each for each in figure.data if each.yaxis == "y2")
+    assert (counterfactual.name, run.name) == ("1: without the outage of db", "the run")
+    assert max(counterfactual.y) == 0
     assert max(run.y) == pytest.approx(2)
     assert all(20 <= time <= 30 for time, rate in zip(run.x, run.y, strict=True) if rate)
 
@@ -243,7 +243,7 @@ def test_impact_needs_a_run_with_work():
         impact_of(lambda: lab.run(shop()(), until=1), until=1)
 
 
-def test_plot_without_failures_has_the_latency_and_the_rate_of_the_first_twins():
+def test_plot_without_failures_has_the_latency_and_the_rate_of_the_first_counterfactuals():
     delays = [("db", Latency(delay=0.1), Window(start=n, duration=1)) for n in range(1, 10, 2)]
     chart = impact_chart(impact_of(shop(*delays), until=20))
     assert [each.heading for each in chart.panels] == [
@@ -258,8 +258,8 @@ def test_plot_without_failures_has_the_latency_and_the_rate_of_the_first_twins()
     assert all(each.y.from_zero for each in chart.panels)
     assert [each.name[0] for each in chart.marks if each.panel == 1] == [*"1234wt"]
     assert len({each.colour for each in chart.marks}) == 6
-    twin, run = chart.marks[0], chart.marks[-2]
-    assert [round(each.y[1]) for each in (twin, run)] == [250, pytest.approx(350, abs=6)]
+    counterfactual, run = chart.marks[0], chart.marks[-2]
+    assert [round(each.y[1]) for each in (counterfactual, run)] == [250, pytest.approx(350, abs=6)]
     assert len(run.marker.size) == len(run.y)
     assert not impact_chart(impact_of(shop(), until=1)).marks
     harmless = impact_chart(impact_of(shop(("spare", Outage(), Window(start=1, duration=1))), 3))

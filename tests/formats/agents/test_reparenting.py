@@ -4,7 +4,7 @@ import polars as pl
 import pytest
 
 from foundation_lab.formats.agents.conventions import Part, Usage
-from foundation_lab.formats.agents.reparenting import adopt_strays
+from foundation_lab.formats.agents.reparenting import reparent
 from foundation_lab.formats.agents.trees import Node
 
 API = '{"url.full":"https://llm.test/v1/chat/completions"}'
@@ -24,7 +24,7 @@ def model(start=0, end=100, *, name="small", tracer="first", tokens=(), outcome=
 def adopt(*spans, attributes=API):
     """Make some spans the children of one agent, and look for strays among them."""
     agent = span(-1000, 1000, kind="internal", part=Part("agent", "clerk"))
-    return adopt_strays([agent, *(each.move_to(agent) for each in spans)], pl.Series([attributes]))
+    return reparent([agent, *(each.move_to(agent) for each in spans)], pl.Series([attributes]))
 
 
 @pytest.mark.parametrize(

@@ -120,7 +120,7 @@ def test_failures_stand_before_a_fault_that_did_not_cause_them():
     assert re.match(r"Even without faults, [\d.]+ % of the requests failed", found.lines[0])
 
 
-def test_without_a_twin_failures_outside_a_fault_are_counted_apart():
+def test_without_a_counterfactual_failures_outside_a_fault_are_counted_apart():
     run = lab.run(shop(OUTAGE, error_rate=0.1)(), until=60)
     others = run.requests.filter(~run.requests["start"].is_between(20, 30))
     share, total = re.match(
@@ -386,7 +386,7 @@ def test_trouble_of_components_is_listed():
     ]
 
 
-def test_faults_without_a_twin_are_ranked_by_failures_and_then_by_latency():
+def test_faults_without_a_counterfactual_are_ranked_by_failures_and_then_by_latency():
     delays = [
         ("db", Latency(delay=delay), Window(start=5 * place, duration=2))
         for place, delay in enumerate((0.1, 0.2, 0.3, 0.4), 1)

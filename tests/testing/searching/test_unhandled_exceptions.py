@@ -37,7 +37,7 @@ def in_a_callback(answer):
 
 
 @pytest.mark.parametrize("start", ["in_a_task", "in_a_dropped_task", "in_a_callback"])
-def test_a_death_is_found_told_and_replayed(pytester, start):
+def test_an_unhandled_exception_is_found_told_and_replayed(pytester, start):
     tests = f"def test_it():\n    work = asyncio.run(ask({start}))"
 
     found = run(pytester, ANSWER, tests)
@@ -51,7 +51,7 @@ def test_a_death_is_found_told_and_replayed(pytester, start):
     assert story_of(again) == story_of(found)
 
 
-def test_deaths_that_are_handled_usual_injected_or_at_shutdown_are_no_findings(pytester):
+def test_exceptions_that_are_handled_usual_injected_or_at_shutdown_are_no_findings(pytester):
     tests = """
 @pytest.fixture
 def tasks():

@@ -1,4 +1,4 @@
-"""The search of first use: each run is the first one of its test, in a fork of its beginning.
+"""The search of first use: each run is the first one of its test, in a fork of its initial state.
 
 A fork costs more than a round, and repeats the test's lazy imports. So this search only takes place
 if a first run offers points that the repeated test no longer does, and it prefers these.
@@ -20,8 +20,8 @@ from foundation_lab.testing.plugin.pacing.pace import SHORTEST_GRACE, pace_of
 from foundation_lab.testing.plugin.plan import Plan, runs_unchanged
 from foundation_lab.testing.plugin.repetitions import Round, command_of, run_round
 from foundation_lab.testing.plugin.search_rounds.initial_states import (
-    Beginnings,
-    beginnings_of,
+    InitialStates,
+    initial_states_of,
     set_up_wider_fixtures,
     wider_fixtures,
 )
@@ -82,14 +82,14 @@ class FirstUse:
         self.item = item
         self.plan = plan
         register_hooks(item.config)
-        beginnings = beginnings_of(item.session)
+        states = initial_states_of(item.session)
         setup = set_up_wider_fixtures(item, plan)
-        self._is_late = beginnings.has_run_tests
-        beginning = beginnings.earliest_for(item)
-        self._snapshot, self._follows_tests = beginning.snapshot, beginning.follows_tests
+        self._is_late = states.has_run_tests
+        initial = states.earliest_for(item)
+        self._snapshot, self._follows_tests = initial.snapshot, initial.follows_tests
         self._watch = FirstRun(MOST_STEPS)
         self.first = run_round(item, plan.trials[0], plan, item.parent, watch=self._watch)
-        beginnings.has_run_tests = True
+        states.has_run_tests = True
         output_of_setup = [] if setup is None else setup.reports[0].sections
         for report in self.first.reports:
             report.sections[:0] = output_of_setup
@@ -112,9 +112,9 @@ class FirstUse:
         is_concurrent = self._watch.has_threads or self._watch.has_limits
         if not (is_concurrent or any(site.kind != "overtake" for site in plain.sites.values())):
             return None
-        self._mark = FirstUseMark(conditions.serves_in_memory, conditions.usual_deaths)
+        self._mark = FirstUseMark(conditions.serves_in_memory, conditions.usual_exceptions)
         try:
-            cold = self._run((), self._mark._replace(usual_deaths=None))
+            cold = self._run((), self._mark._replace(usual_exceptions=None))
         except LostRun as lost:
             self._obstacle = str(lost)
             return None
@@ -126,8 +126,8 @@ class FirstUse:
             )
             return None
         self._cold_lines, self._has_searched = cold.lines, True
-        usual = cold.classes_of_deaths | (conditions.usual_deaths or set())
-        self._mark = self._mark._replace(usual_deaths=usual)
+        usual = cold.unhandled_classes | (conditions.usual_exceptions or set())
+        self._mark = self._mark._replace(usual_exceptions=usual)
         new, ordinary = used_up(cold, plain, self.plan.without)
         if not new:
             return None
@@ -231,7 +231,7 @@ def _first_rounds(item: Any, plan: Plan, mark: FirstUseMark) -> Iterator[Rounds]
     """
     conditions = Conditions(
         has_threads=True,
-        usual_deaths=mark.usual_deaths,
+        usual_exceptions=mark.usual_exceptions,
         serves_in_memory=mark.serves_in_memory,
         most_steps=2 * MOST_STEPS,
         mark=mark,
@@ -258,7 +258,7 @@ def _listed(lines: set[str]) -> str:
 
 
 def _survey_in_a_fork(
-    beginnings: Beginnings,
+    states: InitialStates,
     test: int,
     plan: Plan,
     mark: FirstUseMark,
@@ -266,13 +266,13 @@ def _survey_in_a_fork(
     *,
     reads_lines: bool,
 ) -> Survey:
-    with _first_rounds(beginnings.enter(test), plan, mark) as rounds:
+    with _first_rounds(states.enter(test), plan, mark) as rounds:
         return rounds.execute(points).survey(reads_lines=reads_lines)
 
 
 def _tell_in_a_fork(
-    beginnings: Beginnings, test: int, plan: Plan, mark: FirstUseMark, points: tuple[Point, ...]
+    states: InitialStates, test: int, plan: Plan, mark: FirstUseMark, points: tuple[Point, ...]
 ) -> tuple[list[dict[str, Any]], list[str], tuple[Point, ...]]:
-    with _first_rounds(beginnings.enter(test), plan, mark) as rounds:
+    with _first_rounds(states.enter(test), plan, mark) as rounds:
         done, story, taken = rounds.tell(points)
     return [report._to_json() for report in done.reports], story, taken

@@ -32,7 +32,7 @@ _OF_THE_USER: Final = ("_xunit_", "_unittest_")
 """Prefixes of pytest's fixtures that call ``setup_module``, ``setUpClass`` and their like."""
 
 
-class Beginning(NamedTuple):
+class InitialState(NamedTuple):
     """A state from which a test can run.
 
     Attributes:
@@ -46,22 +46,22 @@ class Beginning(NamedTuple):
     follows_tests: bool
 
 
-def beginnings_of(session: pytest.Session) -> Beginnings:
-    """Return the plugin that keeps the beginnings; the first call takes the earliest one."""
+def initial_states_of(session: pytest.Session) -> InitialStates:
+    """Return the plugin that keeps the initial states; the first call takes the earliest one."""
     manager = session.config.pluginmanager
-    if not manager.has_plugin(Beginnings.NAME):
-        Beginnings(session)
-    return manager.get_plugin(Beginnings.NAME)  # type: ignore[return-value]
+    if not manager.has_plugin(InitialStates.NAME):
+        InitialStates(session)
+    return manager.get_plugin(InitialStates.NAME)  # type: ignore[return-value]
 
 
-class Beginnings:
-    """A plugin, which registers itself, and keeps the beginnings whose wider fixtures still exist.
+class InitialStates:
+    """A self-registering plugin that keeps the initial states whose wider fixtures still exist.
 
     Attributes:
         has_run_tests: Whether a test has run in this process.
     """
 
-    NAME = "foundation_lab_beginnings"
+    NAME = "foundation_lab_initial_states"
 
     def __init__(self, session: pytest.Session) -> None:
         self._session = session
@@ -72,18 +72,18 @@ class Beginnings:
         self._snapshots: WeakSet[Snapshot] = WeakSet()
         session.config.add_cleanup(self._close)
         session.config.pluginmanager.register(self, self.NAME)  # the snapshot needs its hooks
-        self._beginnings = [self._take()]
+        self._states = [self._take()]
 
-    def earliest_for(self, item: Any) -> Beginning:
-        """Return the earliest beginning that has the wider fixtures of a test, which must exist."""
+    def earliest_for(self, item: Any) -> InitialState:
+        """Return the earliest state that has the wider fixtures of a test, which must exist."""
         present = self._present().items()
-        self._beginnings = [one for one in self._beginnings if one.fixtures.items() <= present]
+        self._states = [one for one in self._states if one.fixtures.items() <= present]
         needed = set(wider_fixtures(item).values())
-        for beginning in self._beginnings:
-            if needed <= beginning.fixtures.keys():
-                return beginning
-        self._beginnings.append(self._take())
-        return self._beginnings[-1]
+        for initial in self._states:
+            if needed <= initial.fixtures.keys():
+                return initial
+        self._states.append(self._take())
+        return self._states[-1]
 
     def enter(self, test: int) -> pytest.Item:
         """Prepare a fork for the test with an `id`, and return that test."""
@@ -118,7 +118,7 @@ class Beginnings:
     def _present(self) -> dict[object, int]:
         return {one: count for one, count in self._setups.items() if one.cached_result is not None}
 
-    def _take(self) -> Beginning:
+    def _take(self) -> InitialState:
         snapshot: Snapshot | SnapshotError
         with suppress(AttributeError, OSError):  # or each fork would create, or empty, that folder
             self._session.config._tmp_path_factory.getbasetemp()  # type: ignore[attr-defined]
@@ -129,7 +129,7 @@ class Beginnings:
                 self._snapshots.add(snapshot := Snapshot(self, _load_the_runtime))
             except SnapshotError as error:
                 snapshot = error.with_traceback(None)
-        return Beginning(snapshot, self._present(), self.has_run_tests)
+        return InitialState(snapshot, self._present(), self.has_run_tests)
 
     def _close(self) -> None:
         for snapshot in list(self._snapshots):

@@ -104,7 +104,7 @@ class Rounds:
             plain = self.execute(())
         self.conditions = self.conditions._replace(
             takes_time=plain.takes_time,
-            usual_deaths=plain.classes_of_deaths(),
+            usual_exceptions=plain.unhandled_classes(),
             most_steps=ENDLESS_STEPS + ENDLESS_FACTOR * plain.steps,
         )
         return plain
@@ -149,9 +149,9 @@ class Rounds:
             else:
                 bench.has_own_clock = self._has_own_clock
             done = run_on(bench, self.item, self.item.parent)
-        death = run.fail_with_a_death()
-        if death is not None and tells:
-            done.replace_call(report_of(self.item, partial(_raise, death)))
+        raised = run.fail_with_unhandled_exception()
+        if raised is not None and tells:
+            done.replace_call(report_of(self.item, partial(_raise, raised)))
         return done, run
 
 
