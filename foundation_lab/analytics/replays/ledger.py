@@ -38,6 +38,7 @@ class Pieces:
         is_overdue: Whether it is among `Work.overdue`.
         group: The place of its client, queue or protocol in `groups`.
         groups: The names of these.
+        outcomes: Its outcome, such as ``timeout``. No comparison needs it, so a selection drops it.
     """
 
     start: np.ndarray
@@ -47,6 +48,7 @@ class Pieces:
     is_overdue: np.ndarray
     group: np.ndarray
     groups: tuple[str, ...] = ()
+    outcomes: pl.Series | None = None
 
     def __len__(self) -> int:
         return len(self.start)
@@ -151,6 +153,7 @@ def _pieces_of(work: Work) -> Pieces:
         is_failed=pl.col("outcome").ne_missing("ok"),
         is_open=False,
         is_overdue=False,
+        outcome=pl.col("outcome").cast(pl.String).fill_null("error"),
     )
     unfinished, overdue = (
         pl.DataFrame([work.groups_of(each), each["start"]])
@@ -161,6 +164,7 @@ def _pieces_of(work: Work) -> Pieces:
         is_failed=False,
         is_open=True,
         is_overdue=pl.struct(pl.all()).is_in(overdue.to_struct().implode()),
+        outcome=None,
     )
     rows = (
         pl.concat([ended, unfinished], how="vertical_relaxed")
@@ -169,4 +173,5 @@ def _pieces_of(work: Work) -> Pieces:
     )
     groups = tuple(rows["group"].unique().sort())
     rows = rows.with_columns(pl.col("group").cast(pl.Enum(groups)).to_physical())
-    return Pieces(**{column.name: column.to_numpy() for column in rows}, groups=groups)
+    arrays = {column.name: column.to_numpy() for column in rows if column.name != "outcome"}
+    return Pieces(**arrays, groups=groups, outcomes=rows["outcome"])

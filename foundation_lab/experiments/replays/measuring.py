@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from foundation_lab._suggestions import explains_keywords
+from foundation_lab.analytics.replays.episodes import Episode
 from foundation_lab.errors import warn
 from foundation_lab.experiments.models.source import ModelFunction, with_function
 from foundation_lab.experiments.replays.counterfactuals import (
@@ -13,8 +14,9 @@ from foundation_lab.experiments.replays.counterfactuals import (
 )
 from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.recording.work.kinds import work_named
+from foundation_lab.reporting.impact.effect import Effect
 from foundation_lab.reporting.impact.result import Impact
-from foundation_lab.summary.faults import Counterfactual, FaultEffects
+from foundation_lab.summary.faults import Counterfactual, FaultEffects, Finding
 
 
 @explains_keywords
@@ -85,21 +87,38 @@ def impact(
             "add a Workload, or emit an event of your own with a duration"
         )
 
+    episodes = tuple(measured.jointly(without_any))
+    effects = tuple(_effect(measured, each, episodes) for each in counterfactuals)
     caution = ""
     if edits := max((each.edits for each in (*counterfactuals, without_any)), key=len):
         caution = (
             f"{', '.join(edits)} changed after the run, so these figures may include that edit."
         )
         warn(f"{caution} Run the model again, and measure the new run", UserWarning)
-    elif not all(map(measured.begins_like, counterfactuals)):
+    elif not all(each.is_deterministic for each in effects):
         caution = "The model is not deterministic, so these figures include chance."
         warn(
             f"{run.facts.name} is not deterministic: its repeat differs before the fault begins. "
             "Draw random numbers from sim.stream(name), and create all state in the function",
             UserWarning,
         )
-    added, jointly = (
-        tuple(map(measured.added, counterfactuals)),
-        tuple(measured.jointly(without_any)),
+    return Impact(run, effects, episodes, caution)
+
+
+def _effect(
+    measured: FaultEffects, counterfactual: Counterfactual, episodes: tuple[Finding, ...]
+) -> Effect:
+    """Return what the fault that a counterfactual left out added to the others."""
+    added = measured.added(counterfactual)
+    return Effect(
+        added,
+        work=next(iter(measured.ledger.kinds), None),
+        recovered=_recovery_from(added.episode, episodes),
+        is_deterministic=measured.begins_like(counterfactual),
     )
-    return Impact(run, added, jointly, caution)
+
+
+def _recovery_from(fault: Episode, episodes: tuple[Finding, ...]) -> float | None:
+    """Return the recovery of the episode in which a fault last occurred."""
+    last = next(each.episode for each in episodes if fault.faults[-1] in each.episode.faults)
+    return last.recovered if last.harms or last.recovered is None else fault.period.last_change

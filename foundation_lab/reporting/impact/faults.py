@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.analytics.replays.episodes import Occurrence, overlapping
 
@@ -32,6 +32,58 @@ _MOST_TIMED: Final = 2
 
 _MOST_TARGETS: Final = 4
 """The targets that the name of a fault lists. More would bury the sentence on its effect."""
+
+
+class InjectedFault(NamedTuple):
+    """One fault as its author wrote it.
+
+    Attributes:
+        plans: Its id on each target.
+        kind: The kind of fault.
+        targets: The names of the targets.
+        spans: The start and the end of each occurrence, in order.
+        is_open: Whether it was still on when the run ended.
+    """
+
+    plans: tuple[str, ...]
+    kind: str
+    targets: tuple[str, ...]
+    spans: tuple[tuple[float, float], ...]
+    is_open: bool
+
+    @classmethod
+    def of(cls, occurrences: Sequence[Occurrence]) -> InjectedFault:
+        """Return the fault that had these occurrences."""
+        return cls(
+            plans=tuple(dict.fromkeys(each.plan for each in occurrences)),
+            kind=occurrences[0].kind,
+            targets=tuple(dict.fromkeys(each.target for each in occurrences)),
+            spans=tuple(sorted({(each.start, each.end) for each in occurrences})),
+            is_open=any(each.is_open for each in occurrences),
+        )
+
+    @property
+    def start(self) -> float:
+        """When it first began."""
+        return self.spans[0][0]
+
+    @property
+    def end(self) -> float:
+        """When it last ended, or the end of the run."""
+        return max(end for _, end in self.spans)
+
+    @property
+    def name(self) -> str:
+        """Its name in a sentence, such as "the outage of db"."""
+        return _name(self.kind, list(self.targets))
+
+    def text(self, clock: Clock) -> str:
+        """Return its name with its times."""
+        occurrences = [
+            Occurrence(self.plans[0], self.kind, self.targets[0], start, end, self.is_open)
+            for start, end in self.spans
+        ]
+        return f"{self.name} {_times(occurrences, clock)}"
 
 
 def named(faults: Sequence[Occurrence]) -> str:

@@ -8,8 +8,8 @@ from typing import Any, Final
 import polars as pl
 
 from foundation_lab.analytics.display import Redirecting, as_sentence
-from foundation_lab.analytics.replays.episodes import Episode
 from foundation_lab.recording.recording import Recording
+from foundation_lab.reporting.impact.effect import Effect
 from foundation_lab.reporting.impact.sentences import addition, reactions, statement
 from foundation_lab.summary.faults import Finding
 
@@ -41,7 +41,7 @@ class Impact(Redirecting):
     """
 
     recording: Recording
-    effects: tuple[Finding, ...]
+    effects: tuple[Effect, ...]
     episodes: tuple[Finding, ...] = ()
     caution: str = ""
 
@@ -60,7 +60,7 @@ class Impact(Redirecting):
         - `is_clear`: whether the difference is more than the noise between the runs.
         - `work`: the kind of work that these figures are about, which is the most harmed one.
         """
-        rows = [_row(each.episode, self._recovery_from(each.episode)) for each in self.effects]
+        rows = [_row(each) for each in self.effects]
         return pl.DataFrame(rows, schema=_COLUMNS, orient="row")
 
     @property
@@ -68,23 +68,12 @@ class Impact(Redirecting):
         """A text for each fault: what it did or, if there are others, what it added to them."""
         if len(self.effects) == 1:
             return [" ".join(self._joint_effect())]
-        return [addition(each, self.recording.clock) for each in self.effects]
+        return [addition(each.finding, self.recording.clock) for each in self.effects]
 
     def _joint_effect(self) -> list[str]:
         clock = self.recording.clock
         lines = [f"{statement(each, clock)} {reactions(each)}".strip() for each in self.episodes]
         return [self.caution, *lines] if self.caution else lines
-
-    def _recovery_from(self, fault: Episode) -> float | None:
-        """Return the recovery of the episode in which a fault last occurred."""
-        episode = next(
-            each.episode for each in self.episodes if fault.faults[-1] in each.episode.faults
-        )
-        return (
-            episode.recovered
-            if episode.harms or episode.recovered is None
-            else fault.period.last_change
-        )
 
     def __repr__(self) -> str:
         lines = self._joint_effect()
@@ -92,7 +81,7 @@ class Impact(Redirecting):
         shared = [
             text
             for text, each in zip(self.sentences, self.effects, strict=True)
-            if each.episode.faults not in alone
+            if each.finding.episode.faults not in alone
         ]
         if shared and len(self.effects) > 1:
             lines += ["What each fault added to the others:", *shared]
@@ -102,17 +91,17 @@ class Impact(Redirecting):
         return "".join(map(as_sentence, repr(self).split("\n")))
 
 
-def _row(added: Episode, recovered: float | None) -> tuple[Any, ...]:
-    faults, worst = added.faults, added.effects[0]
+def _row(effect: Effect) -> tuple[Any, ...]:
+    fault, worst = effect.fault, effect.finding.episode.effects[0]
     counterfactual, run = worst.of_kind.before, worst.of_kind.after
     return (
-        faults[0].plan,
-        faults[0].kind,
-        ", ".join(dict.fromkeys(each.target for each in faults)),
-        len({(each.start, each.end) for each in faults}),
-        added.period.start,
-        max(each.end for each in faults),
-        recovered,
+        fault.plans[0],
+        fault.kind,
+        ", ".join(fault.targets),
+        len(fault.spans),
+        fault.start,
+        fault.end,
+        effect.recovered,
         int(run.is_failed.sum() - counterfactual.is_failed.sum()),
         float(run.wait.sum() - counterfactual.wait.sum()),
         int(run.is_open.sum() - counterfactual.is_open.sum()),

@@ -97,6 +97,12 @@ def ending(episode: Episode, clock: Clock) -> str:
 
 def reactions(finding: Finding) -> str:
     """Return a sentence on the retries, breakers and fallbacks of a harmful episode, if any."""
+    clauses = reaction_clauses(finding)
+    return f"{capitalised(joined(clauses, ', and '))}." if clauses else ""
+
+
+def reaction_clauses(finding: Finding) -> list[str]:
+    """Return a clause for each reaction to a harmful episode."""
     clauses = []
     for word, services, times, usual in finding.reactions if finding.episode.harms else ():
         source = f" by {services[0]!r}" if len(services) == 1 else ""
@@ -107,7 +113,7 @@ def reactions(finding: Finding) -> str:
         else:
             otherwise = f" (usually {usual:,})" if usual else ""
             clauses.append(f"{times:,} {word}{source} added to the load{otherwise}")
-    return f"{capitalised(joined(clauses, ', and '))}." if clauses else ""
+    return clauses
 
 
 def _harmless(finding: Finding, faults: str) -> str:

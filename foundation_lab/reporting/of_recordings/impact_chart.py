@@ -12,7 +12,6 @@ from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
-from foundation_lab.reporting.impact.faults import named
 from foundation_lab.reporting.of_recordings.comparison import marker_sizes, windows_of
 from foundation_lab.reporting.palette import BLACK, BLUE, GREEN, GREY, ORANGE, PINK
 
@@ -33,9 +32,9 @@ def impact_chart(impact: Impact) -> Chart:
     worst = max(effects, key=lambda each: each.severity).of_kind
     kind, run = worst.kind, worst.after
     counterfactuals = {
-        f"{number}: without {named(each.episode.faults)}": effect.of_kind.before
+        f"{number}: without {each.fault.name}": effect.of_kind.before
         for number, each in enumerate(impact.effects, 1)
-        for effect in each.episode.effects
+        for effect in each.finding.episode.effects
         if effect.of_kind.kind.name == kind.name
     }
     timeline = Timeline(impact.recording)

@@ -178,6 +178,9 @@ def test_harm_to_votes_is_stated_although_requests_are_the_main_work():
     assert of_requests.frame["extra_failures"].item() == 0
     assert of_votes.frame["extra_failures"].item() == failed > 0
     assert re.search(f"{failed} of .* votes failed", of_votes.sentences[0])
+    (effect,) = of_votes.effects
+    assert (effect.main.kind.name, effect.main.excess.is_harm) == ("requests", False)
+    assert effect.shown.run["outcome"].to_list() == run.work("sessions")["outcome"].to_list()
 
 
 def test_failures_that_either_of_two_faults_would_cause_are_stated():
@@ -272,3 +275,25 @@ def test_result_cannot_be_changed_and_equals_only_itself():
     assert len({found, found, lab.impact(run)}) == 2
     with pytest.raises(FrozenInstanceError):
         found.effects = ()
+
+
+def test_an_effect_describes_its_fault_and_the_work_of_both_runs():
+    run = lab.run(shop(("db spare", Outage(), WINDOW), service_time=0.1), until=60)
+    (effect,) = lab.impact(run).effects
+    fault, main, other, amplifiers, is_deterministic = effect
+    assert (other, amplifiers, is_deterministic) == (None, (), True)
+    assert (fault.targets, fault.spans, fault.is_open) == (("db", "spare"), ((20, 30),), False)
+    assert fault.name == "the outage of db and spare"
+    assert fault.text(run.clock) == f"{fault.name} from 20 s to 30 s"
+    assert (main.excess, main.first, main.last) == ((True, True, True, 30), 20, 30)
+    assert main.figures == ((20, 20, 0, None), (20, 0, 0, 0.1))
+    assert main.extra_wait == pytest.approx(-2)
+    assert main.twin.columns == ["start", "end", "outcome", "failed", "wait", "count"]
+    assert main.run["outcome"].drop_nulls().to_list() == run.requests["outcome"].to_list()
+
+
+def test_an_effect_counts_the_work_that_never_ended():
+    (effect,) = impact_of(shop(("db", Pause(), Window(start=20, duration=99))), until=29.9).effects
+    assert (effect.fault.is_open, effect.main.excess.recovered) == (True, None)
+    assert [each.unfinished for each in effect.main.figures] == [20, 0]
+    assert effect.main.run["end"].null_count() == 20

@@ -1,0 +1,147 @@
+"""The items of `Impact.effects`: what one fault added to the others, as figures and frames.
+
+Nothing is judged here. Every value is derived from a `Finding`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+import polars as pl
+
+from foundation_lab.analytics.replays import episodes
+from foundation_lab.analytics.replays.ledger import Pieces
+from foundation_lab.recording.work.kinds import Kind
+from foundation_lab.reporting.impact.faults import InjectedFault
+from foundation_lab.reporting.impact.sentences import reaction_clauses
+from foundation_lab.summary.faults import Finding
+
+
+@dataclass(frozen=True, eq=False)
+class Effect:
+    """What one fault did.
+
+    Attributes:
+        finding: The comparison with the counterfactual that lacks this fault.
+        work: The name of the main kind of work; ``None`` if the run has no work.
+        recovered: The value in `Impact.frame`.
+        is_deterministic: Whether both runs are equal until the fault begins.
+    """
+
+    finding: Finding = field(repr=False)
+    work: str | None
+    recovered: float | None
+    is_deterministic: bool
+
+    @property
+    def fault(self) -> InjectedFault:
+        """The fault, with all its targets and times."""
+        return InjectedFault.of(self.finding.episode.faults)
+
+    @property
+    def main(self) -> Comparison:
+        """The main kind of work, or the kind that `lab.impact` was asked for."""
+        effects = self.finding.episode.effects
+        of_work = (each for each in effects if each.pair.kind.name == self.work)
+        return self._comparison(next(of_work, effects[0]))
+
+    @property
+    def other(self) -> Comparison | None:
+        """The most harmed kind of work, if the main one was not harmed."""
+        harms = self.finding.episode.harms
+        return self._comparison(harms[0]) if harms and not self.main.excess.is_harm else None
+
+    @property
+    def shown(self) -> Comparison:
+        """The work on which the effect shows."""
+        return self.other or self.main
+
+    @property
+    def amplifiers(self) -> tuple[str, ...]:
+        """Clauses on the reactions to the fault, such as retries."""
+        return tuple(reaction_clauses(self.finding))
+
+    def __iter__(self) -> Iterator[Any]:
+        """Return the fields of the tuple that an effect was in version 0.4.0."""
+        return iter((self.fault, self.main, self.other, self.amplifiers, self.is_deterministic))
+
+    def __getitem__(self, index: int | slice) -> Any:
+        return tuple(self)[index]
+
+    def _comparison(self, on_work: episodes.Effect) -> Comparison:
+        pair, episode = on_work.of_kind, self.finding.episode
+        excess = Excess(pair.differs, on_work.is_clear, bool(on_work.harmed), self.recovered)
+        run, twin = _rows_of(pair.after), _rows_of(pair.before)
+        return Comparison(pair.kind, run, twin, excess, episode.period.start, episode.end)
+
+
+class Comparison(NamedTuple):
+    """One kind of work in a run and in its counterfactual, the `twin`.
+
+    Both frames have a row for each piece of work, with its `start`, `end`, `outcome`, `failed`
+    (0 or 1), `wait` and `count` (1). Open work has no `end` and no `outcome`. The effect lasted
+    from `first` to `last`.
+    """
+
+    kind: Kind
+    run: pl.DataFrame
+    twin: pl.DataFrame
+    excess: Excess
+    first: float
+    last: float
+
+    @property
+    def figures(self) -> tuple[Figures, Figures]:
+        """The figures of the run and of its twin, for the work under way during the effect."""
+        start = pl.col("start")
+        has_begun = start < self.last if self.first < self.last else start <= self.last
+        is_affected = has_begun & (pl.col("end") >= self.first).fill_null(value=True)
+        return Figures.of(self.run.filter(is_affected)), Figures.of(self.twin.filter(is_affected))
+
+    @property
+    def extra_wait(self) -> float:
+        """The seconds by which all work of the run together took longer than that of the twin."""
+        return float(self.run["wait"].sum()) - float(self.twin["wait"].sum())
+
+
+class Excess(NamedTuple):
+    """How the work of a run differs from that of its counterfactual.
+
+    Attributes:
+        differs: Whether any piece of work differs.
+        is_clear: Whether the difference is more than noise.
+        is_harm: Whether it is clear, and the run is the worse of the two.
+        recovered: The value in `Impact.frame`.
+    """
+
+    differs: bool
+    is_clear: bool
+    is_harm: bool
+    recovered: float | None
+
+
+class Figures(NamedTuple):
+    """How many pieces of work began, failed and remained unfinished, and the p95 of successes."""
+
+    total: int
+    failed: int
+    unfinished: int
+    p95: float | None
+
+    @classmethod
+    def of(cls, rows: pl.DataFrame) -> Figures:
+        """Return the figures of some rows of a `Comparison`."""
+        p95 = rows.filter(outcome="ok")["wait"].quantile(0.95, "linear")
+        return cls(len(rows), int(rows["failed"].sum()), rows["outcome"].null_count(), p95)
+
+
+def _rows_of(pieces: Pieces) -> pl.DataFrame:
+    return pl.DataFrame({"start": pieces.start}).with_columns(
+        end=pl.when(pl.Series(~pieces.is_open)).then(pl.Series(pieces.end)),
+        outcome=pl.Series(values=pieces.outcomes, dtype=pl.String),
+        failed=pl.Series(pieces.is_failed).cast(pl.Float64),
+        wait=pl.Series(pieces.wait),
+        count=1.0,
+    )
