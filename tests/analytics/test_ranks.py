@@ -48,3 +48,15 @@ def test_the_interval_of_a_trend_narrows_with_the_confidence_also_below_a_half()
     rows = pl.DataFrame({"time": range(100), "value": np.random.default_rng(1).normal(size=100)})
     lows = [trend(rows, confidence=confidence).low for confidence in (0.9, 0.6, 0.3, 0.1)]
     assert lows == sorted(set(lows))
+
+
+def test_points_of_one_instant_have_no_slope():
+    assert np.isnan(median_slope(np.ones(3), np.arange(3.0), 2)).all()
+
+
+@pytest.mark.parametrize(("count", "swaps"), [(40, 2), (200, 0)])
+def test_a_long_series_that_is_nearly_in_order_has_the_p_value_of_scipy(count, swaps):
+    times, values = np.arange(count), np.arange(count)
+    values[: 2 * swaps] ^= 1
+    expected = stats.kendalltau(times, values).pvalue
+    assert kendall_test(times, values)[1] == pytest.approx(expected, rel=1e-9, abs=1e-300)

@@ -19,7 +19,8 @@ from foundation_lab import (
     lab,
     poisson,
 )
-from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.display import About, about_of, described
+from foundation_lab.analytics.runs import stacked
 from foundation_lab.analytics.subjects import TAKE_RUNS
 from foundation_lab.formatting import duration_text
 from foundation_lab.reporting import summarise
@@ -202,3 +203,37 @@ def test_the_end_of_a_shorter_run_is_not_drawn_as_an_outage(requests):
 def test_a_dict_of_runs_is_drawn_with_a_line_for_each(kind):
     chart = plot(dict.fromkeys([1, 2], kinds.KINDS[kind]()))
     assert [mark.name for mark in chart.marks if mark.in_legend] == ["1", "2"]
+
+
+@pytest.mark.parametrize(("count", "left_out"), [(6, False), (7, True)])
+def test_the_caption_describes_only_the_first_six_runs(count, left_out):
+    given = {n: SERIES.head(8).with_columns(value=n * pl.col("time")) for n in range(1, count + 1)}
+    caption = about_of(analytics.trend(given)).caption
+    assert f"in {count} runs" in caption
+    assert ("Run 6:" in caption, "Run 7:" in caption) == (True, False)
+    assert ("and 1 more" in caption) == ("first 6" in caption) == left_out
+
+
+def test_runs_with_the_same_note_share_it():
+    leak = SERIES.with_columns(value="time")
+    assert (
+        "Runs 'a', 'b': " in about_of(analytics.trend({"a": leak, "b": leak, "c": SERIES})).caption
+    )
+
+
+def test_lazy_frames_give_a_lazy_frame():
+    assert isinstance(analytics.percentiles({"a": SERIES.lazy()}, "value"), pl.LazyFrame)
+
+
+def test_a_column_that_one_run_lacks_is_null_and_only_a_common_date_is_kept():
+    first = described(
+        pl.DataFrame({"a": [1]}), About(start="2026-01-01", span=5, main_columns=("a",))
+    )
+    second = described(
+        pl.DataFrame({"b": [2]}), About(start="2026-01-02", span=9, main_columns=("b",))
+    )
+    found = stacked({"x": first, "y": second})
+    about = about_of(found)
+    assert found.rows() == [("x", 1, None), ("y", None, 2)]
+    assert (about.start, about.span, about.main_columns) == (None, 9, ("run", "a", "b"))
+    assert about_of(stacked({"x": first, "y": first})).start == "2026-01-01"

@@ -2,13 +2,19 @@
 
 from functools import cache
 
+import numpy as np
 import polars as pl
 import pytest
+from scipy import stats
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab.analytics.changes import of_runs
+from foundation_lab.analytics.changes.result import Change, Changes
+from foundation_lab.analytics.changes.settings import Replay
 from foundation_lab.analytics.changes.verdict import verdict
+from tests.analytics.replays.by_hand import as_ledger, pieces_of
 
 
 def shop(
@@ -106,3 +112,235 @@ def test_a_gross_change_of_failures_in_telemetry_is_never_nothing():
     assert harm.regressions or harm.undecided
     assert verdict(cure).startswith("Requests failed less often: 12 % failed instead of 64 %.")
     assert "No group" not in str(cure)
+
+
+@cache
+def idle(outage):
+    sim = fl.Simulation(1)
+    if outage:
+        fl.inject(sim, fl.Backend(sim, "db", service_time=1), fl.Outage(start=1, duration=outage))
+    sim.run(until=10)
+    return sim.recording
+
+
+@pytest.fixture
+def compared(monkeypatch):
+    """Return a function that finds the changes between two runs whose work is written by hand."""
+
+    def findings(before, after, measure, outages=(0, 0)):
+        ledgers = iter([as_ledger(each, until=len(before)) for each in (before, after)])
+        monkeypatch.setattr(of_runs, "ledger_of", lambda _run: next(ledgers))
+        runs = of_runs.TwoRuns(*map(idle, outages), confidence=0.95)
+        found = runs.findings(["errors", "latency", "traffic"], by_group=True)
+        return [each for each in found if each.measure == measure]
+
+    return findings
+
+
+DEVIATIONS = stats.t.isf(0.05 / 100 / 2, df=14)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "measure", "is_found"),
+    [
+        ([1] * 10, [1.21] * 10, "latency", True),
+        ([1] * 10, [1.19] * 10, "latency", False),
+        ([1] * 9, [2] * 9, "latency", False),
+        ([1] * 10, [1.21] * 10, "wait", True),
+        ([1] * 10, [1.19] * 10, "wait", False),
+        ([1] * 9, [2] * 9, "wait", False),
+        ([1] * 20, [1] * 18 + [2.1] * 2, "wait", True),
+        ([1] * 20, [1] * 18 + [1.9] * 2, "wait", False),
+    ],
+)
+def test_a_delay_needs_ten_pieces_and_a_fifth_more_or_twice_the_tail(
+    compared, before, after, measure, is_found
+):
+    assert len(compared(pieces_of(before), pieces_of(after), measure)) == is_found
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "is_found"),
+    [
+        (100, 140, False),
+        (100, 150, True),
+        (1000, 1090, False),
+        (1000, 1110, True),
+        (1900, 1940, True),
+        (5, 15, False),
+        (5, 21, True),
+        (30, 52, True),
+    ],
+)
+def test_failures_count_by_their_odds_or_their_share_and_few_also_by_number(
+    compared, before, after, is_found
+):
+    in_step = (pieces_of([1] * 2000, failed=range(2000 - count, 2000)) for count in (before, after))
+    assert len(compared(*in_step, "errors")) == is_found
+
+
+@pytest.mark.parametrize(
+    ("measure", "outages", "factor"),
+    [("latency", (0, 0), 1.5), ("wait", (2, 2), 4), ("wait", (2, 3), 1)],
+)
+def test_a_delay_must_be_clearer_unless_the_faults_differ(compared, measure, outages, factor):
+    values, as_waits = np.arange(1.0, 13), np.exp if measure == "latency" else np.array
+    values = values / 4
+    least = factor * DEVIATIONS * stats.sem(values) * 2**0.5
+    usual, smaller, larger = (
+        pieces_of(as_waits(values + share * least)) for share in (0, 0.995, 1.005)
+    )
+    assert not compared(usual, smaller, measure, outages)
+    assert compared(usual, larger, measure, outages)
+
+
+@pytest.mark.parametrize(
+    ("count", "failed", "is_found"), [(600, 17, False), (600, 19, True), (60, 5, True)]
+)
+def test_new_failures_must_be_clearer_unless_they_are_many(compared, count, failed, is_found):
+    waits = [1] * count  # the standard error is one failure
+    assert (
+        len(compared(pieces_of(waits), pieces_of(waits, failed=range(failed)), "errors"))
+        == is_found
+    )
+
+
+def test_a_change_of_latency_has_medians_an_interval_and_its_course(compared):
+    waits = np.arange(1.0, 13)
+    (found,) = compared(pieces_of(waits), pieces_of(20 * waits), "latency")
+    margin = np.exp(DEVIATIONS * stats.sem(np.log(waits)) * 2**0.5)
+    assert (found.before, found.after, found.requests) == (6.5, 130, 12)
+    assert (found.low, found.ratio, found.high) == pytest.approx((20 / margin, 20, 20 * margin))
+    assert found.blocks["slice"].to_list() == [*waits, *(20 * waits)]
+    assert found.blocks["time"].to_list() == 2 * list(waits - 0.5)
+
+
+def test_a_ratio_to_no_failures_is_taken_to_half_a_failure(compared):
+    (found,) = compared(pieces_of([1] * 60), pieces_of([1] * 60, failed=range(12)), "errors")
+    assert (found.low, found.ratio, found.high) == pytest.approx(
+        (12 / (0.5 + DEVIATIONS), 24, np.inf)
+    )
+
+
+@pytest.mark.parametrize(
+    ("starts", "outages", "measure"),
+    [
+        (np.linspace(0, 29, 19), (0, 0), "rate"),
+        (np.linspace(0, 29, 21), (0, 0), None),
+        (np.linspace(0, 29, 24), (0, 2), "begun"),
+        (np.linspace(0, 29, 26), (0, 2), None),
+        (np.linspace(0, 29, 24), (2, 0), None),
+        (np.linspace(0, 24, 24), (0, 0), "begun"),
+        (np.linspace(0, 25, 24), (0, 0), None),
+        ([], (0, 0), "rate"),
+    ],
+)
+def test_less_work_is_a_loss_only_with_more_faults_or_after_a_silence(
+    compared, starts, outages, measure
+):
+    runs = pieces_of([1] * 30), pieces_of([1] * len(starts), starts=starts)
+    for name in ("rate", "begun"):
+        assert len(compared(*runs, name, outages)) == (name == measure)
+
+
+@pytest.mark.parametrize(
+    ("waits", "dropped", "slices"),
+    [
+        ([1, 1.3], 0, ["client = c1"]),
+        ([1, 3], 0, ["all requests"]),
+        ([1, 3], 10, ["client = c1"]),
+        ([3, 3], 10, ["all requests"]),
+    ],
+)
+def test_a_delay_is_one_of_all_work_unless_another_mix_may_explain_it(
+    compared, waits, dropped, slices
+):
+    after = pieces_of(waits * 30, clients=2)[np.delete(np.arange(60), 2 * np.arange(dropped))]
+    assert [
+        each.slice for each in compared(pieces_of([1] * 60, clients=2), after, "latency")
+    ] == slices
+
+
+def change(measure, before, after, **fields):
+    ratios = dict.fromkeys(["ratio", "low", "high"], after / before)
+    usual = {"slice": "all requests", "conditions": {}, "requests": 100, "blocks": pl.DataFrame()}
+    return Change(measure=measure, before=before, after=after, **usual | ratios | fields)
+
+
+def changes(*findings, overall=(), replay=None):
+    return Changes(
+        findings=findings,
+        undecided=(),
+        overall=overall,
+        requests=(100, 100),
+        measures=("errors",),
+        columns=(),
+        notes=(),
+        replay=replay,
+    )
+
+
+def test_regressions_come_first_by_the_share_of_work_in_which_a_delay_counts_half():
+    ranked = (
+        change("errors", 0.1, 0.5),
+        change("latency", 1, 4),
+        change("tail", 0.1, 0.8),
+        change("unfinished", 0.1, 0.4),
+        change("errors", 0.9, 0.1),
+    )
+    assert of_runs.merged([], changes(*reversed(ranked))) == ranked
+
+
+@pytest.mark.parametrize(
+    ("own", "searched", "kept"),
+    [
+        (change("latency", 1, 2), change("traffic", 0.1, 0.5), ["traffic"]),
+        (change("begun", 2, 1), change("rate", 2, 1), ["begun"]),
+        (change("wait", 1, 2), change("latency", 1, 2), ["latency"]),
+        (change("wait", 1, 2), change("latency", 2, 1), ["latency", "wait"]),
+        (change("wait", 1, 2), change("latency", 1, 1.1, ratio=1.5), ["latency", "wait"]),
+        (change("wait", 2, 1), change("latency", 1, 0.9, ratio=0.5), ["latency", "wait"]),
+        (change("errors", 0.1, 0.2), change("errors", 0.1, 0.3), ["errors"]),
+        (change("errors", 0.1, 0.2, noun="vote"), change("errors", 0.1, 0.3), ["errors", "errors"]),
+    ],
+)
+def test_two_findings_that_say_the_same_become_one(own, searched, kept):
+    assert sorted(each.measure for each in of_runs.merged([own], changes(searched))) == kept
+
+
+@pytest.mark.parametrize(
+    ("measure", "ratio", "is_regression"),
+    [("begun", 0.9, True), ("begun", 1.1, False), ("wait", 1.1, True)],
+)
+def test_less_work_and_longer_waits_are_regressions(measure, ratio, is_regression):
+    assert change(measure, 1, ratio).is_regression == is_regression
+
+
+REPLAY = Replay(seed=1, change="", differs=True)
+
+
+@pytest.mark.parametrize(
+    ("result", "words"),
+    [
+        (changes(change("latency", 1, 1.1, ratio=1.5)), "geometric mean is 1.5 times"),
+        (changes(change("latency", 1, 1.5)), "slower"),
+        (changes(change("begun", 2, 1)), "1 per second"),
+        (changes(*[change("latency", 1, 2)] * 4), "1 further change"),
+        (changes(overall=[change("latency", 1, 1)]), "clearly."),
+        (changes(overall=[change("errors", 0.5, 0.31)]), "Nothing changed clearly: "),
+        (changes(overall=[change("errors", 0.5, 0.29)]), "failed less often"),
+        (changes(overall=[change("latency", 1, 1.1)], replay=REPLAY), "stands out: "),
+        (
+            changes(*[change("latency", 1, 2)] * 3, change("errors", 0.5, 0.1), replay=REPLAY),
+            "less often",
+        ),
+    ],
+)
+def test_the_verdict_has_room_for_what_matters(result, words):
+    assert words in verdict(result)
+
+
+def test_a_mean_wait_replaces_a_latency_that_medians_do_not_show():
+    assert "geometric" not in verdict(
+        changes(change("latency", 1, 1.1, ratio=2), change("wait", 1, 2))
+    )

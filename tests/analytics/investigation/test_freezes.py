@@ -7,9 +7,12 @@ import signal
 import subprocess
 import sys
 
+import polars as pl
 import pytest
 
 from foundation_lab import analytics
+from foundation_lab.analytics.investigation.period import Period
+from foundation_lab.analytics.investigation.sources.freezes import find_freeze
 from foundation_lab.reporting.answer.of_imports import reasons
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.analytics.investigation import stoppable_server
@@ -123,3 +126,86 @@ def test_real_server_that_is_stopped_and_continued_is_one_freeze(tmp_path):
     assert "frozen server" in found.sentences[1]
     assert found.incidents["start"].is_between(found.start, found.end + 2).sum() == 1
     assert found.incidents["requests"][0] == pytest.approx(80, abs=25)
+
+
+def call(start, end, service="shop", **fields):
+    usual = {
+        "kind": "server",
+        "caller": None,
+        "callee": "",
+        "is_peer": False,
+        "outbound": 0.0,
+        "inbound": 0.0,
+    }
+    return (
+        usual | {"service": service, "start": start, "time": end, "duration": end - start} | fields
+    )
+
+
+def query(start, end, service="db", **fields):
+    return call(start, end, service, **{"caller": "shop", "is_peer": True} | fields)
+
+
+def freeze_with(*others, period=(50, 90), caller=None, lull=0):
+    """Judge a shop that begins a request each second, but none while that of 50 s lasts to 90 s."""
+    starts = [*range(50), *range(90, 100), *range(100 + lull, 130)]
+    visits = [call(start, start + 0.5, caller=caller) for start in starts]
+    rows = pl.DataFrame(
+        [*visits, call(50, 89.9, caller=caller), *others],
+        schema_overrides={"caller": pl.String, "start": pl.Float64},
+        infer_schema_length=None,
+    )
+    found = find_freeze(
+        rows.with_row_index("row").with_columns(visit="row"), Period(*period), set()
+    )
+    return found and (found.service, found.is_clear)
+
+
+@pytest.mark.parametrize(
+    ("options", "is_found"),
+    [
+        ({"period": (109, 120)}, True),
+        ({"period": (111, 120)}, False),
+        ({"period": (0, 390)}, True),
+        ({"period": (0, 410)}, False),
+        ({"lull": 12}, True),
+        ({"lull": 13}, False),
+    ],
+)
+def test_a_freeze_is_near_its_period_and_long_beside_it_and_other_pauses(options, is_found):
+    assert bool(freeze_with(**options)) == is_found
+
+
+@pytest.mark.parametrize(
+    ("callee", "outbound", "is_found"),
+    [("shop", 21, True), ("shop", 19, False), ("other", 21, False)],
+)
+def test_a_service_with_known_callers_froze_only_if_it_kept_one_waiting(callee, outbound, is_found):
+    waiting = call(51, 90, "gateway", callee=callee, outbound=outbound)
+    assert bool(freeze_with(waiting, caller="gateway")) == is_found
+
+
+@pytest.mark.parametrize(
+    ("others", "expected"),
+    [
+        pytest.param([query(50, 89, is_peer=False)], None, id="the callee has its own span"),
+        pytest.param([query(50, 89, caller="other")], ("shop", True), id="the query of another"),
+        pytest.param([call(50, 89, outbound=21)], None, id="its own call was not accepted"),
+        pytest.param([call(50, 89, outbound=19)], ("shop", True), id="its own call was accepted"),
+        pytest.param([query(50, 89), call(10, 10.4)], ("shop", True), id="a spare worker"),
+        pytest.param([query(50, 89)], ("db", False), id="no earlier query"),
+        pytest.param([query(48, 89), query(0, 1)], ("db", True), id="the query was overdue before"),
+        pytest.param(
+            [query(50, 89), query(0, 1), query(44, 45), query(5, 30, "mail")],
+            ("db", False),
+            id="rarely in a query",
+        ),
+        pytest.param(
+            [query(50, 89), query(0, 1), query(35, 36), query(50, 89, "mail")],
+            ("shop", False),
+            id="often in a query",
+        ),
+    ],
+)
+def test_a_callee_is_blamed_only_if_its_open_calls_are_no_coincidence(others, expected):
+    assert freeze_with(*others) == expected

@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+from scipy import optimize, stats
 
 from foundation_lab.analytics.permutations import evidence, evidence_by_row
 from foundation_lab.analytics.relations import correlation_significance
@@ -33,3 +34,41 @@ def test_the_evidence_of_a_row_does_not_depend_on_the_other_rows():
     alone = list(map(evidence, first, second))
     assert alone[0] == pytest.approx(alone[4], rel=0.01)
     assert evidence_by_row(first, second).tolist() == pytest.approx(alone)
+
+
+@pytest.mark.parametrize("sign", [1, -1])
+@pytest.mark.parametrize("share", [0.1, 0.5, 0.9])
+def test_the_evidence_is_the_maximum_that_a_general_optimiser_finds(share, sign):
+    random = np.random.default_rng(1)
+    one, noise = random.choice([0.0, 1, 3, 20], (2, 100), p=[0.6, 0.25, 0.1, 0.05])
+    other = sign * np.where(random.random(100) < share, one, noise)
+    products = np.outer(stats.zscore(one), stats.zscore(other))
+
+    def loss(tilt):
+        return np.log(np.exp(tilt * products).mean(axis=1)).sum() - tilt * products.trace()
+
+    assert evidence(one, other) == pytest.approx(-2 * optimize.minimize_scalar(loss).fun, abs=2e-3)
+
+
+@pytest.mark.parametrize("tried", [1, 3, 1000])
+def test_independent_normal_values_get_pearsons_p_value_times_the_trials(tried):
+    values = np.array([[1.0, 2, 3, 4, 5, 6], [1, 4, 2, 5, 3, 6]])
+    correlation, p_value = stats.pearsonr(*values)
+    found = correlation_significance.p_values(
+        values, Pairs(*np.array([[0], [1], [0]])), np.array([correlation]), np.array([6]), tried
+    )
+    assert found == pytest.approx([min(tried * p_value, 1)])
+
+
+def test_skewed_values_pay_for_two_tests_unless_several_lags_were_tried():
+    values = np.random.default_rng(1).exponential(size=(2, 60)).cumsum(axis=0) ** 2
+    arguments = Pairs(*np.array([[0], [1], [0]])), np.corrcoef(values)[0, 1:], np.array([60])
+    one, six = (correlation_significance.p_values(values, *arguments, tried) for tried in (1, 6))
+    assert six / one == pytest.approx([6 / 2])
+    assert correlation_significance.p_values(values / 1e6, *arguments, 1) / one == pytest.approx(
+        [1]
+    )
+
+
+def test_no_pairs_give_no_block():
+    assert not list(Pairs(*np.empty((3, 0), int)).aligned(np.ones((2, 5))))

@@ -2,8 +2,10 @@
 
 import numpy as np
 
-from foundation_lab.analytics.replays.episodes import Occurrence
+from foundation_lab.analytics.replays.comparison import Pair
+from foundation_lab.analytics.replays.episodes import Effect, Occurrence
 from foundation_lab.analytics.replays.ledger import Ledger, Pieces
+from foundation_lab.analytics.replays.recovery import Recovery
 from foundation_lab.recording.work.kinds import REQUESTS
 
 UNTIL = 300
@@ -51,3 +53,30 @@ def fault(start, end=None, plan=None, kind="outage", target="db"):
     return Occurrence(
         plan or f"f{start}", kind, target, start, UNTIL if end is None else end, end is None
     )
+
+
+def pieces_of(waits, *, starts=None, failed=(), hung=(), waiting=(), clients=1):
+    """Return a piece for each wait, one per second; `failed`, `hung` and `waiting` are places."""
+    places = np.arange(len(waits))
+    return Pieces(
+        start=np.array(places if starts is None else starts, float),
+        wait=np.array(waits, float),
+        is_failed=np.isin(places, failed),
+        is_open=np.isin(places, [*hung, *waiting]),
+        is_overdue=np.isin(places, hung),
+        group=places % clients,
+        groups=tuple(f"c{number}" for number in range(clients)),
+    )
+
+
+def as_ledger(pieces, until=UNTIL):
+    return Ledger({"requests": REQUESTS}, {"requests": pieces}, (0, until))
+
+
+def pair_of(before, after, until=UNTIL):
+    return Pair(REQUESTS, None, before, after, ((0, until), (0, until)))
+
+
+def effect_of(usual, affected, *harmed, recovered=None, is_lasting=False):
+    pair = pair_of(usual, affected)
+    return Effect(pair, harmed, Recovery(recovered, is_lasting), usual, affected, pair)

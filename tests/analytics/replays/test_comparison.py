@@ -1,9 +1,10 @@
 """The differences between two runs, and their noise."""
 
+import numpy as np
 import pytest
 
 from foundation_lab.analytics.replays.comparison import compare
-from tests.analytics.replays.by_hand import ledger
+from tests.analytics.replays.by_hand import as_ledger, ledger, pair_of, pieces_of
 
 TROUBLE = [
     ("errors", "failed"),
@@ -54,3 +55,64 @@ def test_work_that_is_open_in_both_runs_does_not_show_that_they_are_in_step():
 def test_the_noise_is_that_of_the_calmer_run():
     flapping = ledger(2, failed=[(start, start + 20) for start in range(0, 300, 40)])
     assert overall(ledger(1), flapping, "errors").is_clear(10)
+
+
+@pytest.mark.parametrize(("clients", "pairs"), [(1, 1), (2, 3), (20, 21), (21, 1)])
+def test_up_to_twenty_clients_are_also_compared_one_by_one(clients, pairs):
+    run = as_ledger(pieces_of([1] * 30, clients=clients))
+    assert len(compare(run, run)) == pairs
+
+
+def test_a_kind_of_work_that_one_run_lacks_has_no_pieces_there():
+    run = as_ledger(pieces_of([1, 2]))
+    (pair,) = compare(run._replace(kinds={}, pieces={}), run)
+    assert (len(pair.before), len(pair.after)) == (0, 2)
+
+
+@pytest.mark.parametrize(("common", "has_noise"), [(4, True), (5, False)])
+def test_five_equal_durations_or_failures_at_the_end_show_runs_in_step(common, has_noise):
+    durations = pair_of(*(pieces_of([first, *range(common)]) for first in (8, 9)))
+    assert (durations.overall("wait").noise > 0) == has_noise
+    failures = pair_of(
+        *(pieces_of([first, *range(12)], failed=range(common + 1)) for first in (8, 9))
+    )
+    assert (failures.overall("errors").noise > 0) == has_noise
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "measure", "variance"),
+    [
+        (pieces_of([1, 3]), pieces_of([9]), "wait", 2 / 2 + 2 / 1),
+        (
+            pieces_of([1] * 4, hung=[0]),
+            pieces_of([1] * 4, hung=[0, 1]),
+            "unfinished",
+            2 * 3 / 16 / 4,
+        ),
+        (pieces_of([1] * 30), pieces_of([1] * 30, failed=range(30)), "errors", 2 * 0.5 / 30 / 30),
+        (pieces_of([1] * 30), pieces_of([1] * 9), "rate", 2 / 12 / 30**2),
+        (pieces_of([1], failed=[0]), pieces_of([2], failed=[0]), "wait", 0),
+    ],
+)
+def test_the_noise_is_the_standard_error_of_a_difference(before, after, measure, variance):
+    assert pair_of(before, after, until=30).overall(measure).noise ** 2 == pytest.approx([variance])
+
+
+def test_a_busy_period_has_more_noise_in_proportion_to_its_waits():
+    pair = pair_of(pieces_of([1, 1, 1, 5]), pieces_of([2, 2, 2, 6]))  # mean 2 and variance 4
+    quiet, busy = pair.within("wait", np.array([0, 3]), np.array([1, 4])).noise
+    assert (quiet, busy) == pytest.approx((8**0.5, 5 / 2 * 8**0.5))
+    assert pair.between(4.5, 20).overall("wait").noise == pytest.approx([busy])
+
+
+@pytest.mark.parametrize(("count", "is_paired"), [(29, True), (30, False)])
+def test_a_course_that_most_work_of_both_runs_shares_is_no_noise(count, is_paired):
+    course, changes = 100 * np.arange(1.0, count + 1), np.resize([1, 2, 3], count)
+    pair = pair_of(pieces_of(course[:15]), pieces_of(course + changes))
+    variance = changes[:15].var(ddof=1) / 2 if is_paired else course[:15].var(ddof=1)
+    assert pair.overall("wait").noise ** 2 == pytest.approx([variance / 15 + variance / count])
+
+
+def test_a_duration_of_zero_counts_as_a_hundredth_of_the_mean():
+    found = pair_of(pieces_of([0, 200]), pieces_of([300])).overall("latency")
+    assert np.exp(found.before) == pytest.approx([(1 * 200) ** 0.5])

@@ -3,8 +3,17 @@
 import pytest
 
 from foundation_lab.analytics.replays.comparison import compare
-from foundation_lab.analytics.replays.episodes import episodes_of
-from tests.analytics.replays.by_hand import UNTIL, fault, ledger, noisy_ledger
+from foundation_lab.analytics.replays.episodes import episode_of, episodes_of
+from tests.analytics.replays.by_hand import (
+    UNTIL,
+    as_ledger,
+    effect_of,
+    fault,
+    ledger,
+    noisy_ledger,
+    pair_of,
+    pieces_of,
+)
 
 
 def episodes(*faults, unit=1, **trouble):
@@ -85,3 +94,77 @@ def test_harm_that_is_barely_above_the_noise_recovers_only_if_it_ends(harm, unti
         found += episodes_of(compare(*runs), [fault(50, 60)])
     recovered = [each.recovered is not None for each in found if each.harms]
     assert sum(recovered) / len(recovered) == pytest.approx(share_recovered, abs=0.1)
+
+
+@pytest.mark.parametrize(
+    ("affected", "harmed", "pieces"),
+    [
+        (pieces_of([1] * 40, failed=range(8)), [], 0),
+        (pieces_of([1] * 40, failed=range(8)), ["errors"], 8 - 1),
+        (pieces_of([1] * 30 + [3] * 10), ["wait"], 10 / 2 - 1),
+        (pieces_of([1] * 40), ["wait", "rate"], 1),
+        (pieces_of([1] * 20, failed=range(4)), ["errors"], 4 - 1),
+        (pieces_of([1] * 20, failed=range(4)), ["errors", "rate"], 4 - 1 + 20 / 4),
+        (pieces_of([1] * 20, hung=range(4)), ["unfinished", "rate"], 4 - 1 + 20),
+    ],
+)
+def test_severity_weighs_lost_work_above_slow_and_missing_work(affected, harmed, pieces):
+    usual = pieces_of([1] * 40, failed=[0])
+    assert effect_of(usual, affected, *harmed).severity == pytest.approx(pieces / 40)
+
+
+CALM = pieces_of([0.5] * UNTIL)
+
+
+def failing(places):
+    return [pair_of(CALM, pieces_of(CALM.wait, failed=places))]
+
+
+@pytest.mark.parametrize(("count", "expected"), [(3, 3), (4, 1)])
+def test_up_to_three_harmless_faults_keep_their_own_episodes(count, expected):
+    faults = [fault(10 * number, 10 * number + 5) for number in range(count)]
+    assert len(episodes_of(failing([]), faults)) == expected
+
+
+@pytest.mark.parametrize(
+    ("starts", "recurs"), [([180, 280], False), ([80, 180, 280], True), ([80, 100, 120], False)]
+)
+def test_a_fault_recurs_if_it_came_three_times_and_is_not_yet_due_again(starts, recurs):
+    faults = [fault(start, start + 5, "a") for start in starts]
+    assert episode_of(failing([]), faults).period.is_recurring == recurs
+
+
+@pytest.mark.parametrize(
+    ("cause", "failed", "end"),
+    [
+        (fault(50, 60), range(50, 60), 60),
+        (fault(50), range(50, 60), UNTIL),
+        (fault(50, 60), range(50, UNTIL), UNTIL),
+    ],
+)
+def test_an_episode_ends_when_both_its_faults_and_their_harm_are_over(cause, failed, end):
+    assert episode_of(failing(failed), [cause]).end == end
+
+
+@pytest.mark.parametrize(("wait", "recovered"), [(0.5, 50), (0.51, None)])
+def test_a_permanent_fault_is_cleared_only_by_equal_work(wait, recovered):
+    found = episode_of([pair_of(CALM, pieces_of([wait] * UNTIL))], [fault(50)])
+    assert (found.harms, found.recovered, len(found.effects[0].affected)) == ([], recovered, 250)
+
+
+@pytest.mark.parametrize(
+    ("failed", "group", "recovered"),
+    [
+        (range(50, 60, 2), "c0", 60),
+        (range(50, 60), None, 60),
+        ([*range(50, 60), *range(61, 280, 2)], None, None),
+    ],
+)
+def test_a_client_is_named_only_if_it_is_the_sole_victim(failed, group, recovered):
+    runs = (as_ledger(pieces_of(CALM.wait, failed=each, clients=2)) for each in ([], failed))
+    (harm,) = episode_of(compare(*runs), [fault(50, 60)]).harms
+    assert (harm.pair.group, harm.recovery.time, len(harm.of_kind.after)) == (
+        group,
+        recovered,
+        UNTIL,
+    )

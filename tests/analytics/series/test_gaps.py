@@ -4,7 +4,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab.analytics.series.gaps import Gap, find_gaps, waits_through
+from foundation_lab.analytics.series.gaps import Gap, burst_after, find_gaps, waits_through
 
 
 def gaps(*pauses, count=1):
@@ -79,3 +79,30 @@ def test_arrivals_at_one_instant_show_no_usual_pause():
 )
 def test_call_waits_through_a_gap_if_it_begins_and_ends_about_with_it(began, ended, expected):
     assert pl.select(waits_through(100, 140, pl.lit(began), pl.lit(ended))).item() == expected
+
+
+@pytest.mark.parametrize(
+    ("missing", "extra", "within", "is_burst"),
+    [
+        (100, 50, 2.5, True),
+        (100, 49, 2.5, False),
+        (100, 50, 10, True),
+        (100, 90, 11, False),
+        (16, 8, 2.5, True),
+        (15, 7.5, 2.5, False),
+        (16, 8, 3, False),
+    ],
+)
+def test_a_burst_soon_brings_half_of_the_missing_arrivals_and_is_no_chance(
+    missing, extra, within, is_burst
+):
+    def count_between(start, end):
+        return missing * (end - start) / 10 + extra * (start <= 10 + within <= end)
+
+    assert (burst_after(Gap(0, 10, missing, 5), count_between) is not None) == is_burst
+
+
+def test_a_pause_behind_the_burst_does_not_hide_the_gap():
+    times = np.cumsum([0.0, *calm(20), 40, 4, *calm(20)])
+    found = find_gaps(times, times, np.where(times == 60, 40, 1), 3)
+    assert [each[:2] for each in found] == [(20, 60)]

@@ -1,5 +1,6 @@
 """The bottleneck is the resource whose enlargement helps most."""
 
+import math
 from statistics import mean
 
 import pytest
@@ -7,8 +8,11 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.usage.bottleneck import find_bottleneck
+from foundation_lab.analytics.usage.figures import figures_of
 from foundation_lab.reporting.report import render
 from foundation_lab.workloads.request import request
+from tests.analytics.usage.by_hand import history_of, refusal, visit
 from tests.analytics.usage.stations import HOLDERS, holder, random_jobs, served
 
 JOBS = 500
@@ -189,3 +193,85 @@ def test_paused_queue_is_no_bottleneck():
     sim.components["queue", "it"].pause()
     sim.run(until=20)
     assert named(sim.recording) is None
+
+
+def found_in(*requests, **options):
+    history, who = history_of(*requests, **options)
+    return find_bottleneck(history, figures_of(history, 0, 100), (0, 100), lambda: who)
+
+
+@pytest.mark.parametrize(("wait", "expected"), [(4.9, None), (5.1, "a")])
+def test_waiting_matters_from_a_twentieth_of_the_busy_time(wait, expected):
+    requests = visit(0, "a", 0, 0, 100), refusal(1, "a", 0, wait)
+    assert found_in(*requests).resource == expected
+    assert found_in(*requests, capacities={"a": 2}).resource is None
+    assert found_in(*requests, capacities={"a": 2}, kinds={"a": "resource"}).resource == expected
+
+
+@pytest.mark.parametrize(("calls", "expected"), [(190, "a"), (210, None)])
+def test_rejections_matter_from_one_in_two_hundred(calls, expected):
+    holds = [visit(n, "a", n / 4, n / 4, (n + 1) / 4) for n in range(calls)]
+    assert found_in(*holds, refusal(calls, "a", 0.1, 0.1)).resource == expected
+
+
+@pytest.mark.parametrize(("wait", "is_unknown"), [(0.4, False), (0.6, True)])
+def test_an_unknown_capacity_matters_only_if_requests_waited(wait, is_unknown):
+    found = found_in(visit(0, "a", 0, wait, wait + 10), capacities={"a": math.nan})
+    assert (found.resource, bool(found.clauses)) == (None, is_unknown)
+
+
+FULL = visit(0, "a", 0, 0, 100) + refusal(8, "a", 0, 100) + refusal(9, "a", 0, 100)
+"""Requester 0 holds the resource all the time, and two others wait for it."""
+
+
+@pytest.mark.parametrize(
+    ("blocked", "busy", "expected", "words"),
+    [
+        (30, 71, "b", "30 % of their"),
+        (30, 69, "a", None),
+        (6, 100, "b", "6 % of their"),
+        (4, 100, "a", "100 % busy"),
+        (4, 91, "a", "91 % busy"),
+        (4, 89, "a", None),
+        (33.3, 100, "b", "33 % of their"),
+    ],
+)
+def test_a_queue_counts_for_the_inner_resource_if_that_limits_the_gain(
+    blocked, busy, expected, words
+):
+    found = found_in(FULL, visit(1, "b", 0, 0, blocked), visit(0, "b", 0, blocked, busy))
+    assert found.resource == expected
+    assert [words in each and "holds up" not in each for each in found.clauses] == [True] * bool(
+        words
+    )
+
+
+def test_parallel_waits_for_a_resource_that_is_down_count_once():
+    found = found_in(FULL, *[refusal(0, "b", 0, 80)] * 2, capacities={"b": 0})
+    assert found.resource == "b"
+    assert "spend 100 % of" in found.clauses[0]
+
+
+def test_a_chain_of_queues_is_followed_to_its_end():
+    middle = refusal(0, "b", 0, 100) + visit(1, "b", 0, 0, 100)
+    found = found_in(FULL, middle, refusal(1, "c", 0, 100), visit(2, "c", 0, 0, 100))
+    assert (found.resource, found.waits_for) == ("c", {"a": "b", "b": "c"})
+    assert found.clauses[0].endswith("b, which c holds up")
+
+
+def test_of_two_inner_resources_the_longer_wait_decides():
+    others = visit(1, "b", 0, 0, 100) + visit(2, "c", 0, 0, 100)
+    assert found_in(FULL, others, refusal(0, "b", 0, 60), refusal(0, "c", 60, 90)).resource == "b"
+
+
+@pytest.mark.parametrize(("wait", "doubts"), [(49, 0), (51, 1)])
+def test_holders_that_mostly_wait_for_a_store_cast_doubt_on_the_gain(wait, doubts):
+    found = found_in(FULL, refusal(0, "b", 0, wait), kinds={"b": "store"})
+    assert (found.resource, str(found.clauses).count("may not help")) == ("a", doubts)
+
+
+@pytest.mark.parametrize(("wait", "doubts"), [(1, 0), (20, 1)])
+def test_unknown_requesters_matter_only_with_a_second_queue(wait, doubts):
+    holds = visit(-1, "a", 0, 0, 100) + visit(-1, "b", 0, 0, 100)
+    found = found_in(holds, refusal(-1, "a", 0, 50), refusal(-1, "b", 0, wait))
+    assert (found.resource, str(found.clauses).count("does not say")) == ("a", doubts)

@@ -1,15 +1,19 @@
 """Utilisation, queues and waits of services: by hand, by theory, by salabim, and in all places."""
 
 import msgspec
+import numpy as np
 import pytest
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.usage import reading
+from foundation_lab.analytics.usage.figures import figures_of, in_windows
 from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts, summarise
 from foundation_lab.reporting.report import render
+from tests.analytics.usage.by_hand import history_of, refusal, visit
 from tests.analytics.usage.stations import HOLDERS, KINDS, random_jobs, served, station
 
 MAIN = ("utilisation", "mean_queue", "max_queue", "still_waiting", "mean_wait")
@@ -194,3 +198,81 @@ def test_sweeps_of_a_scenario_and_of_a_function_have_the_same_metrics(tmp_path):
         lab.sweep(path, metrics=["db.max_queue"], **options)
     with pytest.raises(ValueError, match=r"did you mean 'db\.utilisation'"):
         lab.sweep(path, metrics=["db.utilization"], **options)
+
+
+def test_each_request_counts_by_how_its_wait_ended():
+    history, _ = history_of(
+        visit(0, "a", 0, 0, 0.5),
+        visit(1, "a", 0, 0.5, 2),
+        visit(2, "a", 1, 2, 3),
+        refusal(3, "a", 1, 1),
+        *[refusal(4, "a", 0, 0.5)] * 2,
+        visit(5, "b", 0, 0.25, 1),
+    )
+    found = {name: values.tolist() for name, values in figures_of(history, 0, 4).items()}
+    assert (found["requests"], found["rejected"], found["withdrawn"]) == ([6, 1], [1, 0], [2, 0])
+    assert (found["p95_wait"], found["max_wait"]) == ([0.95, 0.25], [1, 0.25])
+    assert found["all_busy"] == [3, 0.75]
+
+
+def test_utilisation_is_at_most_one_and_unknown_without_a_limit():
+    requests = *[visit(0, "a", 0, 0, 4)] * 2, visit(1, "b", 3, 3, 4)
+    history, _ = history_of(*requests, capacities={"b": np.inf})
+    np.testing.assert_equal(figures_of(history, 0, 4)["utilisation"], [1, np.nan])
+    windows = in_windows(history, np.array([0.0, 2, 4]), np.arange(2))
+    np.testing.assert_equal(windows["utilisation"], [1, 1, np.nan, np.nan])
+    np.testing.assert_equal(windows["mean_wait"], [0, np.nan, np.nan, 0])
+    assert windows["requests"].tolist() == [2, 0, 0, 1]
+    assert windows["mean_level"].tolist() == [2, 2, 0, 0.5]
+
+
+@pytest.mark.parametrize("kind", ["sharing", "prefetch"])
+def test_a_wait_after_the_grant_has_a_mean_but_no_percentile(kind):
+    recording = run(served(kind, 1, [(0, 0.25), (0, 0.25)]), 1)
+    expected = (0.25 if kind == "sharing" else 0.125, None)
+    totals = rows_of_totals(recording)[-1]
+    assert figures(recording, "mean_wait", "p95_wait") == expected
+    assert (totals["mean_wait"], totals["still_waiting"]) == expected
+    assert figures(recording, "mean_wait", window=1) == expected[:1]
+
+
+@pytest.mark.parametrize("kind", ["backend", "pool", "bulkhead", "server", "shedder", "consumer"])
+def test_aggregates_have_the_mean_and_the_percentile_of_short_waits(kind):
+    sim = served(kind, 1, [(0, 0.001)] * 21, keep="aggregates")
+    sim.run(until=1)
+    totals = rows_of_totals(sim.aggregates)[-1]
+    assert (totals["mean_wait"], totals["p95_wait"]) == pytest.approx((0.01, 0.019), rel=0.02)
+
+
+def test_a_service_keeps_its_slots_through_a_crash():
+    sim = served("backend", 2, [(0, 4)])
+    sim.call_in(5, sim.components["backend", "it"].kill)
+    sim.call_in(8, sim.components["backend", "it"].restart)
+    assert figures(run(sim, 10), "capacity", "utilisation") == (2, 0.2)
+
+
+def test_an_adaptive_limiter_is_busy_while_its_calls_last():
+    sim = fl.Simulation()
+    sim.process(fl.AdaptiveLimiter(sim, "it").call(lambda: sim.sleep(3)))
+    assert figures(run(sim, 10), "mean_level", "mean_hold") == (0.3, 3)
+
+
+def test_a_backend_keeps_its_name_beside_a_namesake():
+    sim = fl.Simulation()
+    pool, db = fl.ConnectionManager(sim, "db", size=1), fl.Backend(sim, "db", service_time=1)
+    sim.process(pool.call(db.request))
+    usage = analytics.resource_usage(run(sim, 2))
+    assert dict(usage["kind", "resource"].rows()) == {"pool": "db.pool", "backend": "db"}
+    assert "2 resources, 0 s to 2 s" in about_of(usage).caption
+    assert "hardly waited" in about_of(usage).caption
+    assert "mean_wait" in about_of(usage).seconds
+    assert "utilisation" in about_of(usage).main_columns
+
+
+def test_the_options_hold_for_each_of_several_runs():
+    runs = {"only": run(served("backend", 1, THREE), 20)}
+    assert figures(runs, "utilisation", start=10, end=14) == (0.5,)
+    with pytest.raises(ValueError, match="only for SimPy"):
+        figures(runs, by="owner")
+    with pytest.raises(ValueError, match="5,000,001 rows"):
+        reading.Usage.of(runs["only"]).edges(20 / 5_000_001)

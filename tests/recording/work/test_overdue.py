@@ -7,7 +7,14 @@ from foundation_lab import Consumer, Queue, Simulation, Workload, analytics, lab
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import main_work, work_named
-from foundation_lab.recording.work.overdue import Counted, Ended, estimate, judge
+from foundation_lab.recording.work.overdue import (
+    Counted,
+    Ended,
+    OpenWork,
+    estimate,
+    judge,
+    together,
+)
 from foundation_lab.reporting import summarise, summarise_aggregates
 from foundation_lab.telemetry.events import request
 
@@ -217,3 +224,134 @@ def test_requests_without_ids_of_their_own_are_matched_by_their_times():
         if second != 7:
             sim.telemetry.emit(request.Finished("web", "ok", None, 0.1))
     assert main_work(sim.recording).overdue["start"].to_list() == [7]
+
+
+def from_totals(open_starts, ended, horizon, groups=1):
+    """Return the estimate for the arguments of `judge`."""
+    starts = np.append(ended.times - ended.durations, open_starts)
+    counted = Counted(
+        len(starts),
+        len(ended.times),
+        starts.min(),
+        starts.max(),
+        ended.times.max(),
+        lambda q: np.quantile(ended.durations, q),
+        (horizon[1] - open_starts).sum(),
+    )
+    return estimate(counted, horizon, groups)
+
+
+EITHER = pytest.mark.parametrize("decide", [judge, from_totals])
+
+
+def long_after(durations, ages, decide=judge, **options):
+    """Judge open work by pieces that lie so far apart that only their durations matter."""
+    ended = Ended(1e9 * np.arange(1, len(durations) + 1), np.array(durations, float))
+    now = ended.times[-1] + 1e9
+    return decide(now - np.array(ages), ended, (0, now), **options)
+
+
+@EITHER
+@pytest.mark.parametrize(
+    ("durations", "options", "limit"),
+    [
+        # If a share s lies beyond x, with the Pareto index a, the limit is x (1000 s)^(1/a).
+        pytest.param([1], {}, (1000 / 2) ** (1 / 2), id="one piece"),
+        pytest.param([1, 1], {}, (1000 * 2 / 3) ** (1 / 4), id="two pieces"),
+        pytest.param([1] * 4, {"groups": 10}, (10_000 * 4 / 5) ** (1 / 6), id="ten groups"),
+        pytest.param([1, 100], {}, 1000 * 2 / 3, id="the index is at least 1"),
+        pytest.param(
+            np.exp(np.arange(-40, 20) / 20), {}, (1000 * 20 / 61) ** (1 / 2), id="index 2"
+        ),
+        pytest.param(2 ** np.arange(9), {}, 16 * 1000 * 5 / 10, id="nine uneven pieces"),
+        pytest.param(2 ** np.arange(10), {}, 10 * 512, id="ten rule out ten times the longest"),
+    ],
+)
+def test_doubt_ends_at_an_age_that_one_healthy_run_in_a_thousand_has(
+    decide, durations, options, limit
+):
+    younger, older = (
+        long_after(durations, [share * limit], decide, **options) for share in (0.98, 1.02)
+    )
+    assert (younger.doubtful, younger.overdue) == (1, 0)
+    assert (older.doubtful, older.overdue) == (0, 1)
+
+
+@pytest.mark.parametrize(
+    ("decide", "durations", "limit"),
+    [
+        (judge, [100, 50] + [1] * 20, 8),
+        (judge, [100, 50] + [1] * 19, 200),
+        (judge, [1] * 10 + [50, 100] + [1] * 10, 8),
+        (judge, [1] * 3 + [2] * 7 + [100] + [2] * 12, 16),
+        (judge, [1] * 20 + [50, 1, 100, 1], 200),
+        (judge, [1] * 30 + [100], 200),
+        (from_totals, [100, 2] + [1] * 18, 16),
+        (from_totals, [3, 2] + [1] * 18, 6),
+        (from_totals, [100] + [1] * 18, 200),
+    ],
+)
+def test_a_past_episode_counts_as_four_times_the_rest_if_enough_is_left(decide, durations, limit):
+    found = [long_after(durations, [share * limit], decide) for share in (0.98, 1.02)]
+    assert [each.doubtful + each.overdue for each in found] == [0, 1]
+
+
+@pytest.mark.parametrize(("slow", "unusual"), [(5, 8), (6, 0)])
+def test_slow_work_excuses_any_number_once_it_is_more_than_a_tenth(slow, unusual):
+    found = long_after([1] * (50 - slow) + [10] * slow, [5] * 8)
+    assert found.doubtful + found.overdue == unusual
+
+
+@EITHER
+@pytest.mark.parametrize(
+    ("count", "length", "usual", "limit"),
+    [
+        pytest.param(50, 1500, 0.1, 400, id="20 intervals"),
+        pytest.param(500, 3000, 0.1, 300, id="a tenth of the run"),
+        pytest.param(500, 1500, 2.5, 250, id="100 durations"),
+    ],
+)
+def test_slow_work_excuses_a_silence_only_up_to_a_limit(decide, count, length, usual, limit):
+    ended = Ended(np.linspace(300, 1000, count), np.where(np.arange(count) % 10, usual, 300))
+    ends = 1000 + 0.95 * limit, 1000 + 1.05 * limit
+    found = [decide(np.array([1000.0]), ended, (now - length, now)) for now in ends]
+    assert [each.standstill for each in found] == [None, 1000]
+
+
+@pytest.mark.parametrize(("now", "standstill"), [(129, None), (131, 110)])
+def test_a_silence_counts_from_twice_the_wait_for_the_first_end(now, standstill):
+    ended = Ended(np.linspace(10, 110, 201), np.linspace(10, 60, 201))
+    assert judge(np.array([51.0]), ended, (0, now)).standstill == standstill
+
+
+@pytest.mark.parametrize(("now", "standstill"), [(119, None), (121, 100)])
+def test_overdue_work_is_a_standstill_after_twice_the_usual_gap(now, standstill):
+    ended = Ended(np.arange(10.0, 101, 10), np.ones(10))
+    assert judge(np.array([99.5]), ended, (0, now))[:2] == (1, standstill)
+
+
+@pytest.mark.parametrize(("start", "expected"), [(89.0, (1, 89)), (91.0, (0, None))])
+def test_after_work_that_took_no_time_a_tenth_of_the_run_is_too_long(start, expected):
+    arguments = np.array([start]), Ended(np.zeros(3), np.zeros(3)), (0, 100)
+    assert judge(*arguments)[:2] == expected
+    assert from_totals(*arguments).overdue == expected[0]
+
+
+@pytest.mark.parametrize(("count", "overdue"), [(99, 0), (100, 1)])
+def test_a_hundred_pieces_that_kept_their_turn_show_that_one_was_left_behind(count, overdue):
+    starts = np.arange(float(count))
+    ends = np.maximum(
+        starts + 0.5, np.select([starts < 20, (starts > 30) & (starts < 50)], [20, 50])
+    )
+    assert judge(np.array([90.5]), Ended(ends, ends - starts), (0, 100)).overdue == overdue
+
+
+@pytest.mark.parametrize(("now", "overdue"), [(108, 0), (110, 5)])
+def test_without_ages_the_open_work_is_taken_to_be_the_latest(now, overdue):
+    found = estimate(Counted(100, 95, 0, 100, 101, None, None), (0, now))
+    assert found == (overdue, None, sum(now - start for start in range(96, 101)), 0)
+
+
+def test_totals_without_open_work_have_no_verdict_and_groups_add_up():
+    assert estimate(Counted(5, 5, 0, 4, 5, None, None), (0, 100)) == (0, None, 0, 0)
+    assert together([OpenWork(1, 30, 5, 2), OpenWork(), OpenWork(2, 20, 6, 3)]) == (3, 20, 11, 5)

@@ -1,0 +1,38 @@
+"""The work during a fault, beside the work before it."""
+
+import pytest
+
+from foundation_lab.analytics.replays.periods import episodes_within, observed_spans
+from tests.analytics.replays.by_hand import UNTIL, as_ledger, fault, pieces_of
+
+QUICK = [0.5] * 100
+
+
+@pytest.mark.parametrize(
+    ("pieces", "harmed"),
+    [
+        (pieces_of(QUICK), ()),
+        (pieces_of(QUICK, failed=[55]), ("errors",)),
+        (pieces_of(QUICK, failed=[5, 55]), ()),
+        (pieces_of(QUICK, failed=[5, *range(50, 60)]), ("errors",)),
+        (pieces_of(QUICK, failed=range(49)), ()),
+        (pieces_of([0.5] * 50 + [0.7] * 50), ()),
+        (pieces_of([0.5] * 50 + [0.8] * 50), ("wait",)),
+        (pieces_of([0.5] * 55 + [245], hung=[55]), ("unfinished", "wait")),
+        (pieces_of([0.5] * 49 + [251], hung=[49]), ()),
+    ],
+)
+def test_trouble_during_a_fault_counts_if_it_is_new_or_clearly_worse(pieces, harmed):
+    (episode,) = episodes_within(as_ledger(pieces), [fault(50, 60)])
+    assert episode.effects[0].harmed == harmed
+
+
+def test_each_episode_has_the_work_of_its_faults_and_lasts_until_the_next():
+    faults = [fault(0, 5, "a"), fault(20, 25, "a"), fault(40, 43)]
+    found = episodes_within(as_ledger(pieces_of(QUICK)), faults)
+    assert [each.period.until for each in found] == [40, UNTIL]
+    assert [len(each.effects[0].affected) for each in found] == [10, 3]
+
+
+def test_faults_without_a_length_are_observed_from_the_first_one_on():
+    assert observed_spans([fault(5, 5), fault(7, 7)], 20) == [(5, 20)]

@@ -1,0 +1,109 @@
+"""The limits of harm and of a recovery, on regular work of one piece per second."""
+
+import numpy as np
+import pytest
+
+from foundation_lab.analytics.replays.recovery import Period, harmed_measures, recovery_of
+from tests.analytics.replays.by_hand import pair_of, pieces_of
+
+LASTING, UNKNOWN = (None, True), (None, False)
+
+
+def steady(count, **places):
+    return pieces_of([0.5] * count, **places)
+
+
+def period(end, until, *, is_open=False):
+    return Period(0, 0, end, until, is_open)
+
+
+def harms(before, after):
+    until = len(before)
+    return harmed_measures(pair_of(before, after, until), period(until, until))
+
+
+@pytest.mark.parametrize(("wait", "expected"), [(0.59, ()), (0.61, ("wait",))])
+def test_a_delay_of_more_than_a_fifth_is_harm(wait, expected):
+    assert harms(steady(30), pieces_of([wait] * 30)) == expected
+
+
+@pytest.mark.parametrize(("deviations", "expected"), [(4.9, ()), (5.1, ("wait",))])
+def test_a_delay_must_exceed_five_standard_errors(deviations, expected):
+    waits = np.array([1, 2, 3])
+    assert harms(pieces_of(waits), pieces_of(waits + deviations * (2 / 3) ** 0.5)) == expected
+
+
+@pytest.mark.parametrize(
+    ("count", "failed", "is_harm"),
+    [
+        (19, [18], True),
+        (21, [20], False),
+        (90, [14], True),
+        (90, [15], False),
+        (90, [29, 30], True),
+        (200, range(194, 200), True),
+        (200, range(196, 200), False),
+    ],
+)
+def test_new_failures_are_harm_if_they_are_clear_or_a_twentieth_of_the_first_work(
+    count, failed, is_harm
+):
+    assert ("errors" in harms(steady(count), steady(count, failed=failed))) == is_harm
+
+
+def test_work_that_mostly_fails_is_harmed_if_it_loses_half_of_its_successes():
+    assert harms(steady(14, failed=range(2, 14)), steady(14, failed=range(1, 14))) == ("errors",)
+
+
+@pytest.mark.parametrize(
+    ("usual", "left", "age", "is_harm"),
+    [(0, 1, 0.6, True), (0, 1, 0.4, False), (1, 11, 9, False), (1, 12, 9, True)],
+)
+def test_overdue_work_is_harm_if_it_is_old_and_clearly_more_than_usual(usual, left, age, is_harm):
+    runs = (pieces_of([age] * n + [0.5] * (20 - n), hung=range(n)) for n in (usual, left))
+    assert ("unfinished" in harms(*runs)) == is_harm
+
+
+@pytest.mark.parametrize(
+    ("end", "calm_from", "until", "expected"),
+    [
+        (30, 30, 33, (30, False)),
+        (30, 30, 32, UNKNOWN),
+        (5, 30, 41, (30, False)),
+        (5, 30, 39, UNKNOWN),
+        (5, 30, 33, UNKNOWN),
+        (5, 30, 32, LASTING),
+    ],
+)
+def test_a_recovery_needs_three_successes_and_a_third_of_the_troubles_time(
+    end, calm_from, until, expected
+):
+    pair = pair_of(steady(until), steady(until, failed=range(calm_from)), until)
+    assert recovery_of(pair, period(end, until), ("errors",)) == expected
+
+
+@pytest.mark.parametrize(("calm", "expected"), [(15, LASTING), (16, UNKNOWN)])
+def test_sixteen_quick_pieces_cast_doubt_on_a_lasting_delay(calm, expected):
+    pair = pair_of(steady(90 + calm), pieces_of([0.9] * 90 + [0.5] * calm), 90 + calm)
+    assert recovery_of(pair, period(5, 90 + calm), ("wait",)) == expected
+
+
+@pytest.mark.parametrize(("age", "expected"), [(0.59, (10, False)), (0.61, LASTING)])
+def test_older_work_that_still_waits_prevents_a_recovery(age, expected):
+    after = pieces_of([age] + [0.5] * 29, failed=range(1, 10), waiting=[0])
+    assert recovery_of(pair_of(steady(30), after, 30), period(10, 30), ("errors",)) == expected
+
+
+@pytest.mark.parametrize(
+    ("end", "until", "time"), [(0.5, 1.6, 1.25), (1.4, 1.6, 1.4), (0.5, 1.4, None)]
+)
+def test_delayed_work_has_recovered_once_it_is_done_and_three_pauses_have_passed(end, until, time):
+    before, after = (pieces_of([wait] * 3, starts=[0.25, 0.5, 0.75]) for wait in (0.1, 0.5))
+    found = recovery_of(pair_of(before, after, until), period(end, until), ("wait",))
+    assert found.time == time
+
+
+def test_work_that_exists_only_with_the_fault_can_fail_and_recover():
+    pair = pair_of(steady(0), steady(30, failed=range(10)), 30)
+    assert harmed_measures(pair, period(10, 30)) == ("errors",)
+    assert recovery_of(pair, period(10, 30), ("errors",)).time == 10

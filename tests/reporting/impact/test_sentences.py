@@ -1,0 +1,159 @@
+"""The figures and the claims in the sentences on an episode."""
+
+from dataclasses import replace
+
+import pytest
+
+from foundation_lab.analytics.replays.episodes import Episode, period_of
+from foundation_lab.analytics.replays.reactions import FALLBACKS, OPENINGS, Reaction
+from foundation_lab.clock import Clock
+from foundation_lab.recording.work.kinds import SESSIONS
+from foundation_lab.reporting.impact import sentences
+from foundation_lab.summary.faults import Finding
+from tests.analytics.replays.by_hand import UNTIL, effect_of, fault, pieces_of
+
+
+def work(wait=1, count=20, **places):
+    return pieces_of([wait] * count, **places)
+
+
+OUTAGE = fault(5, 10)
+UNCHANGED = effect_of(work(), work())
+FAILED = effect_of(work(), work(failed=[0, 1]), "errors", recovered=10)
+
+
+def finding(*effects, faults=(OUTAGE,), reactions=(), has_struck=True):
+    return Finding(Episode(faults, period_of(faults, UNTIL), effects), list(reactions), has_struck)
+
+
+@pytest.mark.parametrize(
+    ("usual", "affected", "harmed", "ending"),
+    [
+        (work(failed=[0]), work(failed=[0, 1]), "errors", "2 of 20 requests failed instead of 1"),
+        (work(hung=[0]), work(9, hung=[0, 1]), "unfinished wait", "never ended instead of 1"),
+        (work(), work(failed=[0, 1], hung=[2]), "errors unfinished", "failed, and 1 never ended"),
+        (work(), work(failed=[0], hung=[1, 2]), "errors unfinished", "never ended, and 1 failed"),
+        (
+            work(),
+            work(2, 9, failed=[0]),
+            "errors wait rate",
+            "others took 2 s on average instead of 1 s",
+        ),
+        (work(), work(3.1), "wait", "up to 3.1 s instead of 1 s"),
+        (work(), pieces_of([1, 3]), "wait", "2 s on average instead of 1 s"),
+        (work(), pieces_of([1, 5]), "wait", "up to 5 s instead of 1 s"),
+        (work(count=0), work(2), "wait", "up to 2 s"),
+        (work(), work(2, waiting=range(10)), "wait", "10 were still waiting at the end"),
+        (work(), work(count=15), "rate", "5 fewer requests began"),
+        (work(), work(count=15, failed=[0]), "errors rate", "5 fewer began"),
+        (work(), work(), "wait rate", "were held up"),
+    ],
+)
+def test_harm_is_stated_with_its_two_main_figures(usual, affected, harmed, ending):
+    effect = effect_of(usual, affected, *harmed.split(), is_lasting=True)
+    assert sentences.harm(finding(effect).episode).endswith(ending)
+
+
+@pytest.mark.parametrize(
+    ("usual", "affected", "words"),
+    [
+        (work(), work(hung=[0, 1], failed=[2]), "2 requests got stuck"),
+        (work(), work(failed=[0, 1]), "2 requests failed"),
+        (work(failed=[0]), work(failed=[0, 1]), "10 % of the requests failed instead of 5 %"),
+        (work(), work(count=0), "no request was under way"),
+        (work(), work(2), "instead of 1 s before"),
+        (work(), work(), "as long as before"),
+    ],
+)
+def test_without_a_twin_the_main_work_is_held_against_earlier_work(usual, affected, words):
+    effect = effect_of(usual, affected)
+    assert sentences.observation(finding(effect, effect), Clock()).count(words) == 1
+
+
+@pytest.mark.parametrize(
+    ("found", "start"),
+    [
+        (finding(FAILED), "During"),
+        (finding(FAILED, faults=[fault(5, 5)]), "After"),
+        (finding(), "The run has no work"),
+    ],
+)
+def test_an_observation_claims_only_a_time(found, start):
+    assert sentences.observation(found, Clock()).startswith(start)
+
+
+@pytest.mark.parametrize(
+    ("found", "words", "in_short"),
+    [
+        (finding(UNCHANGED), "no effect on requests", "no effect"),
+        (finding(UNCHANGED, has_struck=False), "struck nothing", "nothing was struck"),
+        (finding(effect_of(work(), work(1.1))), "instead of 1 s.", "no clear harm"),
+        (
+            finding(effect_of(work(), work(failed=[0]))),
+            "failed, which may be chance",
+            "no clear harm",
+        ),
+        (
+            finding(UNCHANGED, reactions=[Reaction(FALLBACKS, ("spare",), 3, 0)]),
+            "'spare' hid",
+            "fallback",
+        ),
+    ],
+)
+def test_a_harmless_fault_comes_with_its_reason(found, words, in_short):
+    assert words in sentences.statement(found, Clock())
+    assert in_short in sentences.lack_of_harm(found)
+
+
+@pytest.mark.parametrize("kind", ["slow_down", "outage"])
+def test_only_a_slowdown_that_struck_no_agent_gets_a_hint(kind):
+    effect = UNCHANGED._replace(pair=replace(UNCHANGED.pair, kind=SESSIONS))
+    found = finding(effect, faults=[fault(5, kind=kind)], has_struck=False)
+    assert ("think()" in sentences.statement(found, Clock())) == (kind == "slow_down")
+
+
+@pytest.mark.parametrize(
+    ("effect", "words"),
+    [
+        (FAILED, "2 of 20"),
+        (UNCHANGED, "added nothing"),
+        (effect_of(work(), work(1.1)), "no clear harm"),
+    ],
+)
+def test_a_fault_added_nothing_only_if_all_work_is_equal(effect, words):
+    assert words in sentences.addition(finding(effect), Clock())
+
+
+@pytest.mark.parametrize(
+    ("found", "words"),
+    [
+        (finding(FAILED), "recovered at 10 s"),
+        (finding(FAILED, FAILED), "recovered by 10 s"),
+        (finding(FAILED, faults=[fault(4, 6), OUTAGE]), "recovered by 10 s"),
+        (finding(FAILED, faults=[fault(4, 6), fault(5, 7)]), "recovered at 10 s"),
+        (finding(effect_of(work(), work(2), "wait", is_lasting=True)), "did not recover"),
+        (finding(effect_of(work(), work(2), "wait")), "little work follows"),
+    ],
+)
+def test_a_recovery_is_stated_as_exactly_as_it_is_known(found, words):
+    assert words in sentences.statement(found, Clock())
+
+
+def test_a_recurring_fault_is_the_reason_why_no_recovery_is_known():
+    episode = finding(effect_of(work(), work(2), "wait")).episode
+    recurring = episode._replace(period=episode.period._replace(is_recurring=True))
+    assert "kept recurring" in sentences.ending(recurring, Clock())
+
+
+@pytest.mark.parametrize(
+    ("reaction", "words"),
+    [
+        (Reaction(OPENINGS, ("guard",), 1, 0), "'guard' opened"),
+        (Reaction(FALLBACKS, ("spare",), 3, 0), "for 3 calls"),
+        (Reaction("retries", ("again",), 30, 0), "30 retries by 'again'"),
+        (Reaction("retries", ("a", "b"), 30, 2), "30 retries added to the load (usually 2)"),
+    ],
+)
+def test_reactions_are_named_only_beside_harm(reaction, words):
+    assert words in sentences.reactions(finding(FAILED, reactions=[reaction]))
+    assert not sentences.reactions(finding(UNCHANGED, reactions=[reaction]))
