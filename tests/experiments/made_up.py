@@ -7,6 +7,8 @@ from scipy import stats
 
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results, Runs
+from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.requests import Client
 
 
 def shifted(p_value, seed):
@@ -31,3 +33,11 @@ def results_of(*settings, chosen=()):
 
 def simulated(**figures):
     return Outcome(digest="d", figures={"success": 1.0, "in_flight": 0} | figures)
+
+
+def client(name="web", *, ok=1000, error=0, in_flight=0, mean=0.1, **others):
+    """Return the work of 100 seconds."""
+    finished = ok + error
+    counts = (finished + in_flight, finished, in_flight, ok, error, 0, 0, 0)
+    latency = Latency(ok, mean, p99=mean)
+    return Client(name, *counts, ok / finished, finished / 100, latency, **others)

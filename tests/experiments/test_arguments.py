@@ -2,13 +2,19 @@
 
 import math
 from dataclasses import dataclass
+from datetime import timedelta
 from functools import partial
+from http import HTTPStatus
 from itertools import count
+from pathlib import Path
 from types import SimpleNamespace
+from typing import NamedTuple
 
+import numpy as np
 import pytest
 
 from foundation_lab import Simulation, exponential, lab
+from foundation_lab.experiments.arguments import literal, noted, redacted, secrets_in
 from foundation_lab.experiments.settings import Masks, labels
 from tests.experiments.models import sweep_here
 from tests.handed_over import KEY
@@ -97,3 +103,65 @@ def test_experiment_runs_with_its_keys_and_shows_none(tmp_path):
     found = lab.find(model, "api_key", keys, at_least={"length": 30}, workers=0)
     assert found.value == keys[1]
     assert KEY not in repr(found) + found._repr_html_() + repr(results.runs)
+
+
+class Size(NamedTuple):
+    width: int
+
+
+@pytest.mark.parametrize(
+    ("value", "text"),
+    [
+        (HTTPStatus.OK, "HTTPStatus.OK"),
+        (np.int64(3), "3"),
+        (timedelta(1), "datetime.timedelta(days=1)"),
+        (Path("data/day.csv"), "Path('data/day.csv')"),
+        (max, "max"),
+        (Size(2), "Size(width=2)"),
+        (Login(KEY), "Login(openai_key='***')"),
+        ({"a": (1,)}, "{'a': (1,)}"),
+        (set(), "set()"),
+        ({8, 1}, "{1, 8}"),
+        (object(), "<object>"),
+        ("a" * 201, "<str>"),
+        ([0] * 21, "<list>"),
+        ([[[[1]]]], "[[[<list>]]]"),
+    ],
+    ids=count(),
+)
+def test_argument_is_shown_as_python_text_or_by_its_type(value, text):
+    assert noted("option", value) == text
+
+
+@pytest.mark.parametrize("value", ["a" * 200, ["a"] * 20, [[[1]]], (1, 2)], ids=count())
+def test_largest_setting_is_shown_and_stored_whole(value):
+    assert noted("option", value) == literal("option", value) == repr(value)
+
+
+@pytest.mark.parametrize("value", [["a"] * 21, [[[[1]]]], [10] * 2501, math.nan], ids=count())
+def test_larger_or_inexact_argument_is_not_stored(value):
+    assert literal("option", value) is None
+
+
+@pytest.mark.parametrize(
+    ("name", "plain", "secret"),
+    [
+        ("cvv", 99, 100),
+        ("email", "off", "ada@shop.test"),
+        ("password", "", "open"),
+        ("db.cache_key", "user", KEY),
+    ],
+)
+def test_value_decides_whether_an_argument_is_secret(name, plain, secret):
+    assert (noted(name, plain), noted(name, secret)) == (repr(plain), "'***'")
+
+
+def test_error_loses_whole_secrets_but_not_words_that_equal_a_short_one():
+    arguments = {"password": "sesame", "api_key": "open-sesame", "secret": "wrong"}
+    assert redacted("wrong: sesame, open-sesame", arguments) == "wrong: ***, ***"
+
+
+def test_search_for_secrets_ends_in_an_argument_that_holds_itself():
+    options = {"password": "sesame", "rates": [0.5] * 1000}
+    options["all"] = options
+    assert secrets_in("options", options) == {"sesame": "***"}

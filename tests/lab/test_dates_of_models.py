@@ -5,11 +5,14 @@ import logging
 import subprocess
 import sys
 import time
+from functools import partial
 from itertools import count
+from types import ModuleType
 
 import pytest
 
 from foundation_lab import Simulation, Workload, lab, poisson, telemetry
+from foundation_lab.experiments.models.dates import at_a_fixed_time_of_day
 from foundation_lab.experiments.models.source import repeatable
 from foundation_lab.simulation.asyncio_loop.clocks import start_times
 
@@ -87,3 +90,26 @@ def test_model_of_plain_generators_loads_no_clock():
         "lab.run(model, until=2); sys.exit('time_machine' in sys.modules)"
     )
     assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 0
+
+
+class Factory:
+    build = staticmethod(windows)
+
+    def describe(self):
+        pass
+
+
+gates = ModuleType("gates")
+gates.build = windows
+
+
+@pytest.mark.parametrize(
+    "model",
+    [partial(windows), Factory, Factory().describe, lambda: gates.build(1)],
+    ids=["partial", "class", "method", "module"],
+)
+def test_model_that_reaches_coroutines_is_built_at_the_next_midnight(model, monkeypatch):
+    monkeypatch.setattr(start_times, "real", lambda name: 1)
+    with at_a_fixed_time_of_day(model):
+        readings = time.time(), time.monotonic()
+    assert readings == (86_400, 3600)

@@ -1,4 +1,5 @@
 import math
+import random
 import statistics
 
 import pytest
@@ -13,7 +14,7 @@ from foundation_lab.distributions.distribution import (
     uniform,
 )
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.streams import Streams, stream_seed
+from foundation_lab.simulation.streams import SmallStream, Streams, stream_seed
 
 SEED = 36
 PINNED_SEED = 223027814087360612956114493293647447388
@@ -99,3 +100,12 @@ def test_invalid_parameters_are_refused() -> None:
     for stages in (0, 2.5, True):
         with pytest.raises(ValueError, match=r"stages=.*; give a whole number from 1"):
             erlang(1.0, stages)  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize("skipped", [0, 1, 5, 70])
+def test_small_stream_gives_the_numbers_of_a_generator(skipped: int) -> None:
+    small, whole = SmallStream(SEED), random.Random(SEED)
+    expected = [whole.random() for _ in range(80 * (skipped + 1))]
+    assert [small.random(skipped) for _ in range(80)] == expected[skipped :: skipped + 1]
+    assert small.drawn == len(expected)
+    assert small.random() == whole.random()

@@ -4,6 +4,10 @@ import pytest
 
 from foundation_lab import Backend, ClosedLoop, Consumer, Queue, Simulation, Workload, lab, poisson
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network, PeerSession
+from foundation_lab.experiments.cautions.broken import bad_news, on_open_work, on_unjudged_work
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.recording.schema import Defect
+from tests.experiments import made_up
 from tests.experiments.messaging import messages
 
 FOREVER = 1e6
@@ -219,3 +223,24 @@ def test_low_latency_before_a_standstill_is_not_better():
     view = results.view()
     assert view.opening.sentence.startswith("The requests of web stood still from 10")
     assert "better" not in view.opening.sentence
+
+
+@pytest.mark.parametrize(("errors", "shares"), [(4, []), (6, ["6 %"])])
+def test_client_without_a_limit_is_mentioned_if_a_twentieth_fails(errors, shares):
+    web = made_up.client(ok=100 - errors, error=errors)
+    sentences = on_unjudged_work([Outcome(clients=(web, made_up.client("app")))], [])
+    assert all(f" {share} failed" in each for share, each in zip(shares, sentences, strict=True))
+    assert list(on_unjudged_work([Outcome(clients=(web,))], [])) == []
+
+
+@pytest.mark.parametrize(("overdue", "words"), [(0, "were cut off"), (1, "never ended")])
+def test_open_work_is_only_cut_off_unless_some_is_overdue(overdue, words):
+    web = made_up.client(ok=300, in_flight=100, overdue=overdue)
+    (sentence,) = on_open_work({"baseline": [Outcome(clients=(web,))]})
+    assert f"25 % {words}" in sentence
+
+
+def test_first_defect_is_bad_news_of_its_setting():
+    broken = Outcome(defects=(Defect("bug", "First."), Defect("bug", "Second.")))
+    (sentence,) = bad_news({"old": [Outcome()], "new": [Outcome(), broken]})
+    assert sentence.endswith("1 of 2 runs (new). First.")

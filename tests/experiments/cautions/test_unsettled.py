@@ -6,7 +6,11 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
+from foundation_lab.experiments.cautions import unsettled
 from foundation_lab.experiments.experiment import SameRuns
+from foundation_lab.experiments.load import Load
+from foundation_lab.experiments.outcome import Outcome
+from tests.experiments.made_up import client
 
 KEEP = pytest.mark.parametrize("keep", ["events", "aggregates"])
 
@@ -128,3 +132,38 @@ def test_nothing_is_significant_if_all_seeds_gave_the_same_run():
     assert not results.summary()["significant"].any()
     assert "significant" not in results._repr_html_()
     assert "load=0.5 is worse" in results.view().opening.sentence
+
+
+@pytest.mark.parametrize(
+    ("mean", "backlog", "usual"),
+    [
+        pytest.param(0.1, (12, 2), (11, 2), id="ten more than the 1.2 that are open on average"),
+        pytest.param(10, (177, 10), (176, 10), id="half as many again as 117.7"),
+        pytest.param(0.1, (50, 1.1), (50, 0.9), id="older than a hundredth of the run"),
+        pytest.param(10, (500, 5.1), (500, 4.9), id="older than half a latency"),
+    ],
+)
+def test_open_work_is_a_backlog_only_if_it_is_large_and_old(mean, backlog, usual):
+    works = [client(mean=mean, in_flight=size, mean_age=age) for size, age in (backlog, usual)]
+    assert list(map(unsettled.has_backlog, works)) == [True, False]
+
+
+def test_work_that_hangs_is_no_backlog():
+    assert not unsettled.has_backlog(client(in_flight=500, mean_age=10, overdue=1))
+
+
+@pytest.mark.parametrize(("second", "count"), [(0.79, 0), (0.81, 1)])
+def test_resource_is_saturated_from_a_mean_utilisation_of_nine_tenths(second, count):
+    runs = [Outcome(load=Load({"web": 0.1, "db": each}, {})) for each in (1, second)]
+    assert len(list(unsettled.cautions({"": runs}))) == count
+
+
+@pytest.mark.parametrize(("seeds", "count"), [(2, 1), (3, 0)])
+def test_short_runs_are_mentioned_if_they_are_half_of_all(seeds, count):
+    runs = [Outcome(load=Load({}, {}), is_too_short=seed == 0) for seed in range(seeds)]
+    assert len(list(unsettled.cautions({"": runs}))) == count
+
+
+def test_warm_up_of_a_function_that_returns_numbers_is_refused():
+    with pytest.raises(ValueError, match="return the simulation"):
+        lab.sweep(lambda seed: seed, seeds=1, warm_up=0.5, workers=0)

@@ -149,3 +149,16 @@ def test_loop_that_the_constructor_starts_is_refused():
 def test_kind_follows_the_name_of_the_class_but_is_never_a_built_in_one():
     kinds = [type(name, (CustomService,), {}).kind for name in ("TapeRobot", "Server", "Cache")]
     assert kinds == ["tape_robot", "custom_server", "custom_cache"]
+
+
+def test_job_has_a_size_of_one_by_default_and_no_work_is_left_of_it():
+    class Mill(CustomService):
+        def main(self):
+            while True:
+                for job in (yield from self.wait_for_jobs()):
+                    job.finish((yield from self.work(job.size)))
+
+    sim = Simulation()
+    mill = Mill(sim, "mill")
+    assert (sim.run(sim.process(mill.request())), sim.now) == (0, 1)
+    assert (sim.run(sim.process(mill.request(0))), sim.now) == (0, 1)

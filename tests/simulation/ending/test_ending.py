@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import inspect
+import warnings
 from functools import partial
 
 import pytest
@@ -24,6 +25,7 @@ from foundation_lab.alerting import AlertRule, InMemoryNotifier, watch
 from foundation_lab.errors import ModelDefect, SimulationFailed
 from foundation_lab.experiments.models.source import repeatable, source_of
 from foundation_lab.experiments.outcome import run_once
+from foundation_lab.simulation.ending.call_watch import place_text
 from foundation_lab.testing import VacuousWait, always, eventually, leads_to, monitor, never
 from tests.testing.inner import run_pytest
 
@@ -479,3 +481,66 @@ def test_alert_that_is_due_at_the_end_changes_no_digest() -> None:
     plain = paged(Pager())()
     plain.run(until=30)
     assert lab.run(paged(Pager()), until=30).digest == plain.recording.digest
+
+
+# -- Limits and wording ----------------------------------------------------------------------------
+
+
+def defects_of(sim, until=1):
+    with warnings.catch_warnings(action="ignore", category=ModelDefect):
+        return [each.text for each in lab.run(sim, until=until).facts.defects]
+
+
+def test_first_ten_violations_are_kept_as_lines_of_valid_text() -> None:
+    sim = Simulation()
+    Backend(sim, "db", service_time=1).violations = lambda: [
+        f"\ud83d\n{each}" for each in range(11)
+    ]
+    assert [text.partition(": ")[2] for text in defects_of(sim)] == [
+        f"? {each}." for each in range(10)
+    ]
+
+
+def test_invariants_of_a_failed_run_are_not_checked() -> None:
+    sim = shop(broken_invariant)
+    sim.call_in(1, lambda: 1 / 0)
+    with pytest.raises(SimulationFailed) as caught:
+        lab.run(sim, until=END)
+    assert caught.value.recording.facts.defects == ()
+
+
+@pytest.mark.parametrize(
+    ("earlier_wait", "age", "is_violated"),
+    [(0, 9, False), (0, 11, True), (3, 29, False), (3, 31, True)],
+)
+def test_open_case_may_last_a_tenth_of_the_run_or_ten_earlier_waits(
+    earlier_wait, age, is_violated
+) -> None:
+    sim = Simulation()
+    monitor(sim, leads_to("shop.placed", "shop.paid")).attach()
+    for time, step in [(0, "placed"), (earlier_wait, "paid"), (100 - age, "placed"), (200, "paid")]:
+        sim.call_at(time, partial(sim.telemetry.emit, f"shop.{step}"))
+    assert bool(defects_of(sim, until=100)) == is_violated
+
+
+@pytest.mark.parametrize(
+    ("file", "place"),
+    [("code/shop.py", "shop.py:7"), ("kernel/4711.py", "line 7"), ("<cell>", "line 7")],
+)
+def test_place_in_a_notebook_has_no_file(file, place) -> None:
+    assert place_text(pause.__code__.replace(co_filename=file), 7) == f"pause ({place})"
+
+
+def test_coroutine_that_a_process_drops_gets_the_remedy_for_processes() -> None:
+    async def fetch():
+        pass
+
+    def page():
+        fetch()
+        yield 0.1
+
+    sim = Simulation()
+    sim.process(page())
+    with pytest.warns(RuntimeWarning, match="never awaited"):
+        (text,) = defects_of(sim)
+    assert "sim.call(" in text

@@ -1,5 +1,7 @@
 from __future__ import annotations
 
+from contextlib import suppress
+from itertools import count
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -10,9 +12,13 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.testing import (
     Clock,
+    assert_any,
     assert_condition,
+    assert_count,
     assert_event,
+    assert_sequence,
     eventually,
+    refute_event,
     step,
     wait_for,
     wait_for_agent_registration,
@@ -368,3 +374,46 @@ def test_a_wait_works_with_custom_events(sim: Simulation) -> None:
     sim.telemetry.attach("ears", Ping, heard.append)
     sim.process(says(sim, (1.0, "a"), (1.0, "b")))
     assert len(wait_for(sim, lambda: heard)) == 1
+
+
+@pytest.mark.parametrize(
+    ("wait", "arguments"),
+    [
+        (wait_for, [bool]),
+        (wait_for_agent_registration, ["ada"]),
+        (wait_for_coordination_completion, ["vote-1"]),
+        (wait_for_connection_pool_ready, ["pool"]),
+        (wait_for_health_improvement, ["pool"]),
+        (wait_for_metric_threshold, [float, 1]),
+        (wait_for_process_restart, ["pool"]),
+        (wait_for_resource_cleanup, ["memory"]),
+        (wait_for_service_health, ["pool", "healthy"]),
+        (wait_for_service_ready, ["pool"]),
+    ],
+)
+def test_a_wait_gives_up_after_five_seconds(sim: Simulation, wait: Any, arguments: Any) -> None:
+    ConnectionManager(sim, "pool", size=1).kill()
+    sim.process(says(sim, (60.0, "late")))
+    with pytest.raises(AssertionError):
+        wait(sim, *arguments)
+    assert sim.now == 5
+
+
+@pytest.mark.parametrize(
+    "expectation",
+    [
+        lambda sim: assert_condition(sim, bool),
+        lambda sim: assert_event(sim, Ping),
+        lambda sim: assert_any(sim, [Ping]),
+        lambda sim: assert_sequence(sim, [Ping]),
+        lambda sim: assert_count(sim, Ping, exactly=1),
+        lambda sim: refute_event(sim, Ping, text="late"),
+    ],
+    ids=count(),
+)
+@pytest.mark.filterwarnings("ignore::foundation_lab.testing.VacuousWait")
+def test_an_expectation_is_decided_after_five_seconds(sim: Simulation, expectation: Any) -> None:
+    sim.process(says(sim, (60.0, "late")))
+    with suppress(AssertionError), expectation(sim):
+        pass
+    assert sim.now == 5

@@ -232,3 +232,88 @@ def test_virtual_time_without_greenlet_names_the_extra(program):
         pytest.warns(RuntimeWarning, match="extra 'threads'"),
     ):
         program()
+
+
+@pytest.mark.parametrize(("timeout", "waited"), [(0, 0), (1e-9, 1e-7), (0.5 + 1e-9, 0.5), (2, 2)])
+@pytest.mark.parametrize("kind", ["lock", "queue", "thread"])
+def test_timeout_of_a_thread_is_virtual_and_rounded_to_100_nanoseconds(kind, timeout, waited):
+    sim, lock, ends = Simulation(), threading.Lock(), []
+    lock.acquire()
+
+    def work():
+        sleeper = started(time.sleep, HOUR)
+        wait = {"lock": lock.acquire, "queue": queue.SimpleQueue().get, "thread": sleeper.join}
+        with suppress(queue.Empty):
+            assert not wait[kind](timeout=timeout)
+        ends.append(sim.now)
+        sleeper.join()
+
+    run(lambda: started(work).join(), sim)
+    assert ends == pytest.approx([waited], abs=1e-12)
+
+
+def test_short_timeout_of_the_loop_is_virtual_too(monkeypatch):
+    monkeypatch.setattr(real_threads, "QUIET", HOUR)
+
+    def main():
+        thread = started(time.sleep, 1)
+        thread.join(0.5)
+        end = sim.now
+        thread.join()
+        return end
+
+    sim = Simulation()
+    assert run(main, sim) == pytest.approx(0.5, abs=0.2)
+
+
+def test_sleeping_thread_keeps_a_run_alive():
+    async def main():
+        return started(time.sleep, 3)
+
+    sim = Simulation()
+    task = sim.task(main())
+    sim.run()
+    task.result().join()
+    assert sim.now == 3
+
+
+def test_thread_keeps_a_run_method_that_was_assigned_to_it():
+    thread = threading.Thread()
+    thread.run = work = mock.Mock()
+    run(lambda: (thread.start(), thread.join()))
+    assert (thread.run, work.call_count) == (work, 1)
+
+
+@pytest.mark.parametrize(("threads", "warnings"), [(3, 0), (4, 1)])
+def test_too_many_turns_at_one_instant_are_reported(threads, warnings, monkeypatch, recwarn):
+    monkeypatch.setattr(real_threads, "TURNS_AT_ONCE", 3)
+    monkeypatch.setattr(real_threads, "QUIET", HOUR)
+
+    def main():
+        for thread in [started(int) for _ in range(threads)]:
+            thread.join()
+
+    run(main)
+    assert sum("without ever sleeping" in str(each.message) for each in recwarn) == warnings
+
+
+def test_sleeper_that_blocks_the_executor_is_named_and_returned_to_real_time(monkeypatch):
+    monkeypatch.setattr(real_threads, "QUIET", HOUR)
+    stop = threading.Event()
+
+    def work():
+        idle = started(stop.wait)
+        started(time.sleep, 1e-6, name="sleeper").join()
+        stop.set()
+        idle.join()
+
+    with pytest.warns(RuntimeWarning, match="'sleeper' sleeps while"):
+        Simulation().run_async(asyncio.to_thread(work))
+
+
+def test_thread_that_joins_itself_gets_the_usual_error():
+    def main():
+        with ThreadPoolExecutor(1) as pool:
+            return pool.submit(lambda: threading.current_thread().join(1)).exception()
+
+    assert isinstance(run(main), RuntimeError)

@@ -1,0 +1,59 @@
+"""The SimPy resources that the functions of a workload can reach are found and named."""
+
+from functools import partial
+from types import FunctionType
+
+import pytest
+import simpy
+
+from foundation_lab import Simulation, Workload, timestamps
+
+
+class Shop:
+    def __init__(self, till):
+        self.till = till
+
+    def visit(self):
+        pass
+
+
+def visit(**_):
+    pass
+
+
+def with_global(resource):
+    return FunctionType(compile("TILL", __file__, "eval"), {"TILL": resource})
+
+
+def names_found(sim, *calls):
+    for number, call in enumerate(calls):
+        Workload(sim, f"web{number}", timestamps([9]), call)
+        sim.run(until=number + 1)
+    return [each.name for each in sim.recording.facts.resources]
+
+
+@pytest.mark.parametrize(
+    ("holder", "name"),
+    [
+        (lambda till: Shop(till).visit, "Shop.till"),
+        (lambda till: partial(visit, desk=till), "desk"),
+        (lambda till: partial(visit, desks={"north": [None, till]}), "desks[north][1]"),
+        (with_global, "TILL"),
+    ],
+)
+def test_resource_is_named_after_the_way_to_it(holder, name):
+    sim = Simulation()
+    assert names_found(sim, holder(simpy.Resource(sim))) == [name]
+
+
+def test_namesakes_are_numbered_and_a_shared_resource_counts_once():
+    sim = Simulation()
+    first, second = (partial(visit, desk=simpy.Resource(sim)) for _ in range(2))
+    assert names_found(sim, first, first, second) == ["desk", "desk #2"]
+
+
+def test_resource_is_left_out_if_it_is_in_use_foreign_or_far_away():
+    sim = Simulation()
+    used, far, foreign = simpy.Resource(sim), simpy.Resource(sim), simpy.Resource(Simulation())
+    used.request()
+    assert names_found(sim, partial(visit, used=used, foreign=foreign, far=[[[[[far]]]]])) == []
