@@ -19,6 +19,7 @@ import foundation_lab
 from foundation_lab import Recording, Simulation, lab
 from foundation_lab.alerting import PatternRule
 from tests import downloads
+from tests.manual.blocks import is_shown
 
 pytestmark = [
     pytest.mark.download,
@@ -29,6 +30,7 @@ pytestmark = [
 ROOT = Path(__file__).parents[2]
 TUTORIAL = (ROOT / "docs/start/running_application.md").read_text(encoding="utf-8")
 (APP,) = re.findall(r"```python\n(.*?)```", TUTORIAL, re.DOTALL)
+(SUMMARY,) = re.findall(r"```text\n(.*?)```", TUTORIAL, re.DOTALL)
 (INSTALL, COLLECT, LEARN), (BEFORE, AFTER, COMPARE) = (
     block.splitlines() for block in re.findall(r"```sh\n(.*?)```", TUTORIAL, re.DOTALL)
 )
@@ -103,7 +105,9 @@ def test_three_commands_give_a_model(start, tmp_path):
                 assert connection.getresponse().read() == b"ok"
     finally:
         process.send_signal(signal.SIGINT)
-        output_of(process)
+        _, printed = process.communicate()
+    assert process.returncode == 0, printed
+    assert is_shown(f"...{SUMMARY}...", printed), printed
     recording = Recording.load(tmp_path / "runs/shop")
     assert recording.calls["operation"].to_list() == ["GET /cart/<int:number>"] * 100
     assert set(recording.calls["service"]) == {"shop"}
