@@ -1,4 +1,4 @@
-"""Reading of compiled functions; workers and interactive sessions do not have their source."""
+"""Inspects the bytecode of functions, whose source is missing in workers and interactive shells."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from types import CodeType
 from typing import Final
 
-_WITHOUT_MEANING: Final = frozenset({"EXTENDED_ARG", "NOP", "PRECALL", "KW_NAMES", "PUSH_NULL"})
+_PREPARATORY_OPCODES: Final = frozenset({"EXTENDED_ARG", "NOP", "PRECALL", "KW_NAMES", "PUSH_NULL"})
 
 CALLS: Final = ("CALL", "CALL_KW", "CALL_FUNCTION_EX")
 ATTRIBUTE_LOADS: Final = ("LOAD_ATTR", "LOAD_METHOD", "LOAD_SUPER_ATTR")
@@ -24,7 +24,7 @@ def with_inner_code(code: CodeType) -> Iterator[CodeType]:
 
 def steps_of(code: CodeType) -> list[dis.Instruction]:
     """Return the instructions, without those that only prepare another one."""
-    return [step for step in dis.get_instructions(code) if step.opname not in _WITHOUT_MEANING]
+    return [step for step in dis.get_instructions(code) if step.opname not in _PREPARATORY_OPCODES]
 
 
 def subject_of(steps: Sequence[dis.Instruction], index: int) -> int | None:

@@ -1,8 +1,8 @@
-"""Which frames of a traceback IPython and pytest show: the user's, and ours only for our bugs.
+"""Hides this package's frames in the tracebacks of IPython and pytest, unless the bug may be ours.
 
-Both skip a frame that has a true local variable ``__tracebackhide__``. It is set here, just before
-they show an exception. So a run pays nothing for it, and a program that catches the exception
-gets it unchanged.
+Both tools skip a frame whose local variable ``__tracebackhide__`` is true. That variable is set
+only just before they show an exception. So it costs nothing during a run, and a program that
+catches the exception gets it unchanged.
 """
 
 from __future__ import annotations
@@ -80,7 +80,7 @@ def chain_of(error: BaseException) -> Iterator[BaseException]:
 
 
 def down_to_original(error: BaseException | None) -> Iterator[BaseException]:
-    """Yield an exception, and then those that it only passes on."""
+    """Yield an exception, and then each exception that it merely wraps or copies."""
     seen = set()
     while error is not None and id(error) not in seen:
         seen.add(id(error))
@@ -97,7 +97,7 @@ def down_to_original(error: BaseException | None) -> Iterator[BaseException]:
 
 
 def _may_be_our_bug(error: BaseException) -> bool:
-    """Return whether an exception began below our code, without our raising it on purpose."""
+    """Return whether an exception arose by accident in our code, or in a library that we called."""
     passed_on = list(down_to_original(error))
     original = passed_on[-1]
     entries = _since_the_user_called_us([entry for each in passed_on for entry in _entries(each)])
@@ -105,7 +105,7 @@ def _may_be_our_bug(error: BaseException) -> bool:
         return False
     if isinstance(original, OSError) and original.filename is not None:
         return False  # the message names the file, and what is wrong with it
-    if isinstance(original, TypeError) and _is_users_wrong_call(original, entries):
+    if isinstance(original, TypeError) and _is_signature_mismatch_by_user(original, entries):
         return False
     origin = entries[-1]
     if _module(origin) == "_pytest.outcomes":  # `pytest.fail` raises for its caller
@@ -114,12 +114,12 @@ def _may_be_our_bug(error: BaseException) -> bool:
 
 
 def _since_the_user_called_us(entries: list[TracebackType]) -> list[TracebackType]:
-    """Return the entries from the first of ours that follows the last of the user's."""
-    innermost = list(takewhile(lambda entry: not _is_the_users(entry), reversed(entries)))
+    """Return the end of a traceback, from our first frame after the user's last frame."""
+    innermost = list(takewhile(lambda entry: not _is_user_code(entry), reversed(entries)))
     return list(dropwhile(lambda entry: _package(entry) != PRODUCT, reversed(innermost)))
 
 
-def _is_the_users(entry: TracebackType) -> bool:
+def _is_user_code(entry: TracebackType) -> bool:
     module, file = _module(entry), entry.tb_frame.f_code.co_filename
     if module == "__main__":
         return True
@@ -129,8 +129,8 @@ def _is_the_users(entry: TracebackType) -> bool:
     return is_own_module(module)
 
 
-def _is_users_wrong_call(error: TypeError, entries: list[TracebackType]) -> bool:
-    """Return whether a call did not fit, and the user wrote either its arguments or its function.
+def _is_signature_mismatch_by_user(error: TypeError, entries: list[TracebackType]) -> bool:
+    """Return whether arguments did not match a signature, and the user wrote one of the two.
 
     Python raises this error in the caller's frame, which is ours for decorators and callbacks.
     """
@@ -143,7 +143,7 @@ def _is_users_wrong_call(error: TypeError, entries: list[TracebackType]) -> bool
 
 
 def _forwards_arguments(entry: TracebackType) -> bool:
-    """Return whether a function takes ``*arguments``, and is making a call with a star."""
+    """Return whether a function takes ``*args``, and failed in a call such as ``f(*args)``."""
     takes_any = bool(entry.tb_frame.f_code.co_flags & CO_VARARGS)
     return takes_any and _instruction(entry) == "CALL_FUNCTION_EX"
 

@@ -53,7 +53,7 @@ def kendall_test(first: Numbers, second: Numbers) -> tuple[float, float]:
     exceptions = min(concordant, discordant)
     has_ties = tied_in_first or tied_in_second
     if not has_ties and (count <= _LONGEST_EXACT or exceptions <= 1):
-        return tau, min(2 * _share_of_orders(count, exceptions), 1.0)
+        return tau, min(2 * _share_of_permutations(count, exceptions), 1.0)
     variance = (
         _score_variance(count, first_ties, second_ties)
         + tied_in_first * tied_in_second / pairs
@@ -120,8 +120,8 @@ def _inversions(levels: Numbers) -> int:
     return inversions
 
 
-def _share_of_orders(count: int, inversions: int) -> float:
-    """Return the share of the orders of different values that have at most so many inversions."""
+def _share_of_permutations(count: int, inversions: int) -> float:
+    """Return the share of the permutations of `count` values with at most so many inversions."""
     if count > _LONGEST_FACTORIAL:
         return 0.0
     orders = np.ones(1)  # by their number of inversions

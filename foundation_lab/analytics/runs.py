@@ -30,7 +30,7 @@ RUN: Final = "run"
 """The column with the keys of the runs."""
 
 _MOST_DESCRIBED: Final = 6
-"""The runs on which a caption has sentences. With more, it would be longer than the table."""
+"""A caption describes at most this many runs. With more, it would be longer than the table."""
 
 
 def for_each_run(
@@ -66,7 +66,7 @@ def for_each_run(
 
 
 def stacked(results: Mapping[Any, Any]) -> Any:
-    """Return the results of one analysis of several runs as one result, in their library.
+    """Concatenate the results of one analysis of several runs, as a frame of the same library.
 
     Raises:
         ValueError: They are not results of the same analysis, or their units differ.
@@ -157,7 +157,7 @@ def _time_scale(dtype: pl.DataType) -> object:
 
 
 def _about_with_sample(result: object) -> About:
-    """Return the `About` of a result; its rows name their sample, which may differ among runs."""
+    """Return the `About` of a result with its sample rate, which may differ between runs."""
     about = about_of(result) or About()
     sample = text_of_sample_rate(dataframes.sample_rate_of(result))
     return replace(about, rows=f"{about.rows}, of {sample}") if sample else about
@@ -195,7 +195,9 @@ def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
 
 
 def _attributed(texts: Mapping[Any, Sequence[str]], most: int | None = None) -> list[str]:
-    """Return the texts that only some runs have, of the first `most` runs, and then the others.
+    """Return the texts that concern only some runs, with their names, and then the common texts.
+
+    A text of the first kind is left out unless it concerns one of the first `most` runs.
 
     >>> _attributed({"a": ["it is slow", "all count"], "b": ["all count"]})
     ["run 'a': it is slow", 'all count']

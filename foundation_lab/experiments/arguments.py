@@ -32,22 +32,24 @@ MASK: Final = "***"
 _MOST_ITEMS: Final = 20
 _MOST_LEVELS: Final = 3
 _MOST_CHARACTERS: Final = 200
-"""Only the type of a larger argument is shown, since it is data rather than a setting."""
+"""An argument that exceeds one of these three limits is data rather than a setting, so only its
+type is shown."""
 
 _MOST_SEARCHED: Final = 10_000
-"""The members of an argument that are searched for secrets; objects may refer to each other."""
+"""The search for secrets stops after this many members, because objects may form cycles."""
 
 _SHORTEST_QUOTED: Final = 6
-"""A shorter secret, such as ``test``, may occur in the words of an error by chance."""
+"""Shorter secrets, such as ``test``, are not removed from error messages, where they may occur by
+chance."""
 
 # These patterns match names in lower case, with a space between their words.
-_OF_KEYS: Final = re.compile(r"( keys?|\b(tokens|pin|pat|salt)|\b(key|token) ?\d+)$")
-_OF_CHOICES: Final = re.compile(
+_KEY_NAMES: Final = re.compile(r"( keys?|\b(tokens|pin|pat|salt)|\b(key|token) ?\d+)$")
+_HARMLESS_NAMES: Final = re.compile(
     r"(^|\b(sort|partition|shard|sharding|cache|hash|group|lookup|hot|by|per) )keys?$"
     r"| (mode|policy|kind|type|method|scheme|strategy|algorithm|provider|backend|store)$"
 )
 """Names such as ``partition_key`` and ``cookie_policy``, whose values are mostly plain words."""
-_OF_SECRET_NUMBERS: Final = re.compile(
+_SECRET_NUMBER_NAMES: Final = re.compile(
     r"(?<!per )(?<!max )\b(passw(or)?d|pwd|pin|otp|cvv|ssn|card number|secret|token|api key)$"
 )
 _LEAST_SECRET_NUMBER: Final = 100
@@ -59,7 +61,7 @@ _KNOWN_KEY: Final = re.compile(
     r"|\b(?:AKIA|ASIA)[A-Z0-9]{16}\b|\bAIza[\w-]{30,}|-----BEGIN [A-Z ]*PRIVATE KEY(?s:.*)"
 )
 """The keys of well-known providers, which are secret under any name."""
-_RANDOM: Final = re.compile(r"(?=[A-Za-z]{0,40}\d)[A-Za-z0-9]{12}")
+_LOOKS_RANDOM: Final = re.compile(r"(?=[A-Za-z]{0,40}\d)[A-Za-z0-9]{12}")
 _DURATION: Final = re.compile(r"\d{1,4}(\.\d+)? ?([mµun]?s|m|min|h|d)")
 _PLAIN_WORD: Final = re.compile(r"(?!eyJ)[\w.-]*")
 
@@ -93,14 +95,14 @@ def noted(name: object, value: Any, level: int = 0) -> str:
         return f"Path({noted(name, value.as_posix())})"
     if inspect.isclass(value) or inspect.isroutine(value):
         return str(getattr(value, "__name__", "function"))
-    text = _with_members(name, value, level + 1) if level < _MOST_LEVELS else None
+    text = _text_with_members(name, value, level + 1) if level < _MOST_LEVELS else None
     return f"<{kind.__name__}>" if text is None else text
 
 
 def literal(name: str, value: Any) -> str | None:
-    """Return the Python literal from which an argument can be restored, if one may be stored.
+    """Return a Python literal that restores an argument, or ``None`` if it must not be stored.
 
-    Of the arguments that are too large to be shown, only those without texts are stored.
+    A collection that is too large to be shown is stored only if it contains no strings.
 
     >>> literal("sizes", (1, float("inf"))), literal("password", "s3cret"), literal("order", max)
     ('(1, 1e999)', None, None)
@@ -112,16 +114,16 @@ def literal(name: str, value: Any) -> str | None:
 def secrets_in(name: object, value: Any) -> dict[str, str]:
     """Return the texts within an argument that hold secrets, each with its replacement."""
     found = {}
-    pending, room = deque([(name, value)]), _MOST_SEARCHED
+    pending, budget = deque([(name, value)]), _MOST_SEARCHED
     while pending:
         own_name, member = pending.popleft()
         if isinstance(member, bytes):
             member = member.decode("latin-1")
         if (shown := _masked(own_name, member)) is not member:
             found[str(member)] = shown
-        inner = _members(own_name, member, room)
+        inner = _members(own_name, member, budget)
         pending += inner
-        room -= len(inner)
+        budget -= len(inner)
     return found
 
 
@@ -135,7 +137,7 @@ def redacted(message: str, arguments: Mapping[str, Any]) -> str:
 
 
 def scalar(value: Any) -> Any:
-    """Return a scalar of numpy as one of Python, and any other value unchanged."""
+    """Convert a NumPy scalar to a Python scalar; return any other value unchanged."""
     return value.item() if isinstance(value, np.generic) else value
 
 
@@ -143,9 +145,9 @@ def scalar(value: Any) -> Any:
 
 
 def _masked(name: object, value: Any) -> Any:
-    """Return the replacement of a text or a number that holds a secret, or else the same object."""
+    """Return a string or a number with its secrets masked, or the same object if it has none."""
     if type(value) is int:
-        is_secret = value >= _LEAST_SECRET_NUMBER and _OF_SECRET_NUMBERS.search(_words(name))
+        is_secret = value >= _LEAST_SECRET_NUMBER and _SECRET_NUMBER_NAMES.search(_words(name))
         return MASK if is_secret else value
     if not isinstance(value, str) or isinstance(value, Enum):
         return value
@@ -157,22 +159,24 @@ def _masked(name: object, value: Any) -> Any:
 def _masked_text(words: str, text: str) -> str:
     if not text or _DURATION.fullmatch(text):
         return text
-    if _names_secrets(words):
+    if _is_secret_name(words):
         return MASK
     may_be_key = is_credential(words) or words.endswith(("key", "keys"))
-    if may_be_key and _RANDOM.search(text):
+    if may_be_key and _LOOKS_RANDOM.search(text):
         return MASK
     if not may_be_key and is_private(words) and re.search(r"[@\d]", text):  # a personal address
         return MASK
     return _KNOWN_KEY.sub(MASK, text if _PLAIN_WORD.fullmatch(text) else without_secrets(text))
 
 
-def _names_secrets(words: str) -> bool:
-    return bool(is_credential(words) or _OF_KEYS.search(words)) and not _OF_CHOICES.search(words)
+def _is_secret_name(words: str) -> bool:
+    return bool(is_credential(words) or _KEY_NAMES.search(words)) and not _HARMLESS_NAMES.search(
+        words
+    )
 
 
 def _words(name: object) -> str:
-    """Return the words of a name. In a scenario's path, the earlier keys only name a service."""
+    """Return the words of a name; in a dotted path, only the last key describes the value."""
     if not isinstance(name, str):
         return ""
     return words_of(name.rpartition(".")[2])
@@ -182,13 +186,13 @@ def _words(name: object) -> str:
 
 
 def _members(name: object, value: Any, most: int) -> list[tuple[object, Any]]:
-    """Return the first members of a collection or an object, with the names that judge them."""
+    """Return up to `most` members of a value, each with the name that says if it is secret."""
     if isinstance(value, partial):
         value = value.keywords
     fields = value if isinstance(value, Mapping) else _fields(value)
     if fields is None and isinstance(value, list | tuple | set | frozenset):
         match value:
-            case (str(header), str(text)) if most > 1 and _RANDOM.search(text):
+            case (str(header), str(text)) if most > 1 and _LOOKS_RANDOM.search(text):
                 return [(name, header), (_inner_name(name, header), text)]
         return [(name, each) for each in islice(value, most)]
     if fields is None:
@@ -198,8 +202,8 @@ def _members(name: object, value: Any, most: int) -> list[tuple[object, Any]]:
 
 
 def _inner_name(outer: object, inner: object) -> object:
-    """Return the name that judges a member; all texts within ``api_keys`` are secret."""
-    return outer if _names_secrets(_words(outer)) else inner
+    """Return the name to check for a member. A secret name, such as ``api_keys``, is inherited."""
+    return outer if _is_secret_name(_words(outer)) else inner
 
 
 def _fields(value: Any) -> dict[str, Any] | None:
@@ -215,7 +219,7 @@ def _fields(value: Any) -> dict[str, Any] | None:
     return {name: getattr(value, name, None) for name in names}
 
 
-def _with_members(name: object, value: Any, level: int) -> str | None:
+def _text_with_members(name: object, value: Any, level: int) -> str | None:
     """Return the text of a small collection or record."""
     kind, fields = type(value), _fields(value)
     if fields is None and kind is not dict and kind not in _BRACKETS:

@@ -1,4 +1,4 @@
-"""The results of an experiment in its folder, from which they open without the model.
+"""Saves the results of an experiment in its folder, and loads them without the model.
 
 ``last_results.json`` has the settings, the limits and the outcomes of the last experiment. A folder
 of version 0.4.0 or earlier lacks it; its results are rebuilt from its table and its stored runs.
@@ -35,10 +35,10 @@ if TYPE_CHECKING:
 FORMAT_VERSION: Final = 1
 
 _MOST_SCENARIO_BYTES: Final = 20_000_000
-"""Each setting's scenario includes its tables. A page needs them only for units and for the changes
-of variants, which is not worth a larger file."""
+"""Scenarios include their tables, and are not saved if together they exceed this size. A report
+needs them only for units and for the changes of variants, which is not worth a larger file."""
 
-_OF_EARLIER_VERSION: Final = "an earlier version saved them, without limits and ranges of forecasts"
+_OLD_FORMAT_NOTE: Final = "an earlier version saved them, without limits and ranges of forecasts"
 
 
 class SavedSetting(msgspec.Struct, omit_defaults=True):
@@ -87,7 +87,7 @@ class SavedResults(msgspec.Struct):
 
 @dataclass
 class SavedModel:
-    """What is known of the `Model` of a saved setting. It runs only with the user's function."""
+    """Stands in for the `Model` of a saved setting; it can run only if given the function."""
 
     takes_seed: bool = True
     call: FunctionCall | None = None
@@ -175,7 +175,7 @@ def _decoded(file: Path) -> SavedResults:
 
 
 def _rebuilt(folder: Path) -> SavedResults:
-    """Return the stored runs that the table lists; the folder may have runs of other sweeps."""
+    """Rebuild the results from the runs that the table lists, ignoring those of other sweeps."""
     try:
         table = pl.read_parquet((folder / store.TABLE).read_bytes())
         names = table.columns[: table.get_column_index("seed")]
@@ -201,10 +201,11 @@ def _rebuilt(folder: Path) -> SavedResults:
         runs.seeds.append(row["seed"])
         runs.outcomes.append(outcome)
     name, settings = folder.resolve().name, list(all_runs.values())
-    return SavedResults(store.MARK, FORMAT_VERSION, name, settings, notes=[_OF_EARLIER_VERSION])
+    return SavedResults(store.MARK, FORMAT_VERSION, name, settings, notes=[_OLD_FORMAT_NOTE])
 
 
 def _has_figures(row: dict[str, Any], outcome: Outcome) -> bool:
+    """Return whether a stored run has the same figures as a row of the table."""
     names = (row.keys() & outcome.figures.keys()) - {MET}  # that column includes the limits
     pairs = ((row[name], outcome.figures[name]) for name in names)
     return all(ours == theirs or as_text(ours) == as_text(theirs) for ours, theirs in pairs)

@@ -20,12 +20,12 @@ if TYPE_CHECKING:
 def load(folder: str | Path, model: ModelFunction | None = None) -> Any:
     """Return the `Recording` of a saved run, or the `Results` of a saved sweep.
 
-    A folder never runs code, so a run of a model function can be repeated only with `model`.
+    A folder contains no code, so a run of a model function can be repeated only with `model`.
 
     Args:
         folder: The folder that `save`, the argument `out` of a sweep, or a command wrote.
         model: The function that made it, or its place, such as ``"model.py:shop"``. A recording
-            then stands for that function in all verbs, with the recorded arguments, seed and end.
+            can then be used in place of that function, with the recorded arguments, seed and end.
             The run is repeated once, and a warning says if the function gives other events.
 
     Raises:

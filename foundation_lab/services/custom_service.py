@@ -38,8 +38,8 @@ class CustomService(Service):
     """Base class of your own services, which records their calls and applies faults to them.
 
     Write either the methods that callers use, or the loop `main`, which serves what `request`
-    receives. `request`, `call`, and every other public generator or coroutine take calls. Begin
-    the names of helpers with an underscore.
+    receives. `request`, `call`, and every other public generator or coroutine is an operation of
+    the service, so begin the names of helpers with an underscore.
 
     - Each call emits ``custom_service.started`` and ``custom_service.finished``.
     - At a crash, a stop or an outage, open calls fail with `ServiceDown`, and so do new ones. Their
@@ -183,6 +183,7 @@ class CustomService(Service):
     def _take_call(
         self, operation: str, work: Callable[[], Any], **_: bool
     ) -> Generator[Any, Any, Any]:
+        """Run one call under the active faults, and emit the events of its start and its end."""
 
         def admitted() -> Generator[Any, Any, Any]:
             self.require_up()
@@ -196,7 +197,8 @@ class CustomService(Service):
             error = raised
             raise
         finally:
-            outcome, name = self.sim.outcome_of(error), None if error is None else error_name(error)
+            outcome = self.sim.outcome_of(error)
+            name = None if error is None else error_name(error)
             self.__finishes(self.name, operation, outcome, name, self.sim.now - began)
 
     def _record_transit(
@@ -205,6 +207,7 @@ class CustomService(Service):
         return way  # the events of the call include this time
 
     def _follow_availability(self) -> None:
+        """Start `main` if the service is up and the loop is not running; forget it if down."""
         if not self._takes_calls:
             self.__main = None
         elif self.__has_main and self.__main is None:

@@ -1,7 +1,7 @@
-"""Whether a figure of a run meets a limit. Objectives, `gate`, `find` and sweeps all ask here.
+"""Decides whether a figure of a run meets a limit, for objectives, `gate`, `find` and sweeps.
 
-A figure within its limit is not enough, because latencies and success rates look best when the
-worst work is missing from them. So the run must also support the figure.
+It is not enough that the figure is within its limit, because latencies and success rates look best
+when the worst work is missing from them. So `objection` also checks whether it can be trusted.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ hide all work beyond the true p90."""
 _MAJORITY: Final = 0.5
 
 _LAST_ARRIVALS: Final = 10
-"""The pieces of work that may arrive together just before the end, however short the run is."""
+"""Fewer open pieces of work than this may simply have arrived together just before the end."""
 
 
 class Reading(NamedTuple):
-    """A figure of one run, with all that decides whether the run supports it.
+    """A figure of one run, with the facts that decide whether it can be trusted.
 
     Attributes:
         value: The figure, if the run has it.
@@ -108,12 +108,13 @@ def stood_still(since: float) -> str:
 
 
 def is_more_than(share: float, count: int, work: Client) -> bool:
-    """Return whether some open work is more than a share of all, and than the last arrivals."""
+    """Return whether `count` exceeds a share of the started work, and is not just a last burst."""
     return count > share * work.started and count >= min(_LAST_ARRIVALS, work.started)
 
 
 def _too_much_open(reading: Reading, work: Client) -> str | None:
-    # Overdue work is slower than any that ended, so it may hold the whole of a high percentile.
+    """Return an objection if so much work is unfinished that the figure could be misleading."""
+    # Overdue work is slower than any that ended, so the true percentile may lie within it.
     if reading.quantile is not None:
         tolerated = min(1 - reading.quantile, NOTABLE_SHARE)
         if work.overdue > tolerated * (work.ok + work.overdue):
@@ -125,6 +126,7 @@ def _too_much_open(reading: Reading, work: Client) -> str | None:
 
 
 def _too_few_succeeded(reading: Reading) -> str | None:
+    """Return an objection if a latency describes only the small part of the work that succeeded."""
     success = None if reading.work is None else reading.work.success
     if reading.quantile is None or success is None or success >= LEAST_SUCCESS:
         return None

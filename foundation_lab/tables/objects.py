@@ -10,8 +10,8 @@ from typing import Any, Final
 
 import msgspec
 
-_NO_SYNTAX: Final = re.compile(r"""("(?:[^"\\]|\\.)*+"?|'(?:[^'\\]|\\.)*+'?)|<[^<>]*>""")
-"""A quoted text, which is the group; or else a value such as ``<Client at 0x7f>``."""
+_STRING_OR_REPR: Final = re.compile(r"""("(?:[^"\\]|\\.)*+"?|'(?:[^'\\]|\\.)*+'?)|<[^<>]*>""")
+"""Matches a quoted string (group 1), or a repr that is not valid Python: ``<Client at 0x7f>``."""
 
 
 def read_object(cell: object) -> Any:
@@ -29,7 +29,7 @@ def read_object(cell: object) -> Any:
     with suppress(ValueError, RecursionError):
         return msgspec.json.decode(text.replace("'", '"') if has_plain_quotes else text)
     text = text.replace("}\n {", "}, {")  # numpy writes no commas
-    text = _NO_SYNTAX.sub(lambda found: found[1] or "None", text)
+    text = _STRING_OR_REPR.sub(lambda found: found[1] or "None", text)
     unreadable = suppress(SyntaxError, ValueError, RecursionError, MemoryError)
     with unreadable, warnings.catch_warnings(action="ignore"):  # they concern unknown escapes
         return _value_of(ast.parse(text, mode="eval").body)

@@ -2,7 +2,7 @@
 
 Most services emit an event when a request ends. So events do not show the queue at the end of a
 run, which is the larger part of all waiting in an overloaded system. Nor do they state capacities.
-These are facts of the run, and no part of its digest.
+Both are therefore stored in the facts of the run, which do not affect its digest.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ PHASES: Final = 5
 NO_EVENT: Final = -1
 
 SPAN_FIELDS: Final = ("phase", "start", "end", "event")
-"""The numbers of a span. The end of an open one is infinite. `event` is the sequence number of an
+"""The fields of a span. The end of an open one is infinite. `event` is the sequence number of an
 event of the same request, or `NO_EVENT`."""
 
 
@@ -68,10 +68,9 @@ class ResourceFacts(msgspec.Struct, frozen=True, omit_defaults=True):
     is_complete: bool = True
 
     def __post_init__(self) -> None:
-        double = 8
-        is_cut = len(self.spans) % (double * len(SPAN_FIELDS)) or len(self.capacities) % (
-            2 * double
-        )
+        double = 8  # bytes
+        span_size, change_size = double * len(SPAN_FIELDS), 2 * double
+        is_cut = len(self.spans) % span_size or len(self.capacities) % change_size
         if is_cut or not len(self.counts) == len(self.seconds) == PHASES:
             raise ValueError(f"the facts of {self.kind} {self.name!r} are incomplete")
 

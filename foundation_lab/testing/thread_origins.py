@@ -1,4 +1,4 @@
-"""The test during which each real thread began; the plugin keeps this account."""
+"""Tracks which test started each real thread. The pytest plugin keeps this up to date."""
 
 from __future__ import annotations
 

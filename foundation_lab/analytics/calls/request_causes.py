@@ -26,7 +26,7 @@ from foundation_lab.telemetry import events
 Row = dict[str, Any]
 Children = dict[int | None, list[Row]]
 
-_ENDINGS: Final = {
+_OUTCOME_VERBS: Final = {
     "ok": "succeeded",
     "error": "failed",
     "timeout": "timed out",
@@ -39,10 +39,12 @@ _FAILED: Final = ("error", "timeout", "rejected")
 _GAVE_UP: Final = ("timeout", "cancelled")
 
 _RELAYS: Final = ("client", "retry", "hedge", "timeout", "circuit_breaker")
-"""These kinds of simulated calls do no work, so time that seems to be theirs went elsewhere."""
+"""These kinds of simulated calls only pass a request on, so their self time is not their own
+work."""
 
-_CARRIERS: Final = ("network_link", "transit")
-"""These kinds of calls need time to bring an error back."""
+_NETWORK_KINDS: Final = ("network_link", "transit")
+"""An error takes time to travel back through these calls, so they may end later than the
+failure."""
 
 _NOUNS: Final = {"connection": "pool", "load_shed": "load shedder", "transit": "connection to"}
 """The words for the kinds of calls whose names do not fit into a sentence."""
@@ -56,7 +58,7 @@ class Account(NamedTuple):
 
 
 def explain_request(recording: Recording, correlation_id: str) -> Account | None:
-    """Return the account of the request with an id, if there is one; of several, a failed one."""
+    """Explain the request with this id, if any. If several have it, prefer a failed one."""
     own = recording.calls.filter(pl.col("parent").is_null(), correlation_id=correlation_id)
     requests = own.filter(pl.col("sequence").is_in(recording.requests["sequence"].implode()))
     if requests.is_empty():
@@ -70,12 +72,12 @@ def explain_request(recording: Recording, correlation_id: str) -> Account | None
 
 
 def explain_call(recording: Recording, sequence: int) -> Account:
-    """Return the account of the outermost call that the event with this `sequence` ended."""
-    every = served_calls(recording)
-    outermost = every.filter(sequence=sequence)
+    """Explain an outermost call, given the `sequence` of the event that ended it."""
+    all_calls = served_calls(recording)
+    outermost = all_calls.filter(sequence=sequence)
     correlation_id = outermost["correlation_id"][0]
     is_related = pl.col("correlation_id").eq_missing(pl.lit(correlation_id, pl.String))
-    tree = add_inner_calls(outermost, every.filter(is_related, pl.col("sequence") != sequence))
+    tree = add_inner_calls(outermost, all_calls.filter(is_related, pl.col("sequence") != sequence))
     is_relay = pl.col("kind").is_in(_RELAYS) & (not recording.facts.files)
     calls = shown_calls(recording, tree).with_columns(is_relay=is_relay)
     request = calls.row(0, named=True)
@@ -92,15 +94,16 @@ def explain_call(recording: Recording, sequence: int) -> Account:
     sentences = [
         _main_sentence(recording, chain, children),
         *_attempts(chain),
-        *(_longest_step(recording, request, children) if _is_about_time(origin) else ()),
+        *(_longest_step(recording, request, children) if _needs_time_breakdown(origin) else ()),
         *_other_failures(failed, chain),
         *context.values(),
     ]
-    details = {call["sequence"]: _ending(call) for call in failed} | context
+    details = {call["sequence"]: _ending_text(call) for call in failed} | context
     return _account(sentences, details, sequence)
 
 
 def _explain_open(recording: Recording, request: Row) -> Account:
+    """Explain a request that had not ended when the run did."""
     clock, end = recording.clock, float(recording.horizon[1])
     correlation_id = request["correlation_id"]
     own = recording.lazy().filter(correlation_id=correlation_id).collect()
@@ -115,7 +118,7 @@ def _explain_open(recording: Recording, request: Row) -> Account:
 
 
 def _account(sentences: list[str], details: dict[int, str], last_event: int) -> Account:
-    """Return an account whose last event has the whole text, since a script shows no caption."""
+    """Return an `Account`. Its last event gets the whole text, because scripts show no caption."""
     texts = details | {last_event: " ".join(sentences)}
     texts = {sequence: without_secrets(text) for sequence, text in texts.items()}
     return Account(texts[last_event], texts)
@@ -137,9 +140,10 @@ def _failed_within(call: Row, inner: list[Row]) -> Row | None:
     failed = [each for each in inner if each["outcome"] in _FAILED and not _outlasts(each, call)]
     if call["outcome"] not in _FAILED or not failed:
         return None
-    last = max(failed, key=_end)
+    last = max(failed, key=_end_order)
     went_on = any(
-        _end(each) > _end(last) and not passed(each["start"], last["time"]) for each in inner
+        _end_order(each) > _end_order(last) and not passed(each["start"], last["time"])
+        for each in inner
     )
     inherits_timeout = last["outcome"] == "timeout" and not call["is_relay"]
     has_own_timeout = call["outcome"] == "timeout" and not inherits_timeout
@@ -152,7 +156,7 @@ def _passes_on(call: Row, inner: Row) -> bool:
         is_same = call["outcome"] == inner["outcome"]
     else:
         is_same = inner["error"] in {None, call["error"]}
-    if call["kind"] in _CARRIERS:
+    if call["kind"] in _NETWORK_KINDS:
         return bool(is_same)
     # A server answers with an error of its own.
     return (is_same or call["kind"] == "server") and not _outlasts(call, inner)
@@ -166,11 +170,12 @@ def _awaited(call: Row, children: Children) -> Row | None:
         for each in children.get(found["sequence"], ())
         if not passed(call["time"], each["start"]) and not _outlasts(call, each)
     ]:
-        found = max(pending, key=_end)
+        found = max(pending, key=_end_order)
     return None if found is call or found["is_relay"] else found
 
 
-def _is_about_time(call: Row) -> bool:
+def _needs_time_breakdown(call: Row) -> bool:
+    """Return whether the reader will ask where the time went, rather than what failed."""
     return call["outcome"] in {"ok", *_GAVE_UP}
 
 
@@ -178,7 +183,7 @@ def _outlasts(call: Row, other: Row) -> bool:
     return passed(other["time"], call["time"])
 
 
-def _end(call: Row) -> tuple[float, int]:
+def _end_order(call: Row) -> tuple[float, int]:
     return call["time"], call["sequence"]
 
 
@@ -186,15 +191,16 @@ def _end(call: Row) -> tuple[float, int]:
 
 
 def _main_sentence(recording: Recording, chain: list[Row], children: Children) -> str:
+    """Return the sentence on how the request ended, and on the call in which its failure began."""
     request, origin = chain[0], chain[-1]
-    whose = f"{'of' if request['kind'] == 'client' else 'to'} {request['service']}"
-    text = f"The request {whose} {_outcome(recording, request)}"
+    preposition = "of" if request["kind"] == "client" else "to"
+    text = f"The request {preposition} {request['service']} {_outcome_text(recording, request)}"
     text += f" at {recording.clock.text(request['time'])}"
     if request["duration"]:
         text += f", {duration_text(request['duration'])} after it began"
     if origin is not request:
         link = "because" if all(map(_passes_on, chain, chain[1:])) else "after"
-        text += f", {link} {_ending(origin, known_error=request['error'])}"
+        text += f", {link} {_ending_text(origin, known_error=request['error'])}"
     if reason := _field(recording, origin, "reason"):
         text += f" (reason: {str(reason).replace('_', ' ')})"
     if origin["outcome"] in _GAVE_UP and (awaited := _awaited(origin, children)):
@@ -247,21 +253,21 @@ def _other_failures(failed: list[Row], chain: list[Row]) -> list[str]:
     return [f"{heading}: {listed(texts)}."] if texts else []
 
 
-def _ending(call: Row, known_error: str | None = None) -> str:
+def _ending_text(call: Row, known_error: str | None = None) -> str:
     """Return how a call ended, such as "the backend 'db' failed with BackendError"."""
-    error = "" if call["error"] == known_error else _error(call)
-    verb = "rejected the call" if call["outcome"] == "rejected" else _ENDINGS[call["outcome"]]
+    error = "" if call["error"] == known_error else _error_text(call)
+    verb = "rejected the call" if call["outcome"] == "rejected" else _OUTCOME_VERBS[call["outcome"]]
     after = f" after {duration_text(call['duration'])}" if call["outcome"] == "timeout" else ""
     return f"{_name(call)} {verb}{error}{after}"
 
 
-def _outcome(recording: Recording, request: Row) -> str:
+def _outcome_text(recording: Recording, request: Row) -> str:
     if request["outcome"] == "ok" and recording.facts.unknown_outcomes:
         return "ended without a known failure"
-    return _ENDINGS[request["outcome"]] + _error(request)
+    return _OUTCOME_VERBS[request["outcome"]] + _error_text(request)
 
 
-def _error(call: Row) -> str:
+def _error_text(call: Row) -> str:
     return "" if call["error"] in {None, TimedOut.__name__} else f" with {call['error']}"
 
 
@@ -296,7 +302,7 @@ def _breaker_opening(recording: Recording, call: Row) -> dict[int, str]:
     last = openings.row(-1, named=True)
     text = f"The breaker had opened at {recording.clock.text(last['time'])} ({last['reason']})"
     strikes = _strikes(recording, last["correlation_id"])
-    if faults := [_fault(each) for each in strikes if each["sequence"] < last["sequence"]]:
+    if faults := [_fault_text(each) for each in strikes if each["sequence"] < last["sequence"]]:
         text += f", on a request that was struck by {listed(faults)}"
     return {last["sequence"]: f"{text}."}
 
@@ -311,7 +317,7 @@ def _faults(recording: Recording, request: Row, services: set[str]) -> dict[int,
     """Return the faults that struck a request, and others that were active during it."""
     strikes = _strikes(recording, request["correlation_id"])
     texts = {
-        each["sequence"]: f"The request was struck by {_fault(each)}."
+        each["sequence"]: f"The request was struck by {_fault_text(each)}."
         for each in strikes
         if not _outlasts(each, request)
     }
@@ -321,12 +327,16 @@ def _faults(recording: Recording, request: Row, services: set[str]) -> dict[int,
         ~pl.col("fault_id").is_in([*cleared["fault_id"], *(each["fault_id"] for each in strikes)]),
     )
     if not texts and request.get("outcome") in _FAILED:
-        # It may have failed in front of the faulty service, as in a pool that others had drained.
-        is_alike = pl.col("client").eq_missing(request["client"]) & (pl.col("kind") != "consumer")
-        services = services | set(recording.calls.filter(is_alike)["service"].unique())
+        # It may have failed before it reached the faulty service, for example in an exhausted pool.
+        is_same_client = pl.col("client").eq_missing(request["client"]) & (
+            pl.col("kind") != "consumer"
+        )
+        services = services | set(recording.calls.filter(is_same_client)["service"].unique())
     others = active.filter(pl.col("service").is_in(list(services))).to_dicts()
     if others:
-        named = [f"{_fault(each)} (from {recording.clock.text(each['time'])})" for each in others]
+        named = [
+            f"{_fault_text(each)} (from {recording.clock.text(each['time'])})" for each in others
+        ]
         texts[others[0]["sequence"]] = f"Active meanwhile, and perhaps related: {listed(named)}."
     return texts
 
@@ -341,5 +351,5 @@ def _has_id(correlation_id: str | None) -> pl.Expr:
     return pl.col("correlation_id") == pl.lit(correlation_id, pl.String)
 
 
-def _fault(event: Row) -> str:
+def _fault_text(event: Row) -> str:
     return f"the fault {event['kind']} of {event['service']}"

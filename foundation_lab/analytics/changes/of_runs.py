@@ -32,22 +32,24 @@ _PART_OF: Final[dict[Measure, str]] = {
 }
 """The measure of `what_changed` that includes each measure of the comparison."""
 
-_SHARES_OF_ERROR: Final = 100
-"""The error rate is divided by this number. It covers the measures and kinds of work, and that the
-calmer run understates the noise; docs/evidence.md has the false alarms that result."""
+_ALPHA_DIVISOR: Final = 100
+"""The significance level is divided by this number. That allows for the multiple comparisons across
+measures and kinds of work, and for the calmer run's underestimate of the noise. docs/evidence.md
+has the resulting rate of false alarms."""
 
 _FEW_FAILURES: Final = 0.01
-"""A smaller move of the share of failures counts only if their numbers differ clearly, too."""
+"""If the failure rate changes by less than this, the numbers of failures must differ clearly,
+too."""
 
 _MANY_FAILURES: Final = 0.05
-"""A larger move counts whatever its ratio, as one of the share of traffic does."""
+"""If the failure rate changes by more than this, the change counts whatever its odds ratio is."""
 
-_FOR_SLOW_SPELLS: Final[dict[Measure, float]] = {"latency": 1.5, "wait": 4, "errors": 4}
-"""Unless the faults differ, a change must be this many times as clear. One slow spell moves these
-measures far, and the calmer run may have had none. Without the factors, a quarter of the busy
-queues differed from themselves with another seed."""
+_EXTRA_MARGINS: Final[dict[Measure, float]] = {"latency": 1.5, "wait": 4, "errors": 4}
+"""If both runs have the same faults, the critical value is multiplied by these factors. A single
+slow period changes these measures a lot, and the calmer run may have had none. Without the factors,
+a quarter of the busy queues seemed to change when only the seed did."""
 
-_SILENCE: Final = 5
+_SILENCE_FACTOR: Final = 5
 """Work has stopped if none begins for this many times the longest pause of the other run."""
 
 
@@ -63,9 +65,8 @@ class TwoRuns:
 
         self._ledgers = ledger_of(before), ledger_of(after)
         self.pairs = compare(*self._ledgers)
-        self._deviations = -float(
-            special.stdtrit(BATCHES - 1, (1 - confidence) / _SHARES_OF_ERROR / 2)
-        )
+        alpha = (1 - confidence) / _ALPHA_DIVISOR
+        self._critical_t = -float(special.stdtrit(BATCHES - 1, alpha / 2))
         self._is_same_model = is_same_model(before.facts, after.facts)
         self._in_model_time = is_simpy_model(before.counts)
         self._time_under_faults = _time_under_faults(before), _time_under_faults(after)
@@ -75,28 +76,28 @@ class TwoRuns:
         for _, (whole, *groups) in groupby(self.pairs, lambda each: each.kind):
             for measure in (each for each, part in _PART_OF.items() if part in measures):
                 changed = [each for each in groups if self._has_changed(each, measure)]
-                # Another mix of fast and slow clients is no change of any of them.
-                is_of_all = (
+                # The total can change merely because the mix of fast and slow clients did.
+                concerns_all_groups = (
                     measure in {"rate", "unfinished"}
                     or len(changed) == len(groups)
                     or _has_same_mix(whole, groups)
                 )
-                if is_of_all and self._has_changed(whole, measure):
+                if concerns_all_groups and self._has_changed(whole, measure):
                     yield self._change(whole, measure)
                 elif by_group:
                     yield from (self._change(each, measure) for each in changed)
 
     @property
     def has_total_loss(self) -> bool:
-        """Whether trouble left one run without any ended work of the main kind to search in."""
-        mains = [next(iter(each.pieces.values()), None) for each in self._ledgers]
-        if any(each is not None and each.is_open.all() for each in mains):
+        """Whether none of the main work ended in one run, which leaves nothing to search."""
+        main_work = [next(iter(each.pieces.values()), None) for each in self._ledgers]
+        if any(each is not None and each.is_open.all() for each in main_work):
             return True
         first, second = (list(each.kinds)[:1] for each in self._ledgers)
         return first != second and self._is_same_model
 
     def note_on_other_work(self, noun: str) -> list[str]:
-        """Return a note that names the kinds of work beside the main one, which has this noun."""
+        """Return a note that lists the other kinds of work; `noun` names the main kind."""
         others = dict.fromkeys(each.kind.plural for each in self.pairs if each.kind.noun != noun)
         return [f"Other work was compared, too: {', '.join(others)}."] if others else []
 
@@ -106,16 +107,16 @@ class TwoRuns:
         low, high = sorted([found.before.item(), found.after.item()])
         sides = pair.before, pair.after
         has_other_faults = len(set(self._time_under_faults)) > 1
-        are_many = measure == "errors" and high - low > _MANY_FAILURES
-        margin = 1 if has_other_faults or are_many else _FOR_SLOW_SPELLS.get(measure, 1)
-        is_clear = found.is_clear(margin * self._deviations).item()
+        is_large_error_change = measure == "errors" and high - low > _MANY_FAILURES
+        margin = 1 if has_other_faults or is_large_error_change else _EXTRA_MARGINS.get(measure, 1)
+        is_clear = found.is_clear(margin * self._critical_t).item()
         match measure:
-            case "rate" if self._is_missing(pair):
+            case "rate" if self._has_lost_work(pair):
                 is_clear = is_clear or _falls_silent(pair)
                 is_large = high > LEAST_RATIO["latency"] * low
             case "rate":
                 is_large = high > LEAST_RATIO["traffic"] * low
-            case "errors" | "unfinished":  # by odds, since 95 % are far more than 70 %
+            case "errors" | "unfinished":  # an odds ratio also shows a rise from 70 % to 95 %
                 fewer, more = sorted(int(each.is_failed.sum()) for each in sides)
                 has_other_odds = high * (1 - low) > LEAST_RATIO["errors"] * low * (1 - high)
                 is_large = has_other_odds or high - low > _MANY_FAILURES
@@ -131,33 +132,35 @@ class TwoRuns:
                 )
         return bool(is_clear and is_large)
 
-    def _is_missing(self, pair: Pair) -> bool:
-        """Return whether the run with the lower rate lost work, and not merely has less load."""
+    def _has_lost_work(self, pair: Pair) -> bool:
+        """Return whether the run with the lower rate lost work, rather than having less load."""
         rates = pair.overall("rate")
         quieter = int(rates.after.item() < rates.before.item())
         has_more_faults = self._time_under_faults[quieter] > self._time_under_faults[1 - quieter]
         return has_more_faults or _falls_silent(pair)
 
     def _change(self, pair: Pair, measure: Measure) -> Change:
+        """Return the finding for a measure, with its ratio and the confidence interval of that."""
         before, after, noise = (each.item() for each in pair.overall(measure))
-        margins = self._deviations * noise * np.array([-1, 0, 1])
+        margins = self._critical_t * noise * np.array([-1, 0, 1])
         if measure == "latency":
             ratios = np.exp(after - before + margins)
             before, after = _median(pair.before), _median(pair.after)
         else:  # the lower value has the margins, so that swapping the runs inverts the ratios
             lower, higher = sorted([before, after])
             bases = np.maximum(lower - margins, 0)
-            if not lower:  # as if it had half an event
+            if not lower:  # a continuity correction of half an event
                 bases[:2] += higher / _events(pair, measure) / 2
             with np.errstate(divide="ignore"):
                 ratios = higher / bases if after > before else bases[::-1] / higher
         low, ratio, high = ratios.tolist()
         conditions = {} if pair.group is None else {pair.kind.group_noun: pair.group}
+        label = (
+            f"{pair.kind.group_noun} = {pair.group}" if conditions else f"all {pair.kind.plural}"
+        )
         return Change(
-            measure="begun" if measure == "rate" and self._is_missing(pair) else measure,
-            slice=f"{pair.kind.group_noun} = {pair.group}"
-            if conditions
-            else f"all {pair.kind.plural}",
+            measure="begun" if measure == "rate" and self._has_lost_work(pair) else measure,
+            slice=label,
             conditions=conditions,
             before=before,
             after=after,
@@ -172,29 +175,32 @@ class TwoRuns:
 
 
 def merged(of_runs: Sequence[Change], searched: Changes) -> tuple[Change, ...]:
-    """Return the findings of the comparison, made more exact by the search; the worst come first.
+    """Combine the findings on whole runs with those of the search by attributes, the worst first.
 
-    A finding of the search replaces one that says the same of all the main work. If the mix of
-    routes changed, only the search can judge latency, since it holds each route against itself.
+    The search is more specific, so its finding replaces one that says the same of all the main
+    work. If the mix of routes changed, only the search can judge latency, because it compares each
+    route with itself.
     """
     has_other_mix = any(each.measure == "traffic" for each in searched.findings)
-    of_all = f"all {searched.noun}s"
-    has_stopped = any(each.measure == "begun" and each.slice == of_all for each in of_runs)
+    main_slice = f"all {searched.noun}s"
+    has_stopped = any(each.measure == "begun" and each.slice == main_slice for each in of_runs)
     exact = [each for each in searched.findings if not (has_stopped and each.measure == "rate")]
     findings = list(exact)
     for change in of_runs:
-        is_of_mix = (
+        may_be_due_to_mix = (
             has_other_mix
-            and change.slice == of_all
+            and change.slice == main_slice
             and change.measure in {"latency", "wait", "rate"}
         )
         wider = [each for each in findings if each.conditions in ({}, change.conditions)]
-        if not is_of_mix and not any(_tells(each, change) for each in (*exact, *wider)):
+        if not may_be_due_to_mix and not any(
+            _already_covers(each, change) for each in (*exact, *wider)
+        ):
             findings.append(change)
     return tuple(sorted(findings, key=lambda each: (not each.is_regression, -_size(each))))
 
 
-def _tells(finding: Change, change: Change) -> bool:
+def _already_covers(finding: Change, change: Change) -> bool:
     """Return whether a finding says already what a further change would say."""
     if finding.noun != change.noun or finding.is_regression != change.is_regression:
         return False
@@ -221,7 +227,7 @@ def _events(pair: Pair, measure: Measure) -> int:
 
 
 def _time_under_faults(run: Recording) -> float:
-    """Return the sum of the lengths of all faults, but for those that only set the load."""
+    """Return the total duration of all faults, except those that only change the load."""
     begun, ended = (
         run.horizon[1]
         - run.frame(each, ["time", "kind"]).filter(pl.col("kind") != "load_step")["time"]
@@ -239,7 +245,7 @@ def _falls_silent(pair: Pair) -> bool:
     if not len(fewer[0]):  # the model has no such work any more
         return False
     second, longest = np.sort(gaps)[-2:]
-    return bool(longest > _SILENCE * max(usual.max(), second))
+    return bool(longest > _SILENCE_FACTOR * max(usual.max(), second))
 
 
 def _tails_differ(pair: Pair) -> bool:
@@ -248,6 +254,7 @@ def _tails_differ(pair: Pair) -> bool:
 
 
 def _has_same_mix(whole: Pair, groups: Sequence[Pair]) -> bool:
+    """Return whether each group has about the same share of the work in both runs."""
     moves = (
         len(each.after) / len(whole.after) - len(each.before) / len(whole.before) for each in groups
     )

@@ -10,13 +10,13 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.texts.secrets import without_secrets
 
-_NAMED: Final = 3
-"""The settings that are named. The others are counted, so that the verdict stays short."""
+_MOST_NAMED: Final = 3
+"""A verdict names this many changed settings and only counts the others, so that it stays short."""
 
 _LONGEST_VALUE: Final = 40
 """A longer value, such as the requests of a learned model, would bury the verdict."""
 
-_NO_SETTINGS: Final = {"name", "description", "variant", "variants", "sweep", "notifiers"}
+_IGNORED_KEYS: Final = {"name", "description", "variant", "variants", "sweep", "notifiers"}
 """The keys of a scenario that do not affect its work; notifiers may also have private addresses."""
 
 
@@ -46,16 +46,16 @@ def replay_of(run: Recording, replay: Recording, *, differs: bool) -> Replay | N
         changes += _differences(before.function.arguments, after.function.arguments)
     elif before.scenario and after.scenario:
         old, new = (
-            {key: value for key, value in each.items() if key not in _NO_SETTINGS}
+            {key: value for key, value in each.items() if key not in _IGNORED_KEYS}
             for each in (before.scenario, after.scenario)
         )
         changes += _differences(old, new)
-    more = f" and {len(changes) - _NAMED:,} more" if changes[_NAMED:] else ""
-    return Replay(after.seed, without_secrets(", ".join(changes[:_NAMED]) + more), differs)
+    more = f" and {len(changes) - _MOST_NAMED:,} more" if changes[_MOST_NAMED:] else ""
+    return Replay(after.seed, without_secrets(", ".join(changes[:_MOST_NAMED]) + more), differs)
 
 
 def _edits_between(run: Recording, replay: Recording) -> list[str]:
-    """Return the parts of a model that are now as they were in only one of its two runs."""
+    """Return the parts of a model that were edited since one of its runs, but not the other."""
     first, second = model_of(run), model_of(replay)
     return sorted({*first.edits()} ^ {*second.edits()}) if first and second else []
 

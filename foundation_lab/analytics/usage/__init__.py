@@ -4,5 +4,5 @@ Start with `history`, the common form into which `of_services` and `of_simpy` br
 `figures` and `bottleneck` are computed from it. For runs that keep no events, `totals` gives the
 same means from sums; both read the events that `sources` lists. `reading` is where callers begin.
 
-The work is done on arrays that hold all resources, so a wide model costs no more than a narrow one.
+The calculations are vectorised over all resources, so their cost hardly depends on how many exist.
 """

@@ -2,10 +2,12 @@
 
 By Little's law, the longest mean queue causes the most waiting. But a resource may be full only
 because its holders wait for another one, as patients keep a cubicle until a bed is free. So each
-queue is followed to its cause. Suppose that, while A has a queue, its holders spend a share *b* of
-their time in other queues, and that B has the utilisation *u*. More of A can raise the throughput
-by a factor of 1 / *u* at most, and the end of those queues by 1 / (1 - *b*). If the second is
-larger, the queue of A counts for B.
+queue is followed to its cause.
+
+Suppose that, while A has a queue, its holders spend a share *b* of their time in other queues,
+among them that of B, whose utilisation is *u*. Enlarging A can raise the throughput by a factor of
+at most 1 / *u*, because B is then saturated. Removing the other queues raises it by 1 / (1 - *b*).
+If the second factor is larger, the queue of A is attributed to B.
 
 A store is never the bottleneck, because those that wait for its items may be idle workers.
 """
@@ -36,25 +38,27 @@ NEGLIGIBLE: Final = 0.05
 """Waiting does not matter if it is less than this share of the time for which slots are held."""
 
 _HOLDS_PER_REJECTION: Final = 10
-"""A rejection weighs as much as a wait of this many holds. A loss of 0.5 % is then `NEGLIGIBLE`."""
+"""A rejection counts as a wait of this many mean holding times. A rejection rate of 0.5 % then just
+reaches `NEGLIGIBLE`."""
 
 _NEARLY_FULL: Final = 0.9
 """A resource with this utilisation lets the throughput rise by a ninth at most."""
 
-_INSTANTS: Final = 200
-"""The instants at which a utilisation is sampled; its standard error is at most 3.5 points."""
+_SAMPLE_COUNT: Final = 200
+"""A utilisation is sampled at this many instants, for a standard error of at most 3.5 points."""
 
 _MOST_PAIRS: Final = 1_000_000
-"""The pairs of a hold and a wait that are compared. Beyond this, a sample of the holds is used."""
+"""If there are more pairs of a hold and a wait than this, only a sample of the holds is used."""
 
-_CALL_NOTHING: Final = ("backend", "event_loop", "cores", "serial")
+_LEAF_KINDS: Final = ("backend", "event_loop", "cores", "serial")
+"""These kinds of resource call no others, so their holders never wait in another queue."""
 
 
 class Link(NamedTuple):
     """A resource that the holders of another one use, while that one is full.
 
     Attributes:
-        inner: The number of the resource that they use.
+        inner: The index of the resource that they use.
         blocked: The share of their time for which they wait for it.
         utilisation: Its utilisation at those times.
     """
@@ -69,8 +73,8 @@ class Bottleneck(msgspec.Struct, frozen=True):
 
     Attributes:
         resource: The name of the bottleneck; ``None`` if no waiting matters.
-        waits_for: For each resource whose queue is due to another one, the name of that.
-        clauses: What else a reader must know; without a resource, why the bottleneck is unknown.
+        waits_for: Maps each resource whose queue is caused by another resource to that resource.
+        clauses: Remarks for the reader; if `resource` is ``None``, the reason why it is unknown.
     """
 
     resource: str | None = None
@@ -87,7 +91,7 @@ def find_bottleneck(
     """Return the bottleneck of a period.
 
     Args:
-        history: The history.
+        history: The use of all resources.
         figures: Its figures in the period.
         period: The start and the end.
         requesters: Returns who made the request of each span, as a number that is negative if that
@@ -107,7 +111,7 @@ def find_bottleneck(
         return Bottleneck()
 
     links: dict[int, list[Link]] = {}
-    may_be_blocked = matters & ~history.having(*_CALL_NOTHING)
+    may_be_blocked = matters & ~history.having(*_LEAF_KINDS)
     if may_be_blocked.any() and len(names) > 1:
         who = requesters()
         if who is not None and (who[may_be_blocked[history.spans.resource]] >= 0).any():
@@ -121,17 +125,17 @@ def find_bottleneck(
 
     if behind := [each for each in causes if roots[each] == found]:
         outer = max(behind, key=lambda each: pressure[each])
-        clause = f"{names[outer]} is full because {_waiting(causes[outer], names)}"
+        clause = f"{names[outer]} is full because {_waiting_text(causes[outer], names)}"
         is_direct = causes[outer].inner == found
         clauses.append(clause if is_direct else f"{clause}, which {names[found]} holds up")
     if found not in causes:
-        clauses += _limits(names[found], links.get(found, []), names, has_slots)
+        clauses += _caveats(names[found], links.get(found, []), names, has_slots)
     waits_for = {names[outer]: names[link.inner] for outer, link in causes.items()}
     return Bottleneck(names[found], waits_for, tuple(clauses))
 
 
-def _is_short(history: History) -> Array:
-    """Return for each step whether slots are lacking; not so in a paused queue, for example."""
+def _lacks_slots(history: History) -> Array:
+    """Return for each step whether more slots would help. In a paused queue, they would not."""
     steps = history.steps
     is_shared = np.array([each.is_shared for each in history.resources], bool)
     any_wait_counts = (is_shared | history.having("resource"))[steps.resource]
@@ -141,24 +145,32 @@ def _is_short(history: History) -> Array:
 
 def _pressure(history: History, figures: Figures, first: float, last: float) -> Array:
     """Return the mean number of requests that wait because each resource lacks slots."""
-    steps, spans, is_short = history.steps, history.spans, _is_short(history)
-    waited = history.sums(steps.resource, steps.waiting * is_short * steps.lengths(first, last))
+    steps, spans, lacks_slots = history.steps, history.spans, _lacks_slots(history)
+    waited = history.sums(steps.resource, steps.waiting * lacks_slots * steps.lengths(first, last))
     is_rejected = (spans.phase == WITHDRAWN) & (spans.length == 0)
     is_rejected &= ~history.having(*OF_SIMPY)[spans.resource]
     rejected = spans.take(is_rejected & (spans.end >= first) & (spans.end <= last))
     when = steps.at(rejected.resource, rejected.end + rounding_error(first, last))
     hold = np.where(np.isnan(figures["mean_hold"]), last - first, figures["mean_hold"])
-    lost = history.sums(rejected.resource, is_short[when]) * _HOLDS_PER_REJECTION * hold
+    lost = history.sums(rejected.resource, lacks_slots[when]) * _HOLDS_PER_REJECTION * hold
     return ratio(waited + lost, np.full(len(waited), last - first))
 
 
 def _links(
-    history: History, figures: Figures, period: tuple[float, float], who: Array, outers: Array
+    history: History,
+    figures: Figures,
+    period: tuple[float, float],
+    who: Array,
+    may_be_blocked: Array,
 ) -> dict[int, list[Link]]:
-    """Return what the holders of some resources use. Times weigh by the length of the queue."""
+    """Return, for each resource that may be blocked, the resources that its holders wait for.
+
+    Each moment is weighted by the length of the outer resource's queue. `who` has the requester of
+    each span.
+    """
     steps, spans, size = history.steps, history.spans, len(history.resources)
-    weight = Integral(steps, _is_short(history) * np.maximum(steps.waiting, 1), *period)
-    holds = np.flatnonzero((spans.phase == HOLDING) & outers[spans.resource] & (who >= 0))
+    weight = Integral(steps, _lacks_slots(history) * np.maximum(steps.waiting, 1), *period)
+    holds = np.flatnonzero((spans.phase == HOLDING) & may_be_blocked[spans.resource] & (who >= 0))
     # A request on shared cores waits for a part of its hold. Publishers do not wait for consumers.
     is_shared = np.array([each.is_shared for each in history.resources])
     slowed = ratio(figures["mean_queue"], figures["mean_queue"] + figures["mean_level"])
@@ -166,23 +178,20 @@ def _links(
     waits = np.flatnonzero(
         (waiting > 0) & ~history.having("consumers")[spans.resource] & (who >= 0)
     )
-    holds, place, wait = _nested(history, who, holds, waits, rounding_error(*period))
+    holds, place, wait = _waits_during_holds(history, who, holds, waits, rounding_error(*period))
 
+    # Find the share of the holding time that is spent waiting, for each pair of resources.
     holders = spans.resource[holds]
     held = weight.between(holders, spans.start[holds], spans.end[holds])
     until = np.minimum(spans.end[wait], spans.end[holds][place])
     blocked = waiting[wait] * weight.between(holders[place], spans.start[wait], until)
     in_parallel = ratio(np.bincount(place, blocked, len(holds)), held)
-    blocked /= np.fmax(in_parallel, 1)[place]
+    blocked /= np.fmax(in_parallel, 1)[place]  # parallel waits cannot exceed their hold
     keys, link = np.unique(holders[place] * size + spans.resource[wait], return_inverse=True)
     outer, inner = np.divmod(keys, size)
     shares = ratio(np.bincount(link, blocked, len(keys)), history.sums(holders, held)[outer])
 
-    instants = weight.times_of(outer, (np.arange(_INSTANTS) + 0.5) / _INSTANTS)
-    sampled = steps.at(inner.repeat(_INSTANTS), instants)
-    in_use = np.nan_to_num(ratio(steps.level[sampled], steps.slots[sampled]))
-    in_use[steps.capacity[sampled] == 0] = 1
-    utilisations = in_use.reshape(-1, _INSTANTS).mean(axis=1)
+    utilisations = _inner_utilisations(history, weight, outer, inner)
     found: dict[int, list[Link]] = {}
     columns = (each.tolist() for each in (outer, inner, np.nan_to_num(shares), utilisations))
     for holder, *fields in zip(*columns, strict=True):
@@ -190,13 +199,24 @@ def _links(
     return found
 
 
-def _nested(
+def _inner_utilisations(history: History, weight: Integral, outer: Array, inner: Array) -> Array:
+    """Return the utilisation of each inner resource, sampled while its outer one lacks slots."""
+    steps = history.steps
+    instants = weight.times_of(outer, (np.arange(_SAMPLE_COUNT) + 0.5) / _SAMPLE_COUNT)
+    sampled = steps.at(inner.repeat(_SAMPLE_COUNT), instants)
+    in_use = np.nan_to_num(ratio(steps.level[sampled], steps.slots[sampled]))
+    in_use[steps.capacity[sampled] == 0] = 1
+    return np.asarray(in_use.reshape(-1, _SAMPLE_COUNT).mean(axis=1))
+
+
+def _waits_during_holds(
     history: History, who: Array, holds: Array, waits: Array, error: float
 ) -> tuple[Array, Array, Array]:
     """Return the waits for other resources that a requester began during each of its holds.
 
     Returns:
-        The holds that were searched; and for each pair the place of its hold in them, and its wait.
+        The holds that were searched, and two arrays with an entry for each wait that was found:
+        the position of its hold in the first array, and its own index in the spans.
     """
     spans = history.spans
     waits = waits[np.lexsort((spans.start[waits], who[waits]))]
@@ -207,13 +227,14 @@ def _nested(
     sample = spans.resource[holds].argsort(kind="stable")[::stride]
     holds, first, counts = holds[sample], first[sample], counts[sample]
     place = np.arange(len(holds)).repeat(counts)
-    wait = waits[first[place] + np.arange(len(place)) - (counts.cumsum() - counts)[place]]
+    rank_within_hold = np.arange(len(place)) - (counts.cumsum() - counts)[place]
+    wait = waits[first[place] + rank_within_hold]
     is_other = spans.resource[wait] != spans.resource[holds][place]
     return holds, place[is_other], wait[is_other]
 
 
 def _cause(links: list[Link], has_slots: Array) -> Link | None:
-    """Return the resource that limits the holders more than their own one does, if any."""
+    """Return the link to a resource that limits the throughput more than the held one, if any."""
     links = [each for each in links if has_slots[each.inner]]
     unblocked = 1 - sum(each.blocked for each in links)
     limits = [each for each in links if each.blocked >= NEGLIGIBLE and each.utilisation > unblocked]
@@ -229,17 +250,17 @@ def _root(resource: int, causes: dict[int, Link]) -> int:
     return resource
 
 
-def _limits(name: str, links: list[Link], names: list[str], has_slots: Array) -> list[str]:
+def _caveats(name: str, links: list[Link], names: list[str], has_slots: Array) -> list[str]:
     """Return a clause on what would limit the gain from enlarging the bottleneck, if anything."""
     for link in links:
         if not has_slots[link.inner] and link.blocked > 1 - link.blocked:
-            return [f"but {_waiting(link, names)}, so more of {name} may not help"]
+            return [f"but {_waiting_text(link, names)}, so more of {name} may not help"]
         if has_slots[link.inner] and link.utilisation >= _NEARLY_FULL:
             other, busy = names[link.inner], share_text(link.utilisation)
             return [f"its holders also need {other}, which is {busy} busy then, so enlarge both"]
     return []
 
 
-def _waiting(link: Link, names: list[str]) -> str:
+def _waiting_text(link: Link, names: list[str]) -> str:
     share = share_text(round(link.blocked, 2))
     return f"its holders spend {share} of their time in the queue of {names[link.inner]}"

@@ -32,14 +32,16 @@ TIMES: Final = ("mean_wait", "p95_wait", "max_wait", "mean_put_wait", "mean_hold
 
 def figures_of(history: History, first: float, last: float) -> Figures:
     """Return the figures of `resource_usage`, and `busy_seconds`, `mean_slots` and `all_busy`."""
-    figures = _of_levels(history, first, last) | _of_requests(history, first, last)
-    # Nothing says how long a single request waited for shared cores, or after its prefetch.
-    is_mixed = _waits_while_holding(history)
-    by_littles_law = ratio(_mixed_waits(history, figures, first, last), figures.pop("granted"))
-    figures["mean_wait"] = figures["mean_wait"] + np.where(is_mixed, by_littles_law, 0)
+    figures = _level_figures(history, first, last) | _request_figures(history, first, last)
+    # Individual waits for shared cores, or after a prefetch, are unknown; only their mean is known.
+    waits_after_grant = _waits_while_holding(history)
+    by_littles_law = ratio(
+        _time_waited_after_grant(history, figures, first, last), figures.pop("granted")
+    )
+    figures["mean_wait"] = figures["mean_wait"] + np.where(waits_after_grant, by_littles_law, 0)
     for name in ("p95_wait", "max_wait"):
-        figures[name] = np.where(is_mixed, np.nan, figures[name])
-    return _without_lost(figures, history, np.arange(len(history.resources)))
+        figures[name] = np.where(waits_after_grant, np.nan, figures[name])
+    return _mask_unknown(figures, history, np.arange(len(history.resources)))
 
 
 def in_windows(history: History, edges: Array, chosen: Array) -> Figures:
@@ -79,7 +81,7 @@ def in_windows(history: History, edges: Array, chosen: Array) -> Figures:
         "mean_queue": ratio(queue, age),
         "mean_wait": ratio(np.where(is_shared, queue, waited), per_window(is_granted, spans.end)),
     }
-    return _without_lost(figures, history, resource)
+    return _mask_unknown(figures, history, resource)
 
 
 def as_rows(resources: Sequence[Resource], figures: Mapping[str, Array]) -> list[dict[str, Any]]:
@@ -94,7 +96,8 @@ def as_rows(resources: Sequence[Resource], figures: Mapping[str, Array]) -> list
     return rows
 
 
-def _of_levels(history: History, first: float, last: float) -> Figures:
+def _level_figures(history: History, first: float, last: float) -> Figures:
+    """Return the figures that follow from the slots in use and the queue lengths over time."""
     steps, lengths = history.steps, history.steps.lengths(first, last)
 
     def integral(values: Array) -> Array:
@@ -109,8 +112,10 @@ def _of_levels(history: History, first: float, last: float) -> Figures:
     # A service that is down at the end is shown with the capacity that it had.
     is_shown = (steps.capacity != 0) | history.having(*OF_SIMPY)[steps.resource]
     has_slots = ~history.having(*WITHOUT_SLOTS)
+    is_first = np.roll(steps.is_last, 1)
+    last_shown = latest(is_shown | is_first)[final]
     return {
-        "capacity": steps.capacity[latest(is_shown | np.roll(steps.is_last, 1))[final]],
+        "capacity": steps.capacity[last_shown],
         "utilisation": np.where(has_slots, ratio(busy, slots).clip(max=1), np.nan),
         "mean_level": ratio(busy, age),
         "mean_queue": ratio(integral(steps.waiting * is_lasting), age),
@@ -122,7 +127,8 @@ def _of_levels(history: History, first: float, last: float) -> Figures:
     }
 
 
-def _of_requests(history: History, first: float, last: float) -> Figures:
+def _request_figures(history: History, first: float, last: float) -> Figures:
+    """Return the figures that follow from the waits and holds of individual requests."""
     spans, error = history.spans, rounding_error(first, last)
     is_counted = (spans.asked >= first - error) & (spans.asked <= last + error)
     has_ended = is_counted & (spans.end <= last + error)
@@ -169,7 +175,9 @@ def _waits_while_holding(history: History) -> Array:
     return np.asarray(is_shared | (buffered > 0))
 
 
-def _mixed_waits(history: History, figures: Figures, first: float, last: float) -> Array:
+def _time_waited_after_grant(
+    history: History, figures: Figures, first: float, last: float
+) -> Array:
     """Return the time for which requests had a grant, but used no slot."""
     spans = history.spans
     within = spans.end.clip(first, last) - spans.start.clip(first, last)
@@ -177,7 +185,7 @@ def _mixed_waits(history: History, figures: Figures, first: float, last: float) 
     return np.asarray((held - figures["busy_seconds"]).round(9).clip(0))
 
 
-def _without_lost(figures: Figures, history: History, resource: Array) -> Figures:
+def _mask_unknown(figures: Figures, history: History, resource: Array) -> Figures:
     """Return the figures with NaN in place of those that rest on missed changes."""
     if not any(each.lost for each in history.resources):
         return figures

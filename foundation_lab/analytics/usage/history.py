@@ -1,4 +1,10 @@
-"""The use of any resources over time: the spans of their requests, and their levels."""
+"""The use of resources over time, in a form that is the same for services and SimPy models.
+
+A request first *waits* for a slot, and then *holds* it. `Spans` has a row for each wait and each
+hold. `Steps` has the resulting step functions: the slots in use and the length of the queue. Both
+store the rows of all resources in the same arrays, and refer to a resource by its index in
+`History.resources`.
+"""
 
 from __future__ import annotations
 
@@ -21,15 +27,15 @@ _ROUNDING: Final = 8 * np.finfo(np.float64).eps
 
 
 class Resource(NamedTuple):
-    """A resource.
+    """Something with a limited capacity, such as the workers of a server or a connection pool.
 
     Attributes:
         name: Its name in results, which no other resource has.
-        kind: Its kind.
+        kind: Its kind, such as ``backend``, ``pool`` or ``store``.
         service: The name of its service.
         is_shared: Whether requests share its slots, instead of taking turns.
         is_complete: Whether the requests that have no event are known.
-        lost: ``level`` or ``all``, if these figures are unknown.
+        lost: Which figures are unknown: ``level``, ``all``, or none if it is empty.
     """
 
     name: str
@@ -44,7 +50,7 @@ class Spans(NamedTuple):
     """The waits and holds of requests, as columns.
 
     Attributes:
-        resource: The number of the resource.
+        resource: The index of the resource.
         phase: One of the phases in `foundation_lab.telemetry.resource_facts`.
         start, end, length: Its times; the last two are infinite if it has not ended.
         asked: The time that decides in which period it counts.
@@ -72,9 +78,11 @@ class Spans(NamedTuple):
             "resource": resource,
             "phase": np.asarray(phase, np.int8),
             "start": start,
+            "end": end,
+            "length": end - start,
+            "asked": start,
         }
-        columns |= {"end": end, "length": end - start, "asked": start}
-        usual: dict[str, Any] = {
+        defaults: dict[str, Any] = {
             "event": NO_EVENT,
             "request": np.int32(0),
             "is_put": False,
@@ -83,7 +91,7 @@ class Spans(NamedTuple):
         return cls(
             **{
                 name: values if np.ndim(values) else np.full(len(resource), values)
-                for name, values in (columns | usual | others).items()
+                for name, values in (columns | defaults | others).items()
             }
         )
 
@@ -98,7 +106,7 @@ class Spans(NamedTuple):
 
 
 class Capacities(NamedTuple):
-    """The changes of capacities, of which each resource has one at its creation; NaN if unknown."""
+    """The capacity of each resource at its creation and after each change; NaN if unknown."""
 
     resource: Array
     time: Array
@@ -110,11 +118,11 @@ class Steps:
     """The state of each resource after each change, sorted by resource and time.
 
     Attributes:
-        resource, time: Whose state it is, and from when.
+        resource, time: The index of the resource, and the time at which the state begins.
         level: The slots in use, the items or the amount.
         waiting: The length of the queue.
         capacity: The slots that requests can get.
-        slots: The slots of which utilisation is a share.
+        slots: The denominator of the utilisation, which includes slots that are down.
     """
 
     resource: Array
@@ -143,7 +151,8 @@ class Steps:
 
         level = running_total((phase == HOLDING).astype(np.int8) - (phase == BUFFERED))
         waiting = running_total((phase != HOLDING).astype(np.int8))
-        capacity = capacities.value[order[latest(order < len(capacities.time))]]
+        is_capacity_change = order < len(capacities.time)
+        capacity = capacities.value[order[latest(is_capacity_change)]]
         return cls(resource[order], time[order], level, waiting, capacity, capacity)
 
     @cached_property
@@ -162,7 +171,7 @@ class Steps:
         return np.asarray(np.where(self.is_last, last, np.roll(within, -1)) - within)
 
     def at(self, resource: Array, time: Any) -> Array:
-        """Return the step of each resource at a time; its first one before its creation."""
+        """Return the index of each resource's step at a time, or of its first if that is later."""
         found = self._keys.searchsorted(pairs(resource, time), side="right") - 1
         return np.asarray(np.maximum(found, self.resource.searchsorted(resource)))
 
@@ -172,18 +181,18 @@ class Steps:
 
 
 class Integral:
-    """The integral over time of a value of each step, within a period."""
+    """The integral of a step function over time, for each resource, within a period."""
 
     def __init__(self, steps: Steps, values: Array, first: float, last: float) -> None:
         self._steps, self._values, self._period = steps, values, (first, last)
         self._before = np.append(0, (values * steps.lengths(first, last)).cumsum())
 
     def between(self, resource: Array, start: Any, end: Any) -> Array:
-        """Return it for each resource from a start to an end."""
+        """Return the integral from `start` to `end` for each given resource."""
         return np.asarray(self._until(resource, end) - self._until(resource, start))
 
     def times_of(self, resource: Array, shares: Array) -> Array:
-        """Return the times at which each resource in turn reaches shares of its whole integral."""
+        """Return, resource by resource, the times at which the integral reaches these shares."""
         low, high = (self._until(resource, time) for time in self._period)
         wanted = (low[:, None] + np.outer(high - low, shares)).ravel()
         step = (self._before.searchsorted(wanted) - 1).clip(0)
@@ -205,15 +214,15 @@ class History(NamedTuple):
     steps: Steps
 
     def having(self, *kinds: str) -> Array:
-        """Return whether each resource has one of some kinds."""
+        """Return a mask of the resources that are of one of these kinds."""
         return np.array([each.kind in kinds for each in self.resources], dtype=bool)
 
     def sums(self, resource: Array, values: Array | None = None) -> Array:
-        """Return the sum of values for each resource, or else their number."""
+        """Return the sum of `values` for each resource; without values, count the rows."""
         return np.bincount(resource, values, len(self.resources))
 
     def followed_by(self, other: History) -> History:
-        """Return the history of the resources of both."""
+        """Return a history with the resources of this one, and then those of the other."""
         offset = len(self.resources)
         spans = other.spans._replace(resource=other.spans.resource + offset)
         columns = {
@@ -225,14 +234,14 @@ class History(NamedTuple):
 
 
 def pairs(first: Array, second: Any) -> Array:
-    """Return pairs of numbers that NumPy sorts by the first, and then by the second."""
+    """Pack two columns into complex numbers, which NumPy sorts and searches lexicographically."""
     packed = np.empty(len(first), np.complex128)
     packed.real, packed.imag = first, second
     return packed
 
 
 def latest(is_marked: Array) -> Array:
-    """Return for each row the last marked row up to it."""
+    """Return for each row the index of the last marked row so far, as for a forward fill."""
     return np.maximum.accumulate(np.where(is_marked, np.arange(len(is_marked)), 0))
 
 

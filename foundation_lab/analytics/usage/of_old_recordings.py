@@ -1,4 +1,4 @@
-"""The resources of a recording that has no facts on them, as those of version 0.4 and before."""
+"""Infers resources from events, for recordings without `ResourceFacts` (0.4.0 and earlier)."""
 
 from __future__ import annotations
 

@@ -64,6 +64,7 @@ def _capacities(stated: Sequence[ResourceFacts]) -> Capacities:
 def _spans_of_events(
     recording: Recording, source: Source, stated: Sequence[ResourceFacts]
 ) -> Iterator[Spans]:
+    """Yield the waits and holds in one kind of event, counting back from the time of each event."""
     numbers = numbers_of(source, stated)
     if not numbers:
         return
@@ -71,7 +72,9 @@ def _spans_of_events(
     resource = _looked_up(source.names(rows), numbers)
     event, end = rows["sequence"].to_numpy(), rows["time"].to_numpy()
     wait, hold = (rows[name].to_numpy() if name else 0.0 for name in (source.wait, source.hold))
-    began, is_known, got_no_slot = end - hold, resource >= 0, np.zeros(len(rows), bool)
+    began = end - hold
+    is_known = resource >= 0
+    got_no_slot = np.zeros(len(rows), bool)
     if source.unless is not None and not np.all(hold):
         needed = list(dict.fromkeys(source.unless.meta.root_names()))
         got_no_slot = (
@@ -79,16 +82,15 @@ def _spans_of_events(
         )
     if source.phase is not None:
         phase = np.where(got_no_slot, WITHDRAWN, source.phase)
-        yield Spans.of(resource, phase, began - wait, began, length=wait, event=event).take(
-            is_known
-        )
+        waits = Spans.of(resource, phase, began - wait, began, length=wait, event=event)
+        yield waits.take(is_known)
     if source.hold is not None:
         holds = Spans.of(resource, HOLDING, began, end, length=hold, event=event)
         yield holds.take(is_known & ~got_no_slot)
 
 
 def _looked_up(names: pl.Series, numbers: dict[str, int]) -> Array:
-    """Return the number of each name, or -1. A query would cost a small run more than all else."""
+    """Return the index for each name, or -1. A polars query would dominate a small run's cost."""
     return np.fromiter(map(numbers.get, names.to_list(), repeat(-1)), np.int64, len(names))
 
 
@@ -109,7 +111,7 @@ def _with_sharing(
 
 
 def _slots(steps: Steps, resources: int) -> Array:
-    """Return the slots of which utilisation is a share.
+    """Return for each step the number of slots that is the denominator of the utilisation.
 
     A service keeps its slots through a crash or a pause, unless it never returns. A slot that is
     still in use after the capacity was lowered counts, too.

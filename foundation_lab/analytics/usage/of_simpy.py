@@ -61,7 +61,7 @@ def history_of_changes(changes: pl.DataFrame) -> History:
 
 
 def by_group(whole: History, requests: pl.DataFrame) -> tuple[History, pl.DataFrame]:
-    """Return a history in which each group of requests is a resource, as old as the whole one.
+    """Return a history that treats each group of requests as a resource of its own.
 
     Args:
         whole: The history of the whole resources.
@@ -86,6 +86,7 @@ def by_group(whole: History, requests: pl.DataFrame) -> tuple[History, pl.DataFr
 
 
 def _spans(rows: pl.DataFrame) -> Spans:
+    """Return the wait of each request, and its hold if it was granted a slot."""
     change = rows["change"]
     resource, time, duration, request, event = (
         rows[name].to_numpy() for name in ("resource", "time", "duration", "request", "event")
@@ -98,27 +99,27 @@ def _spans(rows: pl.DataFrame) -> Spans:
         np.maximum.at(found, request[matching], matching)
         return found
 
-    asking = np.flatnonzero((change == "requested").to_numpy() & np.isfinite(time))
-    deciding = last_rows(*_PHASES)[request[asking]]
-    releasing = last_rows("released", "preempted")[request[asking]]
-    phase = change.gather(deciding).replace_strict(_PHASES, return_dtype=pl.Int8).to_numpy()
-    action = rows["action"].gather(asking)
+    request_rows = np.flatnonzero((change == "requested").to_numpy() & np.isfinite(time))
+    decision_rows = last_rows(*_PHASES)[request[request_rows]]
+    release_rows = last_rows("released", "preempted")[request[request_rows]]
+    phase = change.gather(decision_rows).replace_strict(_PHASES, return_dtype=pl.Int8).to_numpy()
+    action = rows["action"].gather(request_rows)
     waits = Spans.of(
-        resource[asking],
+        resource[request_rows],
         phase,
-        time[asking],
-        np.where(phase == WAITING, np.inf, time[deciding]),
-        length=np.where(phase == WAITING, np.inf, duration[deciding]),
-        event=event[asking],
-        request=request[asking],
+        time[request_rows],
+        np.where(phase == WAITING, np.inf, time[decision_rows]),
+        length=np.where(phase == WAITING, np.inf, duration[decision_rows]),
+        event=event[request_rows],
+        request=request[request_rows],
         is_put=(action == "put").to_numpy(),
     )
     holds = waits._replace(
         phase=np.full_like(waits.phase, HOLDING),
         start=waits.end,
-        end=np.where(releasing < 0, np.inf, time[releasing]),
-        length=np.where(releasing < 0, np.inf, duration[releasing]),
-        is_preempted=(change == "preempted").to_numpy()[releasing] & (releasing >= 0),
+        end=np.where(release_rows < 0, np.inf, time[release_rows]),
+        length=np.where(release_rows < 0, np.inf, duration[release_rows]),
+        is_preempted=(change == "preempted").to_numpy()[release_rows] & (release_rows >= 0),
     )
     has_slot = (phase == GRANTED) & (action == "request").to_numpy()
     return Spans.joined([waits.take(phase != _UNDONE), holds.take(has_slot)])

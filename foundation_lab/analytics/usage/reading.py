@@ -1,4 +1,4 @@
-"""The use of the resources of one run, as all tables, charts and metrics read it."""
+"""Computes the resource usage of one run. All tables, charts and metrics get it from here."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ MOST_SORTED_EVENTS: Final = 2_000_000
 """Above this number of events, summaries and reports use totals, which need little memory."""
 
 _MOST_WINDOWS: Final = 5_000_000
-"""The windows of all resources together; each takes some hundred bytes to compute."""
+"""The limit on the windows of all resources together. Each needs a few hundred bytes of memory."""
 
 Overview = tuple[list[dict[str, Any]], Bottleneck]
 
@@ -72,7 +72,9 @@ class Usage:
         """The bottleneck."""
         period = self.first, self.last
         found = find_bottleneck(self.history, self.figures, period, self._requesters)
-        return msgspec.structs.replace(found, clauses=(*found.clauses, *self._on_unseen_services()))
+        return msgspec.structs.replace(
+            found, clauses=(*found.clauses, *self._note_on_unseen_services())
+        )
 
     def edges(self, window: float) -> Array:
         """Return the starts of the windows of a length, and the end of the last, shorter one.
@@ -87,7 +89,7 @@ class Usage:
             )
         return np.append(self.first + window * np.arange(count), self.last)
 
-    def _on_unseen_services(self) -> list[str]:
+    def _note_on_unseen_services(self) -> list[str]:
         """Return a clause on the user's own services that have no resource among the rows."""
         if self.recording is None or custom_service.Started.event_name not in self.recording.counts:
             return []
@@ -99,12 +101,13 @@ class Usage:
         return [f"{name} has no SimPy resource, so its queue is not seen" for name in unseen[:1]]
 
     def _requesters(self) -> Array | None:
+        """Return a number for the requester of each span; see `find_bottleneck`."""
         spans, recording = self.history.spans, self.recording
         if recording is None:
             return None
         if not is_simpy_model(recording.counts):
             return np.asarray(
-                np.append(_strands(recording), -1)[spans.event.clip(-1, len(recording))]
+                np.append(_request_numbers(recording), -1)[spans.event.clip(-1, len(recording))]
             )
         packed = recording.facts.requesters
         processes = np.append(0, np.frombuffer(packed, np.uint32, len(packed) // 4))
@@ -132,7 +135,7 @@ def overview(recording: Recording) -> Overview:
 
 
 def is_too_large(recording: Recording) -> bool:
-    """Return whether a summary should use totals, and can."""
+    """Return whether a recording is too large to sort, and has totals to use instead."""
     facts = recording.facts
     has_totals = any(each.is_complete for each in facts.resources) and facts.warm_up is None
     is_of_services = ResourceChanged.event_name not in recording.counts
@@ -151,11 +154,11 @@ def _history(recording: Recording) -> History:
     return history_of_services(recording)
 
 
-def _strands(recording: Recording) -> Array:
-    """Return for each event a number that all events of its request have.
+def _request_numbers(recording: Recording) -> Array:
+    """Return for each event a number that it shares with the other events of its request.
 
-    Events without a correlation id are joined with their cause if that is of the same process, or
-    caused nothing else.
+    An event without a correlation id belongs to the same request as its cause if both come from the
+    same process, or if that cause has no other effect.
     """
     own, cause = pl.col("sequence"), pl.col("cause")
     earlier = pl.when(cause.is_between(0, own, closed="left")).then(cause)
@@ -165,7 +168,8 @@ def _strands(recording: Recording) -> Array:
     )
     events = recording.lazy().select("sequence", "cause", "process", "correlation_id").collect()
     links = events.select(pl.coalesce(of_request, pl.when(continues).then(earlier), own))
-    strands = links.to_series().to_numpy()
-    while not np.array_equal(further := strands[strands], strands):
-        strands = further
-    return strands
+    roots = links.to_series().to_numpy()
+    # Follow the links to their roots by pointer jumping, which halves each path in every round.
+    while not np.array_equal(further := roots[roots], roots):
+        roots = further
+    return roots

@@ -23,7 +23,7 @@ class Source(NamedTuple):
         phase: How the wait ended; ``None`` if the event states only a hold.
         wait: The field with the length of the wait; ``None`` if it took no time.
         hold: The field with the length of the hold.
-        unless: Which events state a wait without a grant; see `UsageLog.not_granted`.
+        unless: Selects the events whose request got no slot; see `UsageLog.not_granted`.
     """
 
     event: type[Event]
@@ -91,7 +91,7 @@ SOURCES: Final = (
 
 
 def numbers_of(source: Source, stated: Sequence[ResourceFacts]) -> dict[str, int]:
-    """Return the place in `stated` of each resource that an event may belong to, by its name."""
+    """Map the name of each resource that can emit an event to its index in `stated`."""
     kinds = source.kinds.split()
     return {
         each.name: number
@@ -101,7 +101,11 @@ def numbers_of(source: Source, stated: Sequence[ResourceFacts]) -> dict[str, int
 
 
 def named(stated: Sequence[ResourceFacts], taken: Collection[str] = ()) -> list[Resource]:
-    """Return the resources. A backend or server keeps its name; a namesake becomes ``db.pool``."""
+    """Return the resources with unique names.
+
+    If several have the same name, a backend or server keeps it. The others get their kind as a
+    suffix, as in ``db.pool``.
+    """
     owners = dict.fromkeys(taken, "")
     for each in sorted(stated, key=lambda each: each.kind not in {"backend", "server"}):
         owners.setdefault(each.name, each.kind)

@@ -1,7 +1,8 @@
-"""The means of `figures` for a whole run, from sums alone.
+"""Computes the mean utilisation, queue length and wait of a whole run from sums alone.
 
-A mean level is the sum of all spans per second, so it needs no times of events. This serves runs
-that keep only aggregates, for which it uses no dataframes, and recordings too large to sort.
+By Little's law, a mean level is the total length of all spans divided by the length of the run, so
+the times of the events are not needed. This is used for recordings that are too large to sort, and
+for runs that keep only aggregates. For the latter, it uses no dataframes.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ def rows_of_totals(run: Recording | Aggregates) -> list[dict[str, Any]]:
     after_grant = (seconds[HOLDING] - busy).round(9).clip(0)
     requests = counts[GRANTED] + counts[WITHDRAWN] + counts[WAITING]
     waited = seconds[GRANTED] + seconds[WITHDRAWN] + seconds[WAITING] + after_grant
-    is_mixed = ~np.isnan(work) | (counts[BUFFERED] > 0)
+    waits_after_grant = ~np.isnan(work) | (counts[BUFFERED] > 0)
     figures = {
         "capacity": capacity,
         "requests": requests,
@@ -52,8 +53,8 @@ def rows_of_totals(run: Recording | Aggregates) -> list[dict[str, Any]]:
         "mean_level": ratio(busy, age),
         "mean_queue": ratio(waited, age),
         "mean_wait": ratio(seconds[GRANTED].clip(0) + after_grant, counts[GRANTED]),
-        "p95_wait": np.where(is_mixed, np.nan, _p95_waits(run)),
-        "still_waiting": np.where(is_mixed, np.nan, counts[WAITING]),
+        "p95_wait": np.where(waits_after_grant, np.nan, _p95_waits(run)),
+        "still_waiting": np.where(waits_after_grant, np.nan, counts[WAITING]),
         "granted_share": ratio(counts[GRANTED], requests),
         "busy_seconds": busy,
     }

@@ -14,11 +14,12 @@ from foundation_lab.summary.requests import Client
 from foundation_lab.telemetry.events.coordination import PeerEndedAgain
 
 _MANY_FAILURES: Final = 0.05
-"""The share of failures from which work without a limit is mentioned; a convention."""
+"""Work that has no limit gets a caution if more than this share failed. The value is a
+convention."""
 
 
 def bad_news(settings: Settings) -> list[str]:
-    """Return what no figure shows, and what therefore opens a verdict."""
+    """Return the problems that the figures do not show. A verdict begins with these sentences."""
     sentences = []
     if where := _where(settings, lambda run: bool(run.defects)):
         first = next(run.defects[0] for runs in settings.values() for run in runs if run.defects)
@@ -64,9 +65,8 @@ def on_unjudged_work(runs: Collection[Outcome], limited: Collection[str]) -> Ite
             if work.success is not None and f"{work.name}.success" not in judged:
                 by_subject[subject].append(work)
     for subject, own in by_subject.items():
-        failed = 1 - sum(work.ok for work in own) / sum(
-            work.finished + work.overdue for work in own
-        )
+        total = sum(work.finished + work.overdue for work in own)
+        failed = 1 - sum(work.ok for work in own) / total
         if failed > _MANY_FAILURES:
             yield (
                 f"Of the {subject}, {share_text(failed)} failed or were overdue. To judge them by "

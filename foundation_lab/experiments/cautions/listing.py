@@ -1,4 +1,4 @@
-"""The words for the work and for the settings that a caution concerns."""
+"""Phrases that name the work and the settings to which a caution applies."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Settings: TypeAlias = Mapping[str, Sequence[Outcome]]
 """The runs of each setting, by its label."""
 
 _MOST_LISTED: Final = 5
-"""The settings that a caution lists, so that it stays one readable sentence."""
+"""A caution lists at most this many settings, so that it stays one readable sentence."""
 
 
 def work_in(outcome: Outcome) -> dict[str, Client]:

@@ -1,7 +1,7 @@
-"""Sentences on figures that depend on the length of the runs.
+"""Cautions on figures that depend on the length of the runs.
 
-A setting gets only the first that applies: a saturated resource, a backlog that still grows, or
-runs that are too short. Each of them implies the next.
+There are three: a saturated resource, a backlog that still grows, and runs that are too short. Each
+implies the next, so a setting gets only the first that applies.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ _NEAR_SATURATION: Final = 0.9
 """From this utilisation on, a single server needs thousands of requests to settle."""
 
 _GROWTH: Final = 1.5
-"""At exactly full load, a queue grows with the root of the time, and so ends at this multiple of
-its mean length. An overloaded one ends at twice its mean."""
+"""At a utilisation of exactly 1, a queue grows with the square root of time, and so ends at this
+multiple of its mean length. An overloaded queue ends at twice its mean."""
 
-_BY_CHANCE: Final = 10
-"""A single server at half its load has a longer queue than this in one of 2,000 runs."""
+_LONGEST_CHANCE_QUEUE: Final = 10
+"""A single server at 50 % utilisation has a longer queue than this in one of 2,000 runs."""
 
 _OLD_BACKLOG: Final = 0.01
 """Open work that is younger than this share of the run is a burst, and has not built up."""
@@ -38,9 +38,11 @@ def cautions(settings: Settings) -> Iterator[str]:
         resource, utilisation = _busiest(runs)
         if utilisation >= _NEAR_SATURATION:
             saturated[resource][label] = share_text(utilisation)
-        elif count := _if_most(runs, lambda run: any(map(has_backlog, work_in(run).values()))):
+        elif count := _count_if_common(
+            runs, lambda run: any(map(has_backlog, work_in(run).values()))
+        ):
             growing[label] = count
-        elif count := _if_most(runs, lambda run: run.is_too_short):
+        elif count := _count_if_common(runs, lambda run: run.is_too_short):
             short[label] = count
 
     for resource, shares in saturated.items():
@@ -69,7 +71,7 @@ def _busiest(runs: Sequence[Outcome]) -> tuple[str, float]:
     return max(means.items(), key=lambda item: item[1], default=("", 0.0))
 
 
-def _if_most(runs: Sequence[Outcome], applies: Callable[[Outcome], bool]) -> int:
+def _count_if_common(runs: Sequence[Outcome], applies: Callable[[Outcome], bool]) -> int:
     """Return the number of runs to which something applies; 0 if that is less than half."""
     count = sum(map(applies, runs))
     return count if 2 * count >= len(runs) else 0
@@ -81,5 +83,5 @@ def has_backlog(work: Client) -> bool:
         return False
     seconds = work.finished / work.throughput
     mean_open = work.throughput * work.latency.mean + work.in_flight * work.mean_age / seconds
-    is_large = work.in_flight > max(_GROWTH * mean_open, mean_open + _BY_CHANCE)
+    is_large = work.in_flight > max(_GROWTH * mean_open, mean_open + _LONGEST_CHANCE_QUEUE)
     return is_large and work.mean_age > max(_OLD_BACKLOG * seconds, work.latency.mean / 2)

@@ -27,13 +27,13 @@ if TYPE_CHECKING:
 _DATED_RUNS: Final[deque[_DatedRun]] = deque(maxlen=32)
 """The latest runs that have read the date; few are kept, since each keeps its arguments alive."""
 
-_NAMES_OF_COROUTINES: Final = frozenset({"asyncio", "run_async", "event_loop", "virtual_time"})
+_ASYNC_NAMES: Final = frozenset({"asyncio", "run_async", "event_loop", "virtual_time"})
 
 
 def at_a_fixed_time_of_day(*model: object) -> AbstractContextManager[None]:
-    """Return the block for one run of a function with some arguments.
+    """Return the context manager for one run, given the model function and its arguments.
 
-    A model of plain generators keeps the real clocks, and loads nothing.
+    A model without coroutines keeps the real clocks, and does not import the virtual ones.
     """
     if not _has_coroutines(model):
         return nullcontext()
@@ -49,7 +49,7 @@ def date_readings() -> int:
 
 
 def compare_with_earlier_run(model: FunctionSource, digest: str) -> None:
-    """Note a complete run that has read the date; warn if the same call gave another one."""
+    """Remember a complete run that read the date; warn if the same call once gave other events."""
     earlier = _earlier_run(model)
     if earlier is None:
         _DATED_RUNS.append(_DatedRun(model, digest))
@@ -98,7 +98,7 @@ def _has_coroutines(model: tuple[object, ...]) -> bool:
         seen[id(thing)] = thing
         if type(thing) is CodeType:
             is_async = thing.co_flags & (inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR)
-            if is_async or _NAMES_OF_COROUTINES.intersection(thing.co_names):
+            if is_async or _ASYNC_NAMES.intersection(thing.co_names):
                 return True
         else:
             pending.extend(_parts(thing))
@@ -117,12 +117,12 @@ def _parts(thing: Any) -> Iterator[object]:
         yield from _parts_of_a_function(thing)
     elif not issubclass(kind, type):
         yield kind
-    elif not _is_of_python_or_the_lab(thing):
+    elif not _is_stdlib_or_engine(thing):
         yield from (*vars(thing).values(), *thing.__bases__)
 
 
 def _parts_of_a_function(function: FunctionType) -> Iterator[object]:
-    if _is_of_python_or_the_lab(function):
+    if _is_stdlib_or_engine(function):
         return
     yield vars(function).get("__wrapped__")
     if "-packages" in function.__code__.co_filename:  # what a library calls is too much to follow
@@ -141,6 +141,6 @@ def _parts_of_a_function(function: FunctionType) -> Iterator[object]:
         yield from map(vars(module).get, names)
 
 
-def _is_of_python_or_the_lab(thing: Any) -> bool:
+def _is_stdlib_or_engine(thing: Any) -> bool:
     package = str(thing.__module__).partition(".")[0]
     return package in {"foundation_lab", "simpy"} or package in sys.stdlib_module_names

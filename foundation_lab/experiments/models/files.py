@@ -1,10 +1,11 @@
-"""Imports the model function that a text such as ``model.py:shop`` names.
+"""Imports the model function that a string such as ``model.py:shop`` names.
 
-The file is imported like a module, and finds the modules beside it. Workers then import it, too.
-But one process may meet two files ``model.py``, or two versions of one. If a name is taken, the new
-modules stay out of `sys.modules`, and workers get copies of them, as of a notebook's functions.
+The file is imported like a module, and can import the modules beside it. Workers normally import it
+themselves. However, one process may load two files named ``model.py``, or two versions of one file.
+If a module's name is already in use, the new modules are kept out of `sys.modules`. Workers then
+get them by value, as they get the functions of a notebook.
 
-Only a user's own argument may lead here, and never a text from a stored file.
+Importing runs code. So pass only references that the user gave, never one from a stored file.
 """
 
 from __future__ import annotations
@@ -33,7 +34,9 @@ from foundation_lab.simulation.streams import replaced
 _REFERENCE: Final = re.compile(r"(.+\.py)::?([^:/\\]*)", re.IGNORECASE)
 """Two colons are accepted because pytest writes them."""
 
-_EXITS: Final = 'it calls sys.exit; put its main program below `if __name__ == "__main__":`'
+_SYS_EXIT_REASON: Final = (
+    'it calls sys.exit; put its main program below `if __name__ == "__main__":`'
+)
 
 
 class Reference(NamedTuple):
@@ -78,9 +81,9 @@ def function_at(reference: Reference) -> Callable[..., Any]:
         raise InvalidFile(f"{reference.file}: no such file; give its path, as in dir/model.py:shop")
     if file not in _IMPORTS or not _IMPORTS[file].is_current():
         try:
-            _IMPORTS[file] = _imported(file)
+            _IMPORTS[file] = _import_file(file)
         except (Exception, SystemExit) as error:  # the user's file may raise anything
-            reason = _EXITS if isinstance(error, SystemExit) else error_text(error)
+            reason = _SYS_EXIT_REASON if isinstance(error, SystemExit) else error_text(error)
             raise InvalidFile(f"{reference.file} cannot be imported: {reason}") from error
     module = _IMPORTS[file].module
     try:
@@ -98,7 +101,8 @@ def function_at(reference: Reference) -> Callable[..., Any]:
     return function
 
 
-def _imported(file: Path) -> _Import:
+def _import_file(file: Path) -> _Import:
+    """Import a file and the user's modules beside it afresh, without replacing loaded modules."""
     root = next((each for each in file.parents if not _is_package(each)), file.parent)
     name = ".".join(file.relative_to(root).with_suffix("").parts)
     if "." in file.stem or name == "__main__" or not is_own_module(name):  # such as queue.py
@@ -107,15 +111,16 @@ def _imported(file: Path) -> _Import:
     neighbours = {each.name.removesuffix(".py") for folder in folders for each in folder.iterdir()}
     packages = (neighbours | {_package(name)}) - {"__main__"}
 
-    # Workers, and imports within functions, need the folders later. At the end, they hide nothing.
+    # Workers and imports within functions need the folders later. They go to the end of the path,
+    # where they cannot shadow other modules.
     sys.path.extend([str(each) for each in folders if str(each) not in sys.path])
     importlib.invalidate_caches()
     with (
         _without_modules(packages),
         replaced(sys, "path", [*map(str, folders), *sys.path]),
-        replaced(sys, "dont_write_bytecode", True),  # noqa: FBT003  (it misses quick edits)
+        replaced(sys, "dont_write_bytecode", True),  # noqa: FBT003  (caches miss quick edits)
     ):
-        module = _executed(name, file)
+        module = _execute_module(name, file)
         modules, search_path = _own_modules(packages), list(sys.path)
     sys.path.extend([each for each in search_path if each not in sys.path])  # the file added them
 
@@ -128,7 +133,7 @@ def _imported(file: Path) -> _Import:
     return _Import(module, sources)
 
 
-def _executed(name: str, file: Path) -> ModuleType:
+def _execute_module(name: str, file: Path) -> ModuleType:
     if package := name.rpartition(".")[0]:
         importlib.import_module(package)
         return importlib.import_module(name)
@@ -157,7 +162,7 @@ def _own_modules(packages: set[str]) -> dict[str, ModuleType]:
 
 
 def _is_taken(package: str, folders: list[Path]) -> bool:
-    """Return whether `import` would give something else than the present file in the folders."""
+    """Return whether `import` would give another module than the file that is now in `folders`."""
     if package in sys.modules:
         return is_own_module(package)
     spec = None if "." in package else PathFinder.find_spec(package)

@@ -1,7 +1,7 @@
-"""Joins a stored run with the function that the user supplies for it.
+"""Connects a stored run with the model function that the user supplies for it.
 
-A stored run holds only the values of its arguments. Whether the function is still its model is
-therefore found out by evidence: the run is made again, and the events are compared.
+A stored run holds its arguments, but no code. To check that the function is still the same model,
+the run is repeated and the events are compared.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from foundation_lab.recording.schema import Facts, FunctionCall
 
 
 def joined(recording: Recording, function: Callable[..., Any], supplied: Setting) -> Recording:
-    """Return a copy of a recording that stands for a function, at the cost of one run.
+    """Return a copy of a recording that can be replayed with a function. This costs one run.
 
     If the function gives other events, it counts as edited. `supplied` may have values for the
     arguments that the recording could not store.

@@ -1,6 +1,6 @@
-"""The fingerprint of a model in small parts with names, to say what has been edited.
+"""Hashes each named part of a model separately, so that a warning can say what was edited.
 
-It is taken before and after single runs, so it must be quick and have no effects. Unlike
+This happens before and after individual runs, so it must be quick and free of side effects. Unlike
 `fingerprint`, it imports nothing, samples long collections, and skips caches, simulations and runs.
 """
 
@@ -28,13 +28,16 @@ from foundation_lab.experiments.reuse.fingerprint import (
 )
 
 _DICTS: Final = (dict, defaultdict, OrderedDict, Counter)
-_ADDING: Final = frozenset({"append", "appendleft", "extend", "add", "setdefault", "write"})
-_OF_RUNS: Final = tuple(
+_APPENDING_METHODS: Final = frozenset(
+    {"append", "appendleft", "extend", "add", "setdefault", "write"}
+)
+_RUN_STATE_MODULES: Final = tuple(
     f"{PRODUCT}.{name}" for name in ("recording", "simulation.engine", "alerting.notifying")
 )
 
 _HELD: Final = " (held)"
-"""Marks a function or class that the model holds itself, even if a new one gets its name."""
+"""Marks a function or class to which the model has a direct reference. The model keeps using it
+even if its name is bound to a new definition."""
 
 _MOST_ITEMS: Final = 1000
 """About this many items of a longer collection are hashed, which takes a few milliseconds."""
@@ -44,7 +47,7 @@ _MOST_LEVELS: Final = 4
 
 
 class Part(NamedTuple):
-    """A variable, or a member, an entry or a variable of a closure within it."""
+    """A variable, or something within it: an attribute, a dict entry or a closure variable."""
 
     variable: str
     path: tuple[str, ...] = ()
@@ -86,7 +89,7 @@ class _PartHasher(_Hasher):
             self.divide(Part(part.variable, (*part.path, name)), member, (*around, id(value)))
 
     def _divided(self, value: Any) -> tuple[Any, dict[str, Any]]:
-        """Return what a value has beside its members, and these by the text that selects them."""
+        """Split a value into an outline and its members, with keys such as ``.size``."""
         kind = type(value)
         if kind in _DICTS and len(value) <= _MOST_ITEMS and all(map(_is_name, value)):
             return list(value), {f"[{key!r}]": member for key, member in value.items()}
@@ -141,7 +144,7 @@ class _PartHasher(_Hasher):
 
     def _digest_of_object(self, value: Any) -> bytes:
         kind = type(value)
-        if str(kind.__module__).startswith(_OF_RUNS):
+        if str(kind.__module__).startswith(_RUN_STATE_MODULES):
             value = [kind]
         elif kind is CACHED_FUNCTION:
             value = value.__wrapped__
@@ -171,7 +174,7 @@ def _filled_variables(function: CodeType) -> frozenset[str]:
     for steps in map(steps_of, with_inner_code(function)):
         for index, step in enumerate(steps):
             subject = subject_of(steps, index) if step.opname == "STORE_SUBSCR" else None
-            if step.opname in ATTRIBUTE_LOADS and step.argval in _ADDING:
+            if step.opname in ATTRIBUTE_LOADS and step.argval in _APPENDING_METHODS:
                 subject = index - 1
             if subject is not None and steps[subject].opname in {"LOAD_GLOBAL", "LOAD_DEREF"}:
                 names.add(steps[subject].argval)

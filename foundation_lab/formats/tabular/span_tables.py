@@ -1,7 +1,7 @@
-"""The attributes, resources, links and exceptions of spans that are the rows of a table.
+"""Reads the attributes, resources, links and exceptions of spans from the rows of a table.
 
-A table has them as objects in its cells, or with a column for each key. They become a `Span` each,
-and so pass through the same rules as those of every other format.
+A table stores them either as objects in its cells, or with a column for each key. Each row becomes
+a `Span`, so that the same rules apply to it as to the spans of every other format.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ OBJECTS: Final = {
     "links": ("links.span_id", "links", "references"),
     "events": ("events.attributes", "events"),
 }
-"""The headings under which each part of a span may stand."""
+"""The column headings under which each part of a span may be stored."""
 
 _SINGLE_KEY: Final = re.compile(r"(?i)(?:span|(resource))?[._]?attributes\.(.+)")
 """The heading of one attribute, as `pandas.json_normalize` names it."""
@@ -103,7 +103,7 @@ def other_columns(further: pl.DataFrame, details: Details, choice: AttributeFilt
 
 
 class _Reader:
-    """Makes spans that have only details, given the headings of the `OBJECTS`."""
+    """Turns rows into spans that have only attributes, a resource, links and a message."""
 
     def __init__(self, headings: dict[str, str], choice: AttributeFilter) -> None:
         self.headings, self._choice = headings, choice
@@ -120,7 +120,7 @@ class _Reader:
         for heading, value in row.items():
             if value not in (None, "") and (key := _SINGLE_KEY.fullmatch(heading)):
                 (resource if key[1] else attributes)[key[2]] = _plain(value)
-                self._notice(heading, key[2])
+                self._drop_if_unwanted(heading, key[2])
         message = (row.get("message") or "").strip()
         for event in _items(objects.get("events")):
             message = add_exception(attributes, message, _fields_of(event))
@@ -135,10 +135,10 @@ class _Reader:
     def _mapping(self, objects: dict[str, Any], part: str) -> dict[str, Any]:
         values = read_mapping(objects.get(part))
         for key in values:
-            self._notice(f"{self.headings[part]}.{key}", key)
+            self._drop_if_unwanted(f"{self.headings[part]}.{key}", key)
         return values
 
-    def _notice(self, heading: str, key: str) -> None:
+    def _drop_if_unwanted(self, heading: str, key: str) -> None:
         """Leave out an attribute if the user drops it by its heading."""
         if self._choice.drops(heading) and not is_named(key, self._choice.keep):
             self.dropped.add(key)
@@ -177,6 +177,7 @@ def _linked_id(link: object) -> str:
 
 
 def _of_outcomes(spans: list[Span]) -> pl.DataFrame:
+    """Return the attributes and the status message that determine the outcome of each span."""
     deciding = [
         {key: span.attributes[key] for key in OF_SPANS if key in span.attributes} for span in spans
     ]

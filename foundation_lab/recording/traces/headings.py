@@ -29,7 +29,7 @@ def key_in(heading: str) -> str | None:
 
 
 def copies_in(rows: pl.DataFrame) -> dict[str, str]:
-    """Return the headings that group the rows as their key does, each with the key's column."""
+    """Map each heading that only duplicates an attribute's own column to that column."""
     copies = {}
     for heading in rows.columns:
         key = key_in(heading)

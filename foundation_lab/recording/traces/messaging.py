@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
 SETTLE, RECEIVE, OTHER, PROCESS = range(4)
-"""The steps of a delivery. The highest one that a delivery has stands for it."""
+"""The steps of a delivery. A delivery is represented by its span with the highest step."""
 
 _STEPS: Final = {
     **dict.fromkeys(("settle", "ack", "nack", "commit"), SETTLE),

@@ -1,18 +1,23 @@
-"""Whether open work is overdue, or was merely cut off by the end of its run.
+"""Decides whether unfinished work is overdue, or was merely cut off by the end of its run.
 
-Every verdict asks this module, mostly through `Work`. Work is judged in groups, such as the
-requests of one client, and against the work of its group that ended:
+Every verdict uses this module, mostly through `Work`. A *piece* of work is one request, message or
+session, and it is *open* until it ends. Pieces are judged in groups, such as the requests of one
+client. The ages of a group's open pieces are compared with the durations of its ended ones:
 
-1. Each slow piece that ended excuses one open piece of up to twice its duration.
-2. The worst episode of a run, once it is over, counts as only a little worse than the rest.
-3. Older work is overdue, unless the tail of the durations is heavy enough to explain it. It is
-   then *doubtful*: only a longer run could tell.
+1. The oldest open piece is compared with the slowest ended one, the second oldest with the second
+   slowest, and so on. A piece is unusually old if its age is more than twice that duration. One
+   slow request can therefore not hide many that hang.
+2. The durations in the run's worst episode are capped once that episode is over, so that an outage
+   does not hide a later hang.
+3. Unusually old work is *overdue*, unless the durations have a tail that is heavy enough to explain
+   it. In that case it is *doubtful*: only a longer run could tell.
 
-Work is also judged by the time since later work overtook it, which no earlier outage can excuse.
-A group *stood still* if its next end is overdue, by the same rule, among the gaps between its
-earlier ends. All its open work is then overdue.
+The same rule is applied to two other times. One is the time since a later piece overtook an open
+one, which an earlier outage does not affect. The other is the time since any piece ended, compared
+with the earlier gaps between ends. If that time is too long, the group *stood still*, and all its
+open work is overdue.
 
-Aggregates have no single ages, so `estimate` applies the rule to their mean.
+Aggregates do not keep individual ages, so `estimate` applies the rule to the mean age.
 """
 
 from __future__ import annotations
@@ -28,45 +33,46 @@ from foundation_lab.instants import reached
 if TYPE_CHECKING:
     from foundation_lab.recording.aggregates.sketch import Floats
 
-_PATIENCE: Final = 2
-"""Work that is going well may be this many times as slow as work before it; a convention."""
+_TOLERATED_SLOWDOWN: Final = 2
+"""Healthy work may take this many times as long as earlier work. The value is a convention."""
 
 _SLOWEST_SHARE: Final = 0.1
-"""Only this share of the ended work counts as slow. The fastest of it excuses any number of open
-pieces, because an overloaded queue may hold more work than it has ever served."""
+"""Only the slowest tenth of the ended work is compared rank by rank. All further open pieces are
+compared with the fastest of that tenth, because an overloaded queue may hold more work than it has
+ever served."""
 
 _WORST_EPISODE: Final = 4
 """The worst episode counts as at most this many times as slow as the rest of the run. Queues with
 heavy tails have episodes of that size by chance; see benchmarks/verdicts.py."""
 
-_FITTED: Final = 20
-"""The longest durations to which a tail is fitted, which gives its index to within a quarter."""
+_TAIL_SAMPLE_SIZE: Final = 20
+"""The tail is fitted to this many of the longest durations, which gives its index within 25 %."""
 
-_CHANCE: Final = 0.001
+_FALSE_ALARM_RATE: Final = 0.001
 """Work is overdue if a healthy run would leave it open with less than this probability. The value
 is a tenth of the false alarms that are acceptable, because the fitted tail is only rough."""
 
 _BEYOND_ANY_TAIL: Final = 10
-"""A tail that is fitted to a few dozen durations would explain almost any age. So with at least
-this many of them, no tail explains this multiple of the longest."""
+"""A tail that is fitted to a few dozen durations would explain almost any age. So once ten pieces
+have ended, an age of more than ten times the longest duration is always overdue."""
 
 _FEWEST_FOR_OVERTAKING: Final = 100
-"""Fewer ended pieces do not show how far work usually falls behind. With 15, the test of that
-tripled the false alarms."""
+"""The number of ended pieces that are needed to learn how far work usually falls behind. With only
+15, the test for overtaken work tripled the false alarms."""
 
 _SHARE_OF_RUN: Final = 0.1
 """Without durations to compare with, a wait for this share of the run is too long; a convention."""
 
 _SILENT_INTERVALS: Final = 20
-"""A silence of this many mean intervals between pieces is no lull. Among a million exponential
-intervals, the longest is about 14 times the mean."""
+"""A silence, in which no work ends, is not chance if it lasts for this many mean intervals between
+pieces. Among a million exponential intervals, the longest is about 14 times the mean."""
 
 _SILENT_DURATIONS: Final = 100
-"""A silence of this many median durations is no slow piece. Only one in a thousand lognormal
-durations with a sigma of 1.5 is longer."""
+"""One slow piece does not explain a silence of this many median durations. Only one in a thousand
+lognormal durations with a sigma of 1.5 is longer."""
 
-_MOST_ESTIMATED: Final = 1000
-"""The open pieces that an estimate looks at; more would not make it surer."""
+_ESTIMATE_SAMPLE_SIZE: Final = 1000
+"""An estimate considers at most this many open pieces; more would not make it more certain."""
 
 
 class OpenWork(NamedTuple):
@@ -93,7 +99,7 @@ class Ended(NamedTuple):
 
 
 class Counted(NamedTuple):
-    """What aggregates know of a group.
+    """The totals that aggregates keep for a group.
 
     Attributes:
         started, finished: The numbers of pieces that began, and that ended.
@@ -135,7 +141,7 @@ def judge(
         open_starts: The times at which its open pieces began, in ascending order.
         ended: Its other pieces.
         horizon: The start and the end of the run.
-        of_kind: The ended work of all groups, which is the measure if this group has none.
+        of_kind: The ended work of all groups, which is the reference if this group has none.
         groups: The number of groups that are judged; each may give a false alarm.
 
     Examples:
@@ -144,31 +150,33 @@ def judge(
         OpenWork(overdue=1, standstill=None, total_age=40.25, doubtful=0)
     """
     begin, now = horizon
-    ages, chance = now - open_starts, _CHANCE / groups
-    measure = ended if ended.durations.any() or of_kind is None else of_kind
-    late = _late_among(ages, measure, now, chance) if measure.durations.any() else OpenWork()
+    ages = now - open_starts
+    chance = _FALSE_ALARM_RATE / groups  # the Bonferroni correction
+    reference = ended if ended.durations.any() or of_kind is None else of_kind
+    late = _judge_ages(ages, reference, now, chance) if reference.durations.any() else OpenWork()
     long_wait = _SHARE_OF_RUN * (now - begin)
     if ended.durations.any():
-        left_behind = _left_behind(open_starts, ended, now, chance)
+        left_behind = _overdue_since_overtaken(open_starts, ended, now, chance)
         late = OpenWork(left_behind) if left_behind > late.overdue else late
     elif not late.overdue:
         late = OpenWork(int((ages > long_wait).sum()))
 
     if len(ended.times):
         standstill = _standstill(open_starts, ended, horizon, chance, has_overdue=late.overdue > 0)
-    else:  # beside other work that goes on, one piece may be a long job
-        is_one_job = len(ages) == 1 and len(measure.times) > 0
+    else:  # if other groups make progress, a single open piece may just be a long job
+        is_one_job = len(ages) == 1 and len(reference.times) > 0
         standstill = float(open_starts[0]) if late.overdue and not is_one_job else None
     verdict = late if standstill is None else OpenWork(len(ages), standstill)
     return verdict._replace(total_age=float(ages.sum()))
 
 
 def estimate(work: Counted, horizon: tuple[float, float], groups: int = 1) -> OpenWork:
-    """Return the verdict of `judge`, as far as aggregates can tell it."""
+    """Approximate the verdict of `judge` from aggregates."""
     if work.open <= 0:
         return OpenWork()
     begin, now = horizon
-    long_wait, pause = _SHARE_OF_RUN * (now - begin), now - work.last_start
+    long_wait = _SHARE_OF_RUN * (now - begin)
+    pause = now - work.last_start
     total_age = work.total_age
     if total_age is None:  # at best, the open pieces are the latest ones
         total_age = work.open * (pause + work.interval * (work.open - 1) / 2)
@@ -181,14 +189,14 @@ def estimate(work: Counted, horizon: tuple[float, float], groups: int = 1) -> Op
     is_flowing = work.interval > 0 and usual > pause
     under_way = round((usual - pause) / work.interval) if is_flowing else 0  # by Little's law
     surplus = max(work.open - under_way, 1)
-    if (tail := _counted_tail(work)) is None:
+    if (tail := _tail_of_aggregates(work)) is None:
         is_old = is_overdue = mean_age > long_wait
     else:
-        is_old, is_overdue = _is_late(mean_age, work, tail, now, _CHANCE / groups)
+        is_old, is_overdue = _judge_mean_age(mean_age, work, tail, now, _FALSE_ALARM_RATE / groups)
 
     silence = now - work.last_end
     is_silent = work.last_start >= work.last_end and silence > _SILENT_INTERVALS * work.interval
-    is_long = _is_beyond_excuse(min(silence, 2 * mean_age), usual, horizon)
+    is_long = _is_clearly_a_standstill(min(silence, 2 * mean_age), usual, horizon)
     if is_silent and (is_overdue or is_long):
         return OpenWork(work.open, work.last_end, total_age)
     if is_overdue:
@@ -224,10 +232,11 @@ class _Tail(NamedTuple):
     def share_beyond(self, ages: Floats) -> Floats:
         """Return the share of healthy work that takes longer than each age.
 
-        The slowest work is taken to have a Pareto distribution, by Hill's estimator. Few values
-        say little, so one more is assumed for the index 2. An index below 1 would have no mean.
+        A Pareto distribution is fitted to the slowest work with Hill's estimator. To steady it in
+        small samples, one pseudo-observation with the tail index 2 is added. The index is at least
+        1, because the distribution would otherwise have no mean.
         """
-        fitted = self.longest[: min(_FITTED, self.size // 2 + 1)]
+        fitted = self.longest[: min(_TAIL_SAMPLE_SIZE, self.size // 2 + 1)]
         least = fitted[-1]
         index = max(len(fitted) / (np.log(fitted / least).sum() + 1 / 2), 1)
         longer = np.searchsorted(-self.longest, -np.minimum(ages, least), side="right")
@@ -235,27 +244,28 @@ class _Tail(NamedTuple):
         return shares
 
 
-def _late_among(ages: Floats, ended: Ended, now: float, chance: float) -> OpenWork:
-    """Return how many of some ages, in descending order, are overdue or doubtful."""
+def _judge_ages(ages: Floats, ended: Ended, now: float, chance: float) -> OpenWork:
+    """Return how many open pieces are overdue or doubtful, given their ages in descending order."""
     starts = ended.times - ended.durations
     tail = _tail_of(ended.durations[np.argsort(starts, kind="stable")])
-    unexcused = _unexcused(ages, tail)
-    if not len(unexcused):
+    old_ranks = _unusually_old(ages, tail)
+    if not len(old_ranks):
         return OpenWork()
-    # Each piece that began as early as an open one had its own chance to be open still.
+    # Any piece that began at least as early could also have been open now, so the probabilities of
+    # all of them add up to the number that a healthy run would leave open at this age.
     every_age = np.sort(np.concatenate([now - starts, ages]))[::-1]
     as_early = np.searchsorted(-every_age, -ages, side="right")
     expected = tail.share_beyond(every_age).cumsum()[as_early - 1]
-    # The pieces that no later one has overtaken may all wait for the first of them.
+    # Pieces that were not overtaken may all be queued behind the first, so they count only once.
     overtaken = (ages > now - starts.max()).sum()
-    independent = unexcused[unexcused <= overtaken]
-    count = int(unexcused[-1]) + 1
+    independent = old_ranks[old_ranks <= overtaken]
+    count = int(old_ranks[-1]) + 1
     is_overdue = tail.rules_out(ages[0]) or _is_unlikely(independent, expected, chance)
     return OpenWork(count) if is_overdue else OpenWork(doubtful=count)
 
 
-def _left_behind(open_starts: Floats, ended: Ended, now: float, chance: float) -> int:
-    """Return how many open pieces are overdue by the time since later work overtook them."""
+def _overdue_since_overtaken(open_starts: Floats, ended: Ended, now: float, chance: float) -> int:
+    """Return how many open pieces are overdue, counting from when later work overtook them."""
     starts = ended.times - ended.durations
     if len(starts) < _FEWEST_FOR_OVERTAKING or not (open_starts < starts.max()).any():
         return 0
@@ -263,28 +273,28 @@ def _left_behind(open_starts: Floats, ended: Ended, now: float, chance: float) -
     starts, ends, durations = starts[order], ended.times[order], ended.durations[order]
     first_later_end = np.minimum.accumulate(ends[::-1])[::-1]
     overtaken_at = first_later_end[np.searchsorted(starts, open_starts[open_starts < starts[-1]])]
-    # Work that kept its turn still took the usual time, which open work is allowed, too.
+    # Work that was never overtaken has no lag, so add the median duration as a tolerance.
     lags = np.minimum(ends - first_later_end + np.median(durations[durations > 0]), durations)
-    return _late_among(now - overtaken_at, Ended(ends, lags), now, chance).overdue
+    return _judge_ages(now - overtaken_at, Ended(ends, lags), now, chance).overdue
 
 
 def _tail_of(durations: Floats) -> _Tail:
     """Return the tail of durations, which are given in the order of their starts."""
-    milder = _with_milder_worst_episode(durations[durations > 0])
-    return _Tail(np.sort(milder)[::-1], len(milder))
+    capped = _cap_worst_episode(durations[durations > 0])
+    return _Tail(np.sort(capped)[::-1], len(capped))
 
 
-def _unexcused(ages: Floats, tail: _Tail) -> np.ndarray:
+def _unusually_old(ages: Floats, tail: _Tail) -> np.ndarray:
     """Return the positions of the ages that are far beyond the duration of the same rank."""
     last_rank = min(int(_SLOWEST_SHARE * tail.size), len(tail.longest) - 1)
     ranks = np.minimum(np.arange(len(ages)), last_rank)
-    return np.flatnonzero(ages > _PATIENCE * tail.longest[ranks])
+    return np.flatnonzero(ages > _TOLERATED_SLOWDOWN * tail.longest[ranks])
 
 
 def _is_unlikely(positions: np.ndarray, expected: Floats, chance: float) -> bool:
-    """Return whether far more work is as old as one of these positions than is expected there.
+    """Return whether, at any of these positions, far more work is that old than was expected.
 
-    Of independent events with an expected number m, k or more occur with at most m^k / k!.
+    If m independent events are expected, the probability of k or more is at most m^k / k!.
     """
     counts = np.arange(1, len(expected) + 1)
     with np.errstate(divide="ignore"):
@@ -292,10 +302,11 @@ def _is_unlikely(positions: np.ndarray, expected: Floats, chance: float) -> bool
     return bool((log_chances[positions] < math.log(chance)).any())
 
 
-def _with_milder_worst_episode(durations: Floats) -> Floats:
-    """Return durations, given in the order of their starts, with a limit on the worst episode.
+def _cap_worst_episode(durations: Floats) -> Floats:
+    """Return the durations, which are in the order of their starts, with the worst episode capped.
 
-    That episode lies around the longest duration, between two of the fastest quarter.
+    That episode extends from the longest duration to the nearest fast piece on each side. A piece
+    counts as fast if it is in the fastest quarter.
     """
     worst, quarter = durations.argmax(), len(durations) // 4
     fast = np.flatnonzero(durations <= np.partition(durations, quarter)[quarter])
@@ -304,10 +315,10 @@ def _with_milder_worst_episode(durations: Floats) -> Floats:
         return durations
     first = before[-1] + 1 if len(before) else 0
     rest = np.concatenate([durations[:first], durations[after[0] :]])
-    if len(rest) < _FITTED:
+    if len(rest) < _TAIL_SAMPLE_SIZE:
         return durations
-    milder: Floats = np.minimum(durations, _WORST_EPISODE * rest.max())
-    return milder
+    capped: Floats = np.minimum(durations, _WORST_EPISODE * rest.max())
+    return capped
 
 
 def _standstill(
@@ -321,7 +332,7 @@ def _standstill(
     """Return the time from which nothing ended any more, if that is too long ago."""
     _, now = horizon
     starts, ends = ended.times - ended.durations, np.sort(ended.times)
-    # If later work overtook all open work, that work was lost, and the system ran out of other.
+    # If all open work was overtaken, it was lost, and the system is idle rather than blocked.
     latest = float(starts.max())
     blocked = next((each for each in open_starts.tolist() if reached(latest, now=each)), None)
     if blocked is None:
@@ -332,38 +343,40 @@ def _standstill(
         return since if has_overdue else None
     silence = np.array([now - since])
     is_silent = silence[0] > _SILENT_INTERVALS * gaps.mean()
-    if is_silent and _is_beyond_excuse(silence[0], float(np.median(ended.durations)), horizon):
+    if is_silent and _is_clearly_a_standstill(
+        silence[0], float(np.median(ended.durations)), horizon
+    ):
         return since
     if has_overdue:
-        return since if len(_unexcused(silence, _tail_of(gaps))) else None
-    # Slow work excuses great ages, so a silence is evidence by itself. It must be far longer than
-    # the wait for the first end, which recurs whenever work arrives at an idle system.
-    is_long = silence[0] > _PATIENCE * gaps[0]
-    return (
-        since if is_long and _late_among(silence, Ended(ends, gaps), now, chance).overdue else None
-    )
+        return since if len(_unusually_old(silence, _tail_of(gaps))) else None
+    # If work is slow, no age looks unusual, so the silence is judged by itself. It must be far
+    # longer than the wait for the first end, which recurs whenever work arrives at an idle system.
+    is_long = silence[0] > _TOLERATED_SLOWDOWN * gaps[0]
+    if is_long and _judge_ages(silence, Ended(ends, gaps), now, chance).overdue:
+        return since
+    return None
 
 
-def _is_beyond_excuse(silence: float, usual: float, horizon: tuple[float, float]) -> bool:
+def _is_clearly_a_standstill(silence: float, usual: float, horizon: tuple[float, float]) -> bool:
     """Return whether a silence is a standstill even if the run had longer outages before."""
     begin, now = horizon
     return silence > max(_SHARE_OF_RUN * (now - begin), _SILENT_DURATIONS * usual)
 
 
-def _counted_tail(work: Counted) -> _Tail | None:
+def _tail_of_aggregates(work: Counted) -> _Tail | None:
     """Return the tail of the durations in aggregates; ``None`` if no work took any time."""
     if work.quantile is None:
         return None
-    count = min(max(work.open, _FITTED), work.finished, _MOST_ESTIMATED)
+    count = min(max(work.open, _TAIL_SAMPLE_SIZE), work.finished, _ESTIMATE_SAMPLE_SIZE)
     step = 1 / max(work.finished - 1, 1)
     longest = np.array([work.quantile(max(1 - rank * step, 0)) for rank in range(count)])
     longest = longest[longest > 0]
-    if len(longest) >= _FITTED:
+    if len(longest) >= _TAIL_SAMPLE_SIZE:
         longest[0] = min(longest[0], _WORST_EPISODE * longest[1])
     return _Tail(longest, work.finished) if len(longest) else None
 
 
-def _is_late(
+def _judge_mean_age(
     mean_age: float, work: Counted, tail: _Tail, now: float, chance: float
 ) -> tuple[bool, bool]:
     """Return whether open work of a mean age is unusually old, and whether it is overdue."""
@@ -371,11 +384,11 @@ def _is_late(
     if mean_age < pause + work.interval * work.open:  # it may all wait for its oldest piece
         ages = np.array([2 * mean_age - pause])
     else:
-        ages = np.full(min(work.open, _MOST_ESTIMATED), mean_age)
-    unexcused = _unexcused(ages, tail)
-    if not len(unexcused):
+        ages = np.full(min(work.open, _ESTIMATE_SAMPLE_SIZE), mean_age)
+    old_ranks = _unusually_old(ages, tail)
+    if not len(old_ranks):
         return False, False
-    every_age = np.linspace(now - work.first_start, pause, _MOST_ESTIMATED)
-    of_earlier = tail.share_beyond(every_age[every_age > ages[0]]).sum() / _MOST_ESTIMATED
+    every_age = np.linspace(now - work.first_start, pause, _ESTIMATE_SAMPLE_SIZE)
+    of_earlier = tail.share_beyond(every_age[every_age > ages[0]]).sum() / _ESTIMATE_SAMPLE_SIZE
     expected = of_earlier * work.started + tail.share_beyond(ages).cumsum()
-    return True, tail.rules_out(ages[0]) or _is_unlikely(unexcused, expected, chance)
+    return True, tail.rules_out(ages[0]) or _is_unlikely(old_ranks, expected, chance)

@@ -19,7 +19,8 @@ if TYPE_CHECKING:
     from foundation_lab.summary.faults import Finding
 
 _MOST_EPISODES: Final = 4
-"""So many episodes leave room for the picture on the first screen."""
+"""The answer lists at most this many episodes, to leave room for the picture on the first
+screen."""
 
 
 def worst_episode(faults: Faults, clock: Clock) -> str:

@@ -24,7 +24,7 @@ from foundation_lab.telemetry.events.simpy import is_simpy_model
 TITLE: Final = "Utilisation, queues and waits"
 
 MOST_RESOURCES: Final = 6
-"""The lines of a panel that can be told apart."""
+"""More lines than this cannot be told apart in one panel."""
 
 PANELS: Final = ("utilisation", "mean_queue", "mean_wait")
 PANEL_HEIGHT: Final = 130
@@ -49,18 +49,15 @@ def utilisation(
     used = np.flatnonzero((figures["requests"] > 0) | (figures["mean_level"] > 0))
     if not len(used) or usage.last <= usage.first:
         return empty_chart(TITLE, "No service or resource with slots was used in this recording.")
-    timeline, in_model_time = (
-        Timeline(recording, wall_clock=wall_clock),
-        is_simpy_model(recording.counts),
-    )
+    timeline = Timeline(recording, wall_clock=wall_clock)
+    in_model_time = is_simpy_model(recording.counts)
     width = timeline.window(width)
     edges = usage.edges(width)
     middles = (edges[:-1] + edges[1:]) / 2
     x = Axis("time (model units)") if in_model_time else timeline
     canvas = Canvas(TITLE, x, headings=[""] * len(PANELS), panel_height=PANEL_HEIGHT)
-    canvas.notes.append(
-        f"means in windows of {(number_text if in_model_time else duration_text)(width)}"
-    )
+    width_text = number_text(width) if in_model_time else duration_text(width)
+    canvas.notes.append(f"means in windows of {width_text}")
     chosen = used[most_loaded(canvas, figures["mean_queue"][used], figures["utilisation"][used])]
     windows = in_windows(usage.history, edges, chosen)
     times = middles if in_model_time else timeline.at(middles)

@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 class Dropped(BaseException):
     """Ends the code of a call whose service has gone down; the caller gets `ServiceDown`.
 
-    Like asyncio's `CancelledError`, it is no `Exception`. Otherwise a retry or an ``except`` inside
-    the call would catch it, and go on working for a service that is down.
+    Like asyncio's `CancelledError`, it does not derive from `Exception`. Otherwise a retry or an
+    ``except`` inside the call would catch it, and go on working for a service that is down.
     """
 
 
@@ -39,13 +39,13 @@ class OpenCall:
         process: The process.
         dropped: The exception that ends the call, once the service has gone down.
         faults: The faults that brought the service down.
-        is_judged: Whether it has been drawn if an error rate fails the call.
+        has_drawn_error: Whether the random draw for `ErrorRate` has been made for this call.
     """
 
     process: Process
     dropped: Dropped | None = None
     faults: list[Injection] = field(default_factory=list)
-    is_judged: bool = False
+    has_drawn_error: bool = False
 
 
 class OpenCalls:
@@ -122,7 +122,7 @@ class OpenCalls:
             return result
 
     def failure(self, error: BaseException | None) -> Exception | None:
-        """Return the failure that a crash or a fault makes of the running call's end, if any.
+        """Return the error with which a crash or a fault replaces the call's own result, if any.
 
         Args:
             error: The exception with which the call's own code has ended.
@@ -134,8 +134,8 @@ class OpenCalls:
             while call.faults:
                 call.faults.pop(0).strike()
             return ServiceDown(str(call.dropped))
-        if self.impairments.active and not call.is_judged:
-            call.is_judged = True
+        if self.impairments.active and not call.has_drawn_error:
+            call.has_drawn_error = True
             if self.impairments.draws_error():
                 return BackendError(f"{self._subject} answered with an error")
         return None

@@ -1,8 +1,9 @@
-"""Notices the calls that a model makes but can never start, because it lacks a ``yield from``.
+"""Detects calls that never start because the model lacks a ``yield from``.
 
-A call such as ``db.request()`` only makes a generator, and Python drops that without a warning.
-Watching every call would slow every run. So only the generator functions that the user's code names
-in a call with an unused result are wrapped, while the model runs. A sound model rarely has any.
+A call such as ``db.request()`` only creates a generator, which Python discards without a warning.
+Watching every call would slow down every run. So the user's bytecode is first searched for calls
+whose result is unused, and only the generator functions that those calls name are wrapped during
+the run. A correct model rarely has any.
 """
 
 from __future__ import annotations
@@ -39,8 +40,8 @@ _MODULES_WITH_CALLS: Final = tuple(
 )  # fmt: skip
 
 
-_FIRST_CALLS: Final = 100
-"""The calls of a line that are kept until the end, to see that really none of them has started."""
+_MOST_KEPT_CALLS: Final = 100
+"""For each line, this many generators are kept until the end, to confirm that none was started."""
 
 
 class CallWatch:
@@ -58,7 +59,7 @@ class CallWatch:
         self._bindings: dict[tuple[int, str], _Binding] = {}
 
     def look_at(self, root: object) -> None:
-        """Find out what to watch in the user's code that a function or a simulation refers to."""
+        """Find the suspicious calls in the user's code that a function or simulation refers to."""
         user = UserCode(root, self._package)
         bindings, methods = [], set()
         for function in user.functions:
@@ -70,9 +71,12 @@ class CallWatch:
         for name in sorted(methods):
             bindings += _built_in_calls(len(sys.modules)).get(name, ())
             members = [_Binding(owner, name) for owner in user.owners if name in vars(owner)]
-            # Frameworks tell coroutine functions from others, and this one may only be a namesake.
+            # A wrapper would hide from frameworks that a method is a coroutine function. That is
+            # too risky for a method that may merely have the same name as the suspicious one.
             bindings += [each for each in members if not _has_flag(each.get(), CO_COROUTINE)]
-        self._bindings |= {each.key: each for each in bindings if _makes_calls(each.get())}
+        self._bindings |= {
+            each.key: each for each in bindings if _returns_unstarted_work(each.get())
+        }
 
     @contextmanager
     def watching(self) -> Iterator[None]:
@@ -88,13 +92,11 @@ class CallWatch:
 
     def note(self, name: str, result: object, caller: FrameType) -> None:
         """Note a call if it needs to be started, and the caller does not use it."""
-        if id(caller.f_code) not in self._suspects or type(result) not in {
-            GeneratorType,
-            CoroutineType,
-        }:
+        must_be_started = type(result) in {GeneratorType, CoroutineType}
+        if id(caller.f_code) not in self._suspects or not must_be_started:
             return
         code, sites = self._suspects[id(caller.f_code)]
-        # To keep a coroutine would move Python's own warning to some other line.
+        # Keeping a coroutine alive would move Python's "never awaited" warning to another line.
         can_be_kept = isinstance(result, GeneratorType)
         for site in sites.unused if can_be_kept else sites.lost:
             if site.name == name and caller.f_lasti in site.offsets:
@@ -106,7 +108,7 @@ class CallWatch:
                     )
                     self._first_calls[place] = sentence, []
                 _, calls = self._first_calls[place]
-                if can_be_kept and len(calls) < _FIRST_CALLS:
+                if can_be_kept and len(calls) < _MOST_KEPT_CALLS:
                     calls.append(result)
 
     def unstarted(self) -> list[str]:
@@ -172,7 +174,10 @@ def _variable(function: FunctionType, name: str) -> _Binding:
 
 @lru_cache(maxsize=1)
 def _built_in_calls(_loaded_modules: int) -> dict[str, list[_Binding]]:
-    """Return the methods of services, agents and the engine whose calls must be started."""
+    """Return the methods of services, agents and the engine whose calls must be started.
+
+    The argument only invalidates the cache when more modules have been imported.
+    """
     classes = [
         value
         for name, module in list(sys.modules.items())
@@ -197,7 +202,7 @@ def _is_built_in_call(function: object) -> bool:
     return returned.startswith(("Generator[", "Coroutine[")) or _has_flag(function, CO_COROUTINE)
 
 
-def _makes_calls(value: Any) -> bool:
+def _returns_unstarted_work(value: Any) -> bool:
     """Return whether something returns a generator or a coroutine, as far as its code shows."""
     while type(value) in {MethodType, partial}:
         value = value.func if type(value) is partial else value.__func__
@@ -218,14 +223,14 @@ def _has_flag(function: object, flag: int) -> bool:
 # -- Wrappers --------------------------------------------------------------------------------------
 
 
-class _Thread(threading.local):
+class _ThreadState(threading.local):
     watch: CallWatch | None = None
 
 
-_THREAD: Final = _Thread()
+_THREAD: Final = _ThreadState()
 _LOCK: Final = threading.Lock()
 _WRAPPERS: Final[dict[tuple[int, str], Any]] = {}
-_USERS: Final[Counter[tuple[int, str]]] = Counter()
+_REFERENCE_COUNTS: Final[Counter[tuple[int, str]]] = Counter()
 
 
 @contextmanager
@@ -233,23 +238,23 @@ def _wrapped(binding: _Binding) -> Iterator[None]:
     """Wrap a function in the block. Runs that are nested or in other threads share the wrapper."""
     key = binding.key
     with _LOCK:
-        if key not in _WRAPPERS and _makes_calls(binding.get()):
-            _WRAPPERS[key] = _noting(binding.get(), binding.name)
+        if key not in _WRAPPERS and _returns_unstarted_work(binding.get()):
+            _WRAPPERS[key] = _watching_wrapper(binding.get(), binding.name)
             binding.set(_WRAPPERS[key])
-        _USERS[key] += 1
+        _REFERENCE_COUNTS[key] += 1
     try:
         yield
     finally:
         with _LOCK:
-            _USERS[key] -= 1
-            if not _USERS[key]:
-                del _USERS[key]
+            _REFERENCE_COUNTS[key] -= 1
+            if not _REFERENCE_COUNTS[key]:
+                del _REFERENCE_COUNTS[key]
                 wrapper = _WRAPPERS.pop(key, None)
                 if wrapper is not None and binding.get() is wrapper:  # the model may have set it
                     binding.set(wrapper.__wrapped__)
 
 
-def _noting(function: Any, name: str) -> Any:
+def _watching_wrapper(function: Any, name: str) -> Any:
     @wraps(function, assigned=(*WRAPPER_ASSIGNMENTS, "__self__"))
     def call(*args: Any, **kwargs: Any) -> Any:
         result = function(*args, **kwargs)

@@ -1,4 +1,7 @@
-"""What happens at the end of every run. It emits no event, so it changes no digest."""
+"""Looks for defects at the end of a run, and sends its alerts.
+
+None of this emits an event, so it does not change the digest of the run.
+"""
 
 # ruff: noqa: PLC0415  (recordings and asyncio are slow to load, and most runs have no defect)
 
@@ -19,19 +22,19 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.ending.model_call import Purpose
     from foundation_lab.simulation.engine import Simulation
 
-_MOST_OF_A_KIND: Final = 10
-"""The defects of each kind that are kept; one mistake can break each of a thousand components."""
+_MOST_DEFECTS_PER_KIND: Final = 10
+"""Further defects are dropped, because one mistake can break each of a thousand components."""
 
 
 class Checker(Protocol):
-    """A monitor, as far as the ending needs it."""
+    """The part of a monitor's interface that `Ending` uses."""
 
     def end_run(self, *, warns: bool) -> list[str]:
         """Return a sentence on each violation that the program has not read."""
 
 
 class Ending:
-    """The ending of one simulation.
+    """The checks and notifications that are due when one simulation ends.
 
     Attributes:
         purpose: Why the simulation runs.
@@ -48,23 +51,23 @@ class Ending:
         self.defects: tuple[Defect, ...] = ()
         self._sim = sim
         self._calls: CallWatch | None = None if call is None else call.calls
-        self._has_looked = False
+        self._has_searched_code = False
 
     def watch_calls(self) -> None:
         """Watch for unstarted calls in later runs, as the simulation of a model function does."""
         from foundation_lab.simulation.ending.call_watch import CallWatch
 
         self._calls = self._calls or CallWatch()
-        self._has_looked = False
+        self._has_searched_code = False
 
     def running(self) -> AbstractContextManager[None]:
-        """Return the block in which the simulation runs."""
+        """Return a context manager that watches for unstarted calls while the simulation runs."""
         if (call := current_call()) is not None:
             call.last_run = self._sim
         if self._calls is None:
             return nullcontext()
-        if not self._has_looked:  # only once, because a model may run in thousands of steps
-            self._has_looked = True
+        if not self._has_searched_code:  # only once, because a model may run in thousands of steps
+            self._has_searched_code = True
             self._calls.look_at(self._sim)
         return self._calls.watching()
 
@@ -138,7 +141,7 @@ def warn_of_defects(defects: Sequence[Defect]) -> None:
 
 def as_defects(kind: str, sentences: Iterable[str]) -> Iterator[Defect]:
     """Yield the first sentences as defects, each on one line and without secrets."""
-    for sentence in list(dict.fromkeys(sentences))[:_MOST_OF_A_KIND]:
+    for sentence in list(dict.fromkeys(sentences))[:_MOST_DEFECTS_PER_KIND]:
         from foundation_lab.recording.schema import Defect
         from foundation_lab.recording.texts.secrets import without_secrets
 

@@ -1,4 +1,4 @@
-"""The call of a model function, which the simulations that it creates know about."""
+"""Tracks the model function that is running, so that its simulations can report defects to it."""
 
 from __future__ import annotations
 

@@ -1,8 +1,9 @@
-"""Finds the calls in a function whose result is never used, other than to test or print it.
+"""Finds the calls in a function's bytecode whose result is at most tested or printed.
 
-If such a call returns a generator, nothing will start it. The same goes for one that a process
-takes for an answer, and returns or emits. A result that is stored in an object or passed to another
-function counts as used, so a call that is prepared and then not needed is never suspected.
+If such a call returns a generator, nothing will start it. The same is true if a process mistakes
+the generator for the call's answer, and returns or emits it. A result that is stored in an object
+or passed to another function counts as used, so a call that is prepared and then not needed is
+never reported.
 """
 
 from __future__ import annotations
@@ -19,8 +20,8 @@ from foundation_lab._bytecode import ATTRIBUTE_LOADS, CALLS, steps_of, subject_o
 _CONSTANTS: Final = ("LOAD_CONST", "LOAD_SMALL_INT", "LOAD_COMMON_CONSTANT")
 _COMPARISONS: Final = ("COMPARE_OP", "IS_OP")
 _DISCARDS: Final = ("POP_TOP", "POP_JUMP", "TO_BOOL", "UNARY_NOT", "FORMAT_", *_COMPARISONS)
-_ONLY_LOOK: Final = frozenset({"len", "print", "str", "repr", "bool"})
-_TAKE_DATA: Final = frozenset({"emit", "reply", "complete"})
+_INSPECTING_FUNCTIONS: Final = frozenset({"len", "print", "str", "repr", "bool"})
+_METHODS_THAT_TAKE_DATA: Final = frozenset({"emit", "reply", "complete"})
 
 
 class CallSite(NamedTuple):
@@ -43,7 +44,7 @@ class CallSites(NamedTuple):
     """The calls of a function.
 
     Attributes:
-        unused: Those whose results are unused, or only taken for an answer.
+        unused: Those whose results are unused, or only returned or emitted as if they were data.
         lost: Those of them whose results cannot leave the function.
         returned: Those whose results it returns.
     """
@@ -68,7 +69,7 @@ def call_sites(code: CodeType) -> CallSites:
 
 @dataclass
 class _Reader:
-    """Follows the value that a step of a function produces."""
+    """Follows the value that a bytecode instruction, or *step*, produces."""
 
     code: CodeType
     steps: list[Instruction]
@@ -91,17 +92,19 @@ class _Reader:
 
     def is_unused(self, index: int, followed: tuple[str, ...] = ()) -> bool:
         """Return whether the value of a step is unused; `followed` are the variables it was in."""
-        taker = self.steps[index + 1]
-        if taker.opname in _CONSTANTS:  # the other side of a comparison, or the names of keywords
+        consumer = self.steps[index + 1]
+        if (
+            consumer.opname in _CONSTANTS
+        ):  # the other side of a comparison, or the names of keywords
             is_taken_next = self.steps[index + 2].opname in {*_COMPARISONS, "CALL_KW"}
             return is_taken_next and self.is_unused(index + 1, followed)
         if self.is_returned(index):
             return self.counts_answers and bool(self.code.co_flags & (CO_GENERATOR | CO_COROUTINE))
-        if taker.opname == "STORE_FAST":
-            return self._is_unused_variable(taker.argval, followed)
+        if consumer.opname == "STORE_FAST":
+            return self._is_unused_variable(consumer.argval, followed)
         call = self.site_at(index + 1)
         if call is None:
-            return taker.opname.startswith(_DISCARDS)
+            return consumer.opname.startswith(_DISCARDS)
         return self._is_unused_argument(call, index + 1, followed)
 
     def _is_unused_argument(self, call: CallSite, index: int, followed: tuple[str, ...]) -> bool:
@@ -109,14 +112,14 @@ class _Reader:
             variable = self._own_list(index)
             return variable is not None and self._is_unused_variable(variable, followed)
         if call.is_method:
-            return self.counts_answers and call.name in _TAKE_DATA
-        return call.name in _ONLY_LOOK
+            return self.counts_answers and call.name in _METHODS_THAT_TAKE_DATA
+        return call.name in _INSPECTING_FUNCTIONS
 
     def _is_unused_variable(self, name: str, followed: tuple[str, ...]) -> bool:
         if name in followed or "locals" in self.code.co_names:
             return False
         return all(
-            self.steps[index].argval == name  # and not one of two variables of a joint step
+            self.steps[index].argval == name  # and not a superinstruction with two variables
             and (self._is_appended_to(index) or self.is_unused(index, (*followed, name)))
             for index in self._steps_with(name, "LOAD_FAST")
         )

@@ -25,7 +25,8 @@ _PARTS_OF_A_MODEL: Final = tuple(
 )
 
 _ITEMS_AT_EACH_END: Final = 32
-"""A longer collection holds data, or many parts with the same code, so its ends stand for it."""
+"""Only the first and last items of a long collection are searched. Such a collection holds data, or
+many components with the same code."""
 
 
 class UserCode:

@@ -1,4 +1,4 @@
-"""The pace of garbage collection during a run."""
+"""Makes garbage collection less frequent during a run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The log in which a service notes the use of its slots, as far as its events do not state it."""
+"""The log in which a service records those uses of its slots that its events do not show."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class UsageLog:
             self._capacities.extend((self._sim.now, capacity))
 
     def add_slots(self, number: int) -> None:
-        """Note that there are more slots from now on, or fewer."""
+        """Change the number of slots from now on; a negative number removes slots."""
         self.resize(self._capacity + number)
 
     def add(self, phase: int, start: float, end: float, event: int | None = None) -> None:
@@ -96,7 +96,7 @@ class UsageLog:
             others: Further spans of the open requests.
             work: See `ResourceFacts`.
         """
-        counts, seconds, of_open = list(self._counts), list(self._seconds), array("d")
+        counts, seconds, open_spans = list(self._counts), list(self._seconds), array("d")
         for phase, start, end in (
             *((WAITING, start, math.inf) for start in waiting),
             *((HOLDING, start, math.inf) for start in holding),
@@ -104,7 +104,7 @@ class UsageLog:
         ):
             counts[phase] += 1
             seconds[phase] += min(end, self._sim.now) - start
-            of_open.extend((phase, start, end, NO_EVENT))
+            open_spans.extend((phase, start, end, NO_EVENT))
         slot_seconds = self._slot_seconds_so_far()
         return ResourceFacts(
             kind=self._kind,
@@ -113,7 +113,7 @@ class UsageLog:
             capacity=self._last_capacity if 0 < self._last_capacity < math.inf else None,
             slot_seconds=slot_seconds if math.isfinite(slot_seconds) else None,
             capacities=self._capacities.tobytes(),
-            spans=(self._spans + of_open).tobytes() if self._keeps_spans else b"",
+            spans=(self._spans + open_spans).tobytes() if self._keeps_spans else b"",
             counts=tuple(counts),
             # A run may end with an infinite timeout, and JSON has no such number.
             seconds=tuple(float(each) if math.isfinite(each) else 0.0 for each in seconds),

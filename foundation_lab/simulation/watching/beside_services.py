@@ -33,8 +33,8 @@ if TYPE_CHECKING:
 
 _PACKAGE: Final = __name__.partition(".")[0]
 
-_DEEPEST: Final = 6
-"""Enough for a server's endpoints, one of them, its handler, an object, a list and a resource."""
+_SEARCH_DEPTH: Final = 6
+"""Deep enough for the chain: endpoints of a server, endpoint, handler, object, list, resource."""
 
 _PLAIN: Final = frozenset({str, bytes, int, float, bool, type(None)})
 
@@ -75,7 +75,10 @@ class LoggedResources:
 
 
 class _ResourceLog:
-    """Turns the changes of one resource into spans. Its watch takes it for a `Run`."""
+    """Turns the changes of one resource into spans.
+
+    It has the attributes and methods of a `Run` that `SlotWatch` uses, and stands in for one.
+    """
 
     def __init__(self, sim: Simulation, resource: simpy.Resource, name: str) -> None:
         self.env = self.sim = sim
@@ -83,7 +86,7 @@ class _ResourceLog:
         self.living: dict[Any, Any] = {}
         self.requesters: deque[int] = deque(maxlen=0)
         self._usage = UsageLog(sim, "simpy", name, resource.capacity, has_events=False)
-        # By number of the request: the start of its wait or hold, and its process's last event.
+        # These map a request's number to the start of its wait or hold, and to an event of it.
         self._waiting: dict[int, tuple[float, int]] = {}
         self._holding: dict[int, tuple[float, int]] = {}
         self._watch = SlotWatch(cast("Any", self), resource, "resource")
@@ -134,7 +137,7 @@ def _resources_of(
     """Yield the resources that components can reach, each with a name; the nearest first."""
     seen = {id(each) for each in components}
     level = [part for each in components for part in attributes(each.name, each)]
-    for _ in range(_DEEPEST):
+    for _ in range(_SEARCH_DEPTH):
         deeper: list[tuple[str, Any]] = []
         for name, thing in level:
             if type(thing) in _PLAIN or id(thing) in seen:
@@ -143,11 +146,11 @@ def _resources_of(
             if issubclass(type(thing), simpy.Resource):
                 yield name, thing
             elif len(deeper) < MOST_OBJECTS:
-                deeper += _parts(name, thing, attributes)
+                deeper += _referents(name, thing, attributes)
         level = deeper
 
 
-def _parts(name: str, thing: Any, attributes: _Attributes) -> list[tuple[str, Any]]:
+def _referents(name: str, thing: Any, attributes: _Attributes) -> list[tuple[str, Any]]:
     """Return what an object refers to, without running code of the model."""
     cls = type(thing)
     if cls is FunctionType:
@@ -174,7 +177,7 @@ def _named_attributes(name: str, thing: object) -> list[tuple[str, Any]]:
 def _unnamed_attributes(name: str, thing: object) -> list[tuple[str, Any]]:
     """Return the attributes of an object without reading its ``__dict__``.
 
-    Before Python 3.13, that slows every later access, and so a run of services by a fifth.
+    Before Python 3.13, reading it slows down every later access, which costs a fifth of a run.
     """
     held = [each for each in gc.get_referents(thing) if each is not type(thing)]
     stored = [islice(each.values(), MOST_ITEMS) for each in held if type(each) is dict]

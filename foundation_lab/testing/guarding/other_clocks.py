@@ -1,7 +1,8 @@
 """Finds the parts of an application that do not run on the clock of the watched simulation.
 
-The seconds of a check pass only on that clock. An event loop or a thread in real time takes no step
-meanwhile, so it cannot emit what the check waits for, or forbids.
+A check waits in virtual time, which takes almost no real time. An event loop or a thread that runs
+in real time makes no progress meanwhile, so it cannot emit the event that the check expects or
+forbids.
 """
 
 from __future__ import annotations

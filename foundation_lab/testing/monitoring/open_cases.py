@@ -17,7 +17,9 @@ class _Case(NamedTuple):
 
 
 class OpenCases:
-    """The events that a later one may follow; their number does not slow the search for one.
+    """The events that still await a later one, such as orders that have not been paid.
+
+    Each of them is a *case*. Looking one up takes the same time however many are open.
 
     Args:
         first: The event that opens a case.

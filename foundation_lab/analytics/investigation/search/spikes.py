@@ -15,14 +15,14 @@ from foundation_lab.analytics.investigation.search.incidents import Change
 from foundation_lab.analytics.investigation.search.windows import Table
 
 FEWEST_RECURRENCES: Final = 3
-"""From so many occasions on, something recurs; two may be a coincidence."""
+"""Something counts as recurring if it happens this many times; twice may be a coincidence."""
 
 _BRIEF: Final = 60.0
-"""The seconds that a spike lasts at most. Those of real traces had up to 44."""
+"""The greatest length of a spike, in seconds. Spikes in real traces lasted up to 44 s."""
 
 OUTLASTING: Final = 3
-"""An incident must be so many times as long as a spike. The search may find only a third of a
-fault, so periods that differ less can be faults of one size."""
+"""The main incident must be this many times as long as a spike. The search may find only a third of
+a fault, so periods that differ less can come from faults of the same length."""
 
 _OUTAGE: Final = math.log(20)
 """A larger rise of latency is as bad as an outage, however brief. The value is a convention."""
@@ -32,9 +32,9 @@ _FAR_WORSE: Final = 10
 
 
 def rank_incidents(changes: list[Change], table: Table) -> list[Change]:
-    """Return the incidents among some changes; spikes are marked, and follow one that lasted.
+    """Return the incidents among some changes, with spikes marked and after any long incident.
 
-    A brief slowdown is a spike beside an incident that lasted, or if there are several.
+    A brief slowdown is a spike if there is a far longer incident, or if there are several of them.
     """
     incidents = [each for each in changes if each.kind == "incident"]
     spikes = [] if table.step else list(filter(_is_brief_slowdown, incidents))

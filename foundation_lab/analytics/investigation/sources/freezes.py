@@ -20,24 +20,26 @@ from foundation_lab.analytics.series.gaps import Gap, burst_after, find_gaps, wa
 from foundation_lab.formatting import duration_text
 
 STOOD_STILL: Final = "it stood still"
-"""How the reason against a frozen service begins."""
+"""The first words of the reason that is given for blaming a frozen service."""
 
 _LEAST_SHARE: Final = 0.1
 """The share of a period that a gap must fill to explain it. At a load of 90 %, the queue needs nine
 times the length of a freeze to drain."""
 
-_LONGER: Final = 3
-"""By which factor a gap must exceed those around it. The search demands more, but here the period
-is already known; with its factor, one of 60 generated freezes was blamed on the database."""
+_GAP_FACTOR: Final = 3
+"""A gap must be this many times as long as those around it. The search for incidents demands more,
+but here the period is already known. With the search's factor, one of 60 generated freezes was
+blamed on the database."""
 
 _COINCIDENCE: Final = 0.05
-"""The callee is the first candidate if a freeze would so rarely find as many calls of it open."""
+"""A freeze may begin by chance while the workers wait for one callee. If that is less likely than
+this, the callee is named first."""
 
 _START, _END = pl.col("start"), pl.col("time")
 
 
 class Freeze(NamedTuple):
-    """A service that stood still, how in words, and whether the spans rule out the other one."""
+    """The service to blame, the reason, and whether the spans rule out the other candidate."""
 
     service: str
     reason: str
@@ -55,7 +57,7 @@ def find_freeze(calls: pl.DataFrame, period: Period, clients: set[str]) -> Freez
 
 
 def _gaps_within(period: Period, starts: Numbers) -> Iterator[Gap]:
-    for gap in find_gaps(starts, starts, np.ones(len(starts)), _LONGER):
+    for gap in find_gaps(starts, starts, np.ones(len(starts)), _GAP_FACTOR):
         # A period of slow requests may begin only when the first of them ends.
         is_near = period.overlaps(Period(gap.start, gap.end + gap.length / 2))
         if is_near and gap.length >= _LEAST_SHARE * period.length:
@@ -88,19 +90,22 @@ def _judge_gap(calls: pl.DataFrame, visits: pl.DataFrame, gap: Gap) -> Freeze | 
         return Freeze(service, f"{STOOD_STILL} for {length}")
     callee = held["service"].mode().sort()[0]
     before = made.filter(gap.start > _END, service=callee)
-    held, of_callee = held.filter(service=callee), f"it held all workers of {service} for {length}"
+    held = held.filter(service=callee)
+    callee_reason = f"it held all workers of {service} for {length}"
     # A service that still began a request when a call was long overdue had not frozen.
     longest_usual = before["duration"].quantile(0.99) or math.inf
     if (gap.start - held["start"] > longest_usual).any():
-        return Freeze(callee, of_callee)
+        return Freeze(callee, callee_reason)
     if _share_of_time(before, least_open=len(held)) < _COINCIDENCE:
-        return Freeze(callee, f"{of_callee}, unless {service} itself stood still", is_clear=False)
+        return Freeze(
+            callee, f"{callee_reason}, unless {service} itself stood still", is_clear=False
+        )
     reason = f"{STOOD_STILL} for {length}, unless {callee} held all its workers"
     return Freeze(service, reason, is_clear=False)
 
 
 def _share_of_time(calls: pl.DataFrame, least_open: int) -> float:
-    """Return the share of their time in which at least so many of some calls were open."""
+    """Return the share of the time in which at least `least_open` of the calls were in progress."""
     steps = pl.concat([calls.select("time", step=-1), calls.select(time="start", step=1)])
     lasted, is_busy = _END.shift(-1) - _END, pl.col("step").cum_sum() >= least_open
     share = (lasted.filter(is_busy).sum() / lasted.sum()).fill_nan(0)

@@ -1,7 +1,11 @@
-"""The clock of a simulation, as `time` and `datetime` show it.
+"""The virtual clock that code in a simulation reads through `time` and `datetime`.
 
-A block of `virtual_time` shows it to the whole process. Without one, the event loop shows it from
-its first callback to the end of the run, to its own thread and to the threads that it starts.
+The clock is *shown* while these modules are patched to return its time, and a *reading* is one call
+of such a function. There are two ways to show it:
+
+- A ``with virtual_time(sim)`` statement, called a *block* here, shows it to the whole process.
+- Otherwise the event loop shows it, from its first callback to the end of the run. Only the loop's
+  own thread and the threads that it starts then see virtual time.
 """
 
 from __future__ import annotations
@@ -46,12 +50,12 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 READS_AT_ONCE: Final = 100_000
-"""The readings without a wait above which they count as a busy wait. Ordinary code reads the clock
-far less often between two waits, and a busy wait gets there within a moment."""
+"""Code that reads the clock more often than this without waiting is in a busy wait. Ordinary code
+stays far below this number, and a busy wait reaches it within a moment."""
 
 BUSY_STEP: Final = 0.001
-"""The seconds by which each further reading of a busy wait is later than the last. A wait of a
-second then ends after a thousand more readings, and at most a millisecond late."""
+"""In a busy wait, each reading advances the clock by this many seconds. A wait of one second then
+ends after a thousand more readings, at most a millisecond late."""
 
 BUSY: Final = 500
 """Number of readings at one instant between two calls of `Clock.when_busy`."""
@@ -59,8 +63,9 @@ BUSY: Final = 500
 _TICK: Final = SECOND // 512
 """The uptime of coroutines starts at an odd multiple of this (2 ms), which is an exact float."""
 
-_LEAD_OF_ROUNDING: Final = 2
-"""The seconds by which a run can be ahead merely because its start and the last were rounded up."""
+_ROUNDING_LEAD: Final = 2
+"""A run can be this many seconds ahead merely because its start and the previous one were rounded
+up."""
 
 _READING_ERROR: Final = 1e-8
 """The seconds by which rounding can change the difference between two readings of `Uptime`."""
@@ -79,7 +84,7 @@ class Clock(Lateness):
 
     Attributes:
         wall: The time of day, once the clock has started.
-        uptime: The monotonic time, likewise.
+        uptime: The monotonic time, once the clock has started.
         is_shown: Whether the event loop shows the clock now.
         reads: Number of readings since the last wait; the event loop resets it.
         is_spinning: Whether these readings are a busy wait; the event loop resets it.
@@ -104,7 +109,7 @@ class Clock(Lateness):
         self._instant = sim.now
         self._start: float | None = None
         self._has_started = False
-        self._limit_of_block: int | None = None
+        self._read_limit: int | None = None
         self._warned: set[str] = set()
 
     # -- reading -------------------------------------------------------------------------------
@@ -113,7 +118,7 @@ class Clock(Lateness):
         """Return the virtual time in seconds; see `count_reading`."""
         if Clock.when_read is not None:
             Clock.when_read()
-        self.count_reading(self._limit_of_block)
+        self.count_reading(self._read_limit)
         if self.when_busy is not None and not self.reads % BUSY:
             self.when_busy(self.reads)
         self.late += BUSY_STEP if self.is_spinning else self.cost
@@ -157,19 +162,20 @@ class Clock(Lateness):
         return clock_and_date_functions(self.read, self.wall, self.uptime)
 
     def check_deadline(self, when: float, *, follows_loop_time: bool) -> None:
-        """Warn if a time of the event loop was calculated from `time.monotonic`.
+        """Warn if a deadline was calculated from `time.monotonic` instead of ``loop.time()``.
 
-        Such a time is a whole number of milliseconds after the latest uptime. To rule out
-        ``loop.time()``, the uptime of coroutines starts at an odd fraction of a second. That of a
-        block does not; there, `follows_loop_time` tells whether it was read at this instant.
+        Delays are usually whole milliseconds, so the fraction of a deadline shows which clock it
+        came from. For this purpose, the uptime of coroutines starts at an odd fraction of a second.
+        In a block it does not, so the caller says with `follows_loop_time` whether ``loop.time()``
+        was read at this instant.
         """
         if not (self._has_started and self.uptime.latest <= when < inf):
             return
-        is_of_the_uptime = _is_whole_milliseconds(when - self.uptime.latest)
-        is_of_the_loop = _is_whole_milliseconds(when - self._sim.now)
+        is_based_on_uptime = _is_whole_milliseconds(when - self.uptime.latest)
+        is_based_on_loop_time = _is_whole_milliseconds(when - self._sim.now)
         if not self.is_shown:
-            is_of_the_loop = follows_loop_time or not self.uptime.was_read_at(self._sim.now)
-        if is_of_the_uptime and not is_of_the_loop:
+            is_based_on_loop_time = follows_loop_time or not self.uptime.was_read_at(self._sim.now)
+        if is_based_on_uptime and not is_based_on_loop_time:
             self._warn_once(
                 "has set a deadline of the event loop from time.monotonic(), which starts at "
                 "another value than loop.time(). Use loop.time(), or asyncio.run in virtual_time"
@@ -202,10 +208,10 @@ class Clock(Lateness):
             reading.nanoseconds(self._sim.now + self.late)
 
     def in_a_block(self, read_cost: float, reads_at_once: int = READS_AT_ONCE) -> replaced:
-        """Return a block in which readings have a cost, and a busy wait is an error."""
+        """Return a context manager in which readings take time, and a busy wait is an error."""
         self.reads, self.is_spinning = 0, False
         cost = Lateness(read_cost).cost
-        return replaced([(self, "cost", cost), (self, "_limit_of_block", reads_at_once)])
+        return replaced([(self, "cost", cost), (self, "_read_limit", reads_at_once)])
 
     # -- in a run of the event loop --------------------------------------------------------------
 
@@ -215,7 +221,7 @@ class Clock(Lateness):
         return dispatch.is_dispatched_to(self._sim)
 
     def shown(self) -> AbstractContextManager[None]:
-        """Show this clock during the block, and for the rest of a run that has begun."""
+        """Show this clock in a ``with`` statement; during a run, keep it until the run ends."""
         if self.is_shown or self.is_in_a_block:
             return nullcontext()
         rest_of_run = self._sim._coroutines.rest_of_run
@@ -225,12 +231,15 @@ class Clock(Lateness):
         return nullcontext()
 
     def hidden(self) -> AbstractContextManager[None]:
-        """Show the real clocks again during the block."""
+        """Return a context manager in which this thread sees the real clocks again."""
         return dispatch.dispatched_in_thread({}) if self.is_shown else nullcontext()
 
     @contextmanager
     def as_in_a_thread(self) -> Iterator[list[float]]:
-        """Let sleeps advance only the clocks of the block; yield the list of their lengths."""
+        """Imitate a separate thread, whose sleeps advance its own clocks but not the simulation.
+
+        Yields a list that collects the lengths of these sleeps.
+        """
         sleeps: list[float] = []
         if not (self.is_shown or (self.is_in_a_block and self._has_started)):
             yield sleeps
@@ -253,7 +262,7 @@ class Clock(Lateness):
             yield sleeps
 
     def in_a_worker(self, function: Callable[..., Any]) -> Callable[..., Any]:
-        """Return a function for a thread of `Workers`, which warns if it reads the real time."""
+        """Wrap a function for a thread of `Workers`, so that it warns if it reads real time."""
         if not self.is_shown:
             return function
 
@@ -289,6 +298,7 @@ class Clock(Lateness):
         self._begin(start, wall, Uptime(ticks * _TICK, now))
 
     def _note_date(self, count: int) -> None:
+        """Record a reading of the date, in nanoseconds; warn if the run seems to depend on it."""
         HISTORY.note_wall(count)
         if self.when_busy is not None or dispatch.is_read_by_a_logger():
             return  # an unchanged suite expects the present date
@@ -302,6 +312,7 @@ class Clock(Lateness):
 
     @contextmanager
     def _dispatched(self) -> Iterator[None]:
+        """Patch the time functions for this thread, and take over the threads that it starts."""
         _warn_of_unreachable_clocks()
         is_first = not self._has_started
         if is_first:
@@ -324,10 +335,10 @@ class Clock(Lateness):
             return
         now, outside = self._sim.now, HISTORY.outside_of_runs()
         behind: frozenset[str] = frozenset()
-        if self.uptime.peek(now) - outside.uptime / SECOND > _LEAD_OF_ROUNDING:
+        if self.uptime.peek(now) - outside.uptime / SECOND > _ROUNDING_LEAD:
             behind |= OF_THE_UPTIME
         is_date_set = self._start is not None or dispatch.is_date_set()
-        if not is_date_set and self.wall.peek(now) - outside.wall / SECOND > _LEAD_OF_ROUNDING:
+        if not is_date_set and self.wall.peek(now) - outside.wall / SECOND > _ROUNDING_LEAD:
             behind |= OF_THE_DATE
         if place := reading_since_last_run(behind, is_first=is_first):
             warn(
@@ -379,5 +390,5 @@ def _warn_of_unreachable_clocks() -> None:
 
 
 def _is_whole_milliseconds(seconds: float) -> bool:
-    """Return whether a time is whole milliseconds, but for the rounding of readings."""
+    """Return whether a time is a whole number of milliseconds, apart from rounding errors."""
     return abs(seconds - round(seconds, 3)) < _READING_ERROR

@@ -1,8 +1,8 @@
-"""The search for a deadline or token that a program made before a run and uses in it.
+"""Finds a deadline or token that a program creates before a run, and then uses in the run.
 
-The clocks are not patched between runs, so such a reading cannot be observed. It is looked for in
-the source of the functions that start the run. A stopwatch around a run does not count, because no
-coroutine uses its variable.
+The clocks are not patched between runs, so such a reading of the clock cannot be observed. Instead,
+this module analyses the source of the functions that start the run. Code that merely times a run is
+not reported, because no coroutine uses its variable.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _lines_of_last_run: Final[dict[tuple[str, str], int]] = {}
 
 
 def reading_since_last_run(clocks: frozenset[str], *, is_first: bool) -> str | None:
-    """Note that a run begins; return the place where a time for it was read, if one is found.
+    """Record that a run begins; return the ``file:line`` that read the clock for it, if any.
 
     Args:
         clocks: The names of the functions whose readings count.
@@ -62,7 +62,11 @@ def _name_of(code: CodeType) -> tuple[str, str]:
 
 @lru_cache(maxsize=256)
 def _inputs_of_the_run(scope: ast.AST, previous: int, line: int) -> list[ast.Call | ast.Subscript]:
-    """Return the calls and stored items since the line `previous` that reach the run at `line`."""
+    """Return the calls and item assignments whose values flow into the run that starts at `line`.
+
+    This is a backward slice over the statements after the line `previous`, where the previous run
+    started. It begins with the arguments of the run, and the free variables of the coroutines.
+    """
     statements = [node for node in _nodes_of(scope) if isinstance(node, ast.stmt)]
     enclosing = [each for each in statements if each.lineno <= line <= (each.end_lineno or 0)]
     if not enclosing:
@@ -104,6 +108,7 @@ def _method_calls(node: ast.AST, *names: str) -> list[ast.Call]:
 def _reads_a_clock(
     node: ast.Call | ast.Subscript, frame: FrameType, clocks: frozenset[str]
 ) -> bool:
+    """Return whether a call reads a clock, or an item is stored in a container that has one."""
     if isinstance(node, ast.Call):
         function = _value_of(node.func, frame.f_globals, frame)
         return _is_a_clock(function, clocks) or _makes_a_deadline(function, clocks)
@@ -145,6 +150,7 @@ def _value_of(
 
 
 def _outer_names(node: ast.AST) -> set[str]:
+    """Return the free variables of a node: the names that it reads but does not bind."""
     parameters = {each.arg for each in ast.walk(node) if isinstance(each, ast.arg)}
     return _names(node, ast.Load) - _names(node, ast.Store) - parameters
 

@@ -1,11 +1,13 @@
-"""The real threads that coroutines start, as anyio and aiosqlite do, on the simulation's clock.
+"""Puts real threads on the simulation's clock if a coroutine starts them, as aiosqlite does.
 
-They read its time, and their sleeps and timeouts are virtual. The simulation gives each thread that
-can continue a turn, which lasts until the thread waits again. So one thread runs at a time, runs
-are reproducible, and computing takes no virtual time. This needs no extra.
+These threads read virtual time, and their sleeps and timeouts are virtual. They are scheduled
+cooperatively: the simulation gives each runnable thread a *turn*, which lasts until the thread
+waits again. So only one thread runs at a time, runs are reproducible, and computing takes no
+virtual time. Unlike the threads of `virtual_time`, this needs no optional dependency.
 
-Waits for sockets and in C code are invisible. A thread that stays in one is returned to real time,
-with a warning. If the simulation's own thread stays in one, the others continue without turns.
+The simulation cannot see a thread block on a socket or in C code. If a thread stays blocked there,
+it is returned to real time, with a warning. If the simulation's own thread does, the other threads
+continue without waiting for their turns.
 """
 
 from __future__ import annotations
@@ -50,29 +52,32 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.asyncio_loop.clocks.clock import Clock
     from foundation_lab.simulation.engine import Simulation
 
-LOOK: Final = 0.02
-"""Real seconds after which a thread that waits for another one looks at it again."""
+POLL_INTERVAL: Final = 0.02
+"""Real seconds between two checks by a thread that waits for another thread."""
 
 QUIET: Final = 0.25
 """Real seconds without progress after which threads stop waiting for each other's turns. A loaded
 machine rarely pauses a thread for so long; if it does, only the order within an instant changes."""
 
 PROGRESS: Final = 0.005
-"""Seconds of processor time that count as computing; an idle server needs a minute to use them."""
+"""A thread is making progress if it uses this many seconds of CPU time. An idle server needs a
+minute to use that much."""
 
 LONGEST_COMPUTATION: Final = 20.0
-"""Real seconds after which a thread is taken to compute until the clock advances, and so forever.
-It is a third of the time after which the watchdog fails a test."""
+"""After computing for this many real seconds, a thread is assumed to be in a busy wait for the
+clock, which would never end. This is a third of the time after which the watchdog fails a test."""
 
 TURNS_AT_ONCE: Final = 200_000
-"""The same for threads that keep waking each other; so many turns take about as long."""
+"""The limit on turns at one instant, for threads that keep waking each other. This many turns take
+about as long as `LONGEST_COMPUTATION`."""
 
-_RESOLUTION: Final = 7
-"""Decimal places of timeouts. The standard library calculates them from rounded readings."""
+_TIMEOUT_DECIMALS: Final = 7
+"""Timeouts are rounded, because the standard library calculates them from inexact clock
+readings."""
 
-_LONG_AGO: Final = 2**24
-"""Seconds by which the deadlines of these timeouts lie before the real clock's start. They have
-therefore passed when a thread returns to real time, instead of lying far ahead."""
+_TIMEOUT_OFFSET: Final = 2**24
+"""The standard library's deadlines are shifted this many seconds into the past. When a thread
+returns to real time, they have therefore expired, instead of lying far in the future."""
 
 _real_now: Final[Callable[[], float]] = partial(real, "monotonic")
 
@@ -83,12 +88,14 @@ _THREADS: Final[list[_Thread]] = []
 
 
 class RealThreads(Hold):
-    """The threads on one clock. It is also the `Participant` of the thread that runs the loop.
+    """Schedules the threads that are on one simulation's clock.
+
+    It also acts as the `Participant` for the thread that runs the event loop.
 
     Attributes:
         is_running: Whether the simulation is being run.
-        last_seen: The real time at which it last attended to its threads.
-        unwatched: Threads of earlier runs, which must leave no trace until they get work.
+        last_seen: The real time at which the simulation last checked its threads.
+        unwatched: Idle threads of earlier runs, which must not affect this run until they get work.
     """
 
     def __init__(self, sim: Simulation, clock: Clock) -> None:
@@ -115,7 +122,8 @@ class RealThreads(Hold):
         if is_in_virtual_time():  # the threads belong to the block of another simulation
             yield
             return
-        home, outer = running_thread(), PARTICIPANTS.get(running_thread())
+        home = running_thread()
+        outer = PARTICIPANTS.get(home)
 
         def leave() -> None:
             self.is_running = self._has_patched_waits = False
@@ -153,7 +161,7 @@ class RealThreads(Hold):
         self._stop_watching()
 
     def give_up(self, thread: _Thread, reason: str) -> None:
-        """Return a thread to real time for good, and warn of the first one."""
+        """Return a thread to real time permanently; only the first such thread causes a warning."""
         thread.leave()
         if not self._has_warned:
             self._has_warned = True
@@ -184,23 +192,24 @@ class RealThreads(Hold):
             self._give_turns()
             if is_ready() or left <= 0:
                 return is_ready()
-            deadline = self._next_deadline(of_daemons=True)
+            deadline = self._next_deadline(include_daemons=True)
             is_computing = any(thread.is_computing() for thread in self._members())
             if deadline == inf or self._is_unsettled():
                 began = _real_now()
-                real("sleep", min(left, LOOK / 20))
+                real("sleep", min(left, POLL_INTERVAL / 20))
                 left -= 0 if is_computing else _real_now() - began
                 self._give_up_on_stuck_threads(is_urgent=deadline < inf)
             elif can_block_the_loop(sim):
                 step = min(left, deadline - sim.now)
                 block_the_loop(sim, sim.timeout(step))
-                left, self._blocked_for = left - step, self._blocked_for + step
+                left -= step
+                self._blocked_for += step
             else:
                 sleeper = min(self._members(), key=lambda thread: thread.deadline)
                 self.give_up(sleeper, "sleeps while a process or asyncio.to_thread waits for it")
 
     def time_of_timeouts(self) -> float:
-        """Return a time that advances with the real and with the virtual parts of waits."""
+        """Return the clock for timeouts, which counts both the real and the virtual time waited."""
         return _real_now() + self._blocked_for
 
     # -- private -------------------------------------------------------------------------------
@@ -229,9 +238,10 @@ class RealThreads(Hold):
         with self.clock.shown():
             self._set_timer(inf)
             self._give_turns()
-            loop, has_events = self.sim._coroutines.loop, self.sim.peek() < inf
-            goes_on = has_events or (loop is not None and bool(loop.pending_tasks()))
-            self._set_timer(self._next_deadline(of_daemons=goes_on))
+            loop = self.sim._coroutines.loop
+            has_events = self.sim.peek() < inf
+            has_more_work = has_events or (loop is not None and bool(loop.pending_tasks()))
+            self._set_timer(self._next_deadline(include_daemons=has_more_work))
             self._give_up_on_stuck_threads(is_urgent=self.sim.peek() < inf and not self.sim._ready)
         if not self._members():
             self._stop_watching()
@@ -242,13 +252,14 @@ class RealThreads(Hold):
         is_ahead = self.sim.now < deadline < inf
         self._timer = Timer(self.sim, deadline, lambda: None) if is_ahead else None
 
-    def _next_deadline(self, *, of_daemons: bool) -> float:
-        members = (each for each in self._members() if of_daemons or not each.thread.daemon)
+    def _next_deadline(self, *, include_daemons: bool) -> float:
+        members = (each for each in self._members() if include_daemons or not each.thread.daemon)
         return min((each.deadline for each in members), default=inf)
 
     def _give_turns(self) -> None:
-        """Let each thread run that can, until none can."""
-        self.last_seen, turns = _real_now(), 0
+        """Give turns to runnable threads until all threads are waiting."""
+        self.last_seen = _real_now()
+        turns = 0
         while thread := next(filter(_Thread.take_turn, self._longest_waiting_first()), None):
             turns += 1
             if turns > TURNS_AT_ONCE:
@@ -282,7 +293,7 @@ class _Wait:
         acquire_really(self.gate)
 
     def claim(self) -> bool:
-        """Return true to the first caller, which may end the wait."""
+        """Claim the right to end the wait; only the first caller gets it."""
         return acquire_really(self._claim, blocking=False)
 
 
@@ -290,9 +301,9 @@ class _Thread:
     """A real thread that a simulation has taken over; it is a `Participant`.
 
     Attributes:
-        owner: The threads of the simulation on whose clock it is, or was last.
+        owner: The scheduler of the simulation whose clock it follows, or last followed.
         home: The identifier of the thread that runs this simulation.
-        waiting: Its present wait; ``None`` while it runs.
+        waiting: Its current wait; ``None`` while it runs.
         place_in_line: Orders the threads by the start of their waits, so that locks are fair.
     """
 
@@ -306,8 +317,8 @@ class _Thread:
         self.place_in_line = next(_PLACES)
         self._ident = 0
         self._origin = 0
-        self._used = 0.0
-        self._processor_time: Callable[[], float] = _processor_time_of_others
+        self._cpu_time_at_progress = 0.0
+        self._cpu_time: Callable[[], float] = _cpu_time_of_other_threads
         self._has_ended = False
         self._paused = new_lock()  # it is released whenever the thread waits or ends
 
@@ -319,7 +330,7 @@ class _Thread:
 
     @property
     def is_idle(self) -> bool:
-        """Whether it waits without a timeout, as for work."""
+        """Whether it waits without a timeout, like a worker of a pool that has no job."""
         return self.waiting is not None and self.deadline == inf and self.thread.is_alive()
 
     @property
@@ -346,9 +357,9 @@ class _Thread:
             self._ident = running_thread()
             if hasattr(time, "pthread_getcpuclockid"):
                 own_clock = time.pthread_getcpuclockid(running_thread())
-                self._processor_time = partial(real, "clock_gettime", own_clock)
+                self._cpu_time = partial(real, "clock_gettime", own_clock)
             try:
-                self._stay_in(first)
+                self._block_until_turn(first)
                 if self.is_on_the_clock:
                     self.follow(self.owner)
                 call_for_the_application(run)
@@ -370,7 +381,7 @@ class _Thread:
     def follow(self, owner: RealThreads) -> None:
         """Put the thread on the clock of a simulation."""
         if owner is not self.owner or not self._origin:
-            self._origin = int(owner.clock.uptime.latest) + _LONG_AGO
+            self._origin = int(owner.clock.uptime.latest) + _TIMEOUT_OFFSET
         self.owner, self.is_on_the_clock = owner, True
         if self._ident and not self._has_ended:
             PARTICIPANTS[self._ident] = self
@@ -415,15 +426,15 @@ class _Thread:
     def quiet_for(self) -> float:
         """Return the real seconds for which the running thread has not computed."""
         with suppress(OSError):  # it has just ended
-            used = self._processor_time()
-            if used - self._used > PROGRESS:
-                self._used, self._progressed_at = used, _real_now()
+            used = self._cpu_time()
+            if used - self._cpu_time_at_progress > PROGRESS:
+                self._cpu_time_at_progress, self._progressed_at = used, _real_now()
         return _real_now() - self._progressed_at
 
     def _await_pause(self) -> None:
         """Wait for the end of a turn, unless the thread seems to need the others meanwhile."""
         while self.waiting is None and not self._has_ended:
-            has_paused = acquire_really(self._paused, timeout=LOOK)
+            has_paused = acquire_really(self._paused, timeout=POLL_INTERVAL)
             self.owner.last_seen = _real_now()
             if not has_paused and (self.quiet_for() > QUIET or self.running_for() > STANDSTILL):
                 return
@@ -453,11 +464,11 @@ class _Thread:
             self._wait_for(is_ready, inf)
             return True
         if timeout > 0:
-            self._wait_for(is_ready, max(round(timeout, _RESOLUTION), 10**-_RESOLUTION))
+            self._wait_for(is_ready, max(round(timeout, _TIMEOUT_DECIMALS), 10**-_TIMEOUT_DECIMALS))
         return is_ready()
 
     def time_of_timeouts(self) -> float:
-        """Return the virtual uptime, moved into the past; see `_LONG_AGO`."""
+        """Return the virtual uptime, moved into the past; see `_TIMEOUT_OFFSET`."""
         clock = self.owner.clock
         return clock.uptime.seconds(self.owner.sim.now + clock.late) - self._origin
 
@@ -471,15 +482,15 @@ class _Thread:
         self.place_in_line = next(_PLACES)
         wait = self.waiting = _Wait(is_ready, self.owner.sim.now + seconds)
         self._report_pause()
-        self._stay_in(wait)
+        self._block_until_turn(wait)
 
     def _report_pause(self) -> None:
         with suppress(RuntimeError):  # nobody has awaited the last pause
             self._paused.release()
 
-    def _stay_in(self, wait: _Wait) -> None:
+    def _block_until_turn(self, wait: _Wait) -> None:
         """Block until the thread gets its turn, or must continue without one."""
-        while not acquire_really(wait.gate, timeout=LOOK):
+        while not acquire_really(wait.gate, timeout=POLL_INTERVAL):
             if self._must_continue_alone(wait) and wait.claim():
                 self._resume()
                 is_at_exit = not threading.main_thread().is_alive()
@@ -490,6 +501,7 @@ class _Thread:
                 return
 
     def _must_continue_alone(self, wait: _Wait) -> bool:
+        """Return whether the thread should stop waiting, because no turn is going to come."""
         owner = self.owner
         left = wait.deadline - owner.sim.now
         if not self.is_on_the_clock:
@@ -501,8 +513,8 @@ class _Thread:
         return unattended > (QUIET if self._is_due(wait) else left + STANDSTILL)
 
 
-def _processor_time_of_others() -> float:
-    """Return the processor time of all other threads, on systems that do not tell that of one."""
+def _cpu_time_of_other_threads() -> float:
+    """Return the CPU time of all other threads, for systems that cannot measure a given thread."""
     return time.process_time() - time.thread_time()
 
 

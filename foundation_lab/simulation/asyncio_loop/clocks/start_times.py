@@ -37,9 +37,9 @@ class History:
     """The times that the clocks of this process have shown.
 
     Attributes:
-        shown: The latest ones.
-        planned: The least start of the model that is being built; see `preparation`.
-        of_the_round: The latest ones within the present block of `same_start`, if there is one.
+        shown: The latest times that any clock has shown.
+        planned: The earliest allowed start of the model that is being built; see `preparation`.
+        of_the_round: The latest times shown inside `same_start`; ``None`` outside of it.
         lead_of_test: How far the running test's own clocks are ahead of the real ones.
         starts: The number of starts so far.
         date_readings: How often the time of day was read.

@@ -30,7 +30,7 @@ from foundation_lab.simulation.patching.patches import (
 _MACHINERY: Final = frozenset({"threading", "queue", "concurrent", "importlib"})
 """Packages that start threads and wait on behalf of their callers."""
 
-_BESIDE_THE_APPLICATION: Final = TOOLS | {
+_REAL_TIME_PACKAGES: Final = TOOLS | {
     *("foundation_lab", "asyncio", "subprocess", "multiprocessing", "loky", "distributed"),
     *("logging", "tqdm", "rich", "IPython"),
 }
@@ -55,30 +55,30 @@ PARTICIPANTS: Final[dict[int, Participant]] = {}
 
 
 def _start_patches() -> Iterator[Patch]:
-    start_really = threading.Thread.start
+    original_start = threading.Thread.start
 
-    @wraps(start_really)
+    @wraps(original_start)
     def start(thread: threading.Thread) -> None:
         starter = _participant()
         serves_processes = type(thread).__module__ == "concurrent.futures.process"
         if starter is None or serves_processes:
-            start_really(thread)
+            original_start(thread)
         else:
-            starter.start(thread, lambda: start_really(thread))
+            starter.start(thread, lambda: original_start(thread))
 
     yield threading.Thread, "start", start
 
 
 def _wait_patches() -> Iterator[Patch]:
-    join_really = threading.Thread.join
+    original_join = threading.Thread.join
 
-    @wraps(join_really)
+    @wraps(original_join)
     def join(thread: threading.Thread, timeout: float | None = None) -> None:
         waiter = _participant()
         if waiter is None or thread is threading.current_thread():
-            join_really(thread, timeout)
+            original_join(thread, timeout)
         elif waiter.wait(lambda: not thread.is_alive(), timeout):
-            join_really(thread)
+            original_join(thread)
 
     yield threading.Thread, "join", join
     yield threading, "_time", _time_of_timeouts
@@ -90,13 +90,15 @@ def _wait_patches() -> Iterator[Patch]:
 
 
 watched_starts: Final = SharedBlock(lambda: replaced_below_mocks(_start_patches()))
-"""The block in which participants learn of the threads that they start."""
+"""A context manager in which participants are told of the threads that they start."""
 
 watched_waits: Final = SharedBlock(lambda: replaced(_wait_patches()))
-"""The block in which they learn of their waits. It slows down all locks."""
+"""A context manager in which participants are told of their waits. It slows down all locks."""
 
 
 def _acquirer(acquire_really: Any, is_free: Callable[[Any], bool]) -> Callable[..., bool]:
+    """Return a replacement for a lock's `acquire`, with which participants wait in virtual time."""
+
     def acquire(lock: Any, blocking: bool = True, timeout: float = -1) -> Any:  # noqa: FBT001, FBT002
         if not (blocking and (timeout == -1 or timeout > 0)):
             return acquire_really(lock, blocking, timeout)
@@ -116,15 +118,15 @@ _ACQUIRERS: Final = {
     # Before Python 3.14, only its text tells whether another thread holds a reentrant lock.
     _thread.RLock: _acquirer(_thread.RLock.acquire, lambda lock: "<unlocked" in repr(lock)),
 }
-_get_really: Final[Any] = SimpleQueue.get
+_original_get: Final[Any] = SimpleQueue.get
 
 
 def _get(items: Any, block: bool = True, timeout: float | None = None) -> Any:  # noqa: FBT001, FBT002
     while block and (timeout is None or timeout > 0) and (waiter := _participant()):
         with suppress(Empty):
-            return _get_really(items, block=False)
+            return _original_get(items, block=False)
         block = waiter.wait(lambda: not SimpleQueue.empty(items), timeout)
-    return _get_really(items, block, timeout)
+    return _original_get(items, block, timeout)
 
 
 def _time_of_timeouts() -> Any:
@@ -133,7 +135,7 @@ def _time_of_timeouts() -> Any:
 
 
 def _participant() -> Participant | None:
-    """Return the participant if a patched function was called for the application."""
+    """Return this thread's participant, unless the caller is a package that stays in real time."""
     participant = PARTICIPANTS.get(running_thread())
     caller: FrameType | None = sys._getframe(1).f_back
     while participant is not None and caller is not None:
@@ -141,6 +143,6 @@ def _participant() -> Participant | None:
             break
         package = str(caller.f_globals.get("__name__")).partition(".")[0]
         if package not in _MACHINERY:
-            return None if package in _BESIDE_THE_APPLICATION else participant
+            return None if package in _REAL_TIME_PACKAGES else participant
         caller = caller.f_back
     return participant
