@@ -237,3 +237,62 @@ def test_a_column_that_one_run_lacks_is_null_and_only_a_common_date_is_kept():
     assert found.rows() == [("x", 1, None), ("y", None, 2)]
     assert (about.start, about.span, about.main_columns) == (None, 9, ("run", "a", "b"))
     assert about_of(stacked({"x": first, "y": first})).start == "2026-01-01"
+
+
+UNUSUAL = (
+    pl.select(at=pl.int_range(40))
+    .filter(~pl.col("at").is_between(20, 29))
+    .with_columns(
+        value=pl.col("at") ** 2 % 7 + pl.col("at") / 10,
+        host=pl.col("at") % 2,
+        code=pl.col("at") % 3,
+    )
+)
+LAGS = {"first": "value", "second": "code", "max_lag": 2}
+
+
+@pytest.mark.parametrize(
+    ("name", "options"),
+    [
+        (
+            "tumbling",
+            {
+                "column": "value",
+                "by": "host",
+                "start": 3,
+                "end": 35,
+                "q": 0.7,
+                "fill": False,
+                "width": 4,
+            },
+        ),
+        ("red_metrics", {"column": "value", "by": "host", "outcome": "code", "success": 0}),
+        (
+            "anomalies",
+            {
+                "column": "value",
+                "window": 20,
+                "threshold": 0.3,
+                "refractory": 9,
+                "by": "host",
+                "min_points": 3,
+                "min_deviation": 0.5,
+            },
+        ),
+        ("lag_correlation", LAGS | {"width": 2, "min_pairs": 15}),
+        ("correlations", {"column": ["value", "code"], "window": 1, "max_lag": 0}),
+        ("trends", {"by": "host", "confidence": 0.5}),
+    ],
+)
+def test_every_option_holds_for_each_run(name, options):
+    analysis = partial(getattr(analytics, name), time="at", **options)
+    assert_frame_equal(analysis({"only": UNUSUAL}).drop("run"), analysis(UNUSUAL))
+
+
+def test_trends_percentiles_and_plots_of_runs_take_their_options():
+    given, options = {"only": UNUSUAL}, {"confidence": 0.5, "time": "at"}
+    assert analytics.trend(given, **options)["low"][0] == analytics.trend(UNUSUAL, **options).low
+    assert "p70" in analytics.percentiles(given, "value", q=0.7).columns
+    chart = plot(given, column="code", by="host", time="at")
+    assert "code" in chart.title
+    assert len({each.name for each in chart.marks}) == 2

@@ -4,7 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from foundation_lab.summary.bottleneck import _has_backlog
+import foundation_lab as fl
+from foundation_lab.reporting import summarise
+from foundation_lab.summary.bottleneck import _has_backlog, among_services
 
 
 @pytest.mark.parametrize(
@@ -13,3 +15,13 @@ from foundation_lab.summary.bottleneck import _has_backlog
 )
 def test_backlog_has_ten_requests_and_a_twentieth_of_all(waiting, requests, expected):
     assert _has_backlog(SimpleNamespace(still_waiting=waiting, requests=requests)) == expected
+
+
+def test_the_bottleneck_among_services_has_its_waits_and_rejections():
+    sim = fl.Simulation(1)
+    db = fl.Backend(sim, "db", service_time=2, concurrency=1, queue_limit=1)
+    fl.Workload(sim, "web", fl.timestamps([0, 0, 0]), db.request)
+    sim.run(until=5)
+    text = among_services(summarise(sim.recording))
+    assert "waited 1 s" in text
+    assert "rejected 1 of 3" in text

@@ -1,11 +1,13 @@
 """A figure meets a limit only if its run supports it."""
 
 import pytest
+from msgspec.structs import replace
 
-from foundation_lab.recording.schema import Defect
+from foundation_lab.recording.schema import Defect, Facts
 from foundation_lab.recording.work.overdue import OpenWork
 from foundation_lab.summary.judge import Reading, judge
 from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.objectives import objectives_of_totals
 from foundation_lab.summary.requests import client_of
 
 NEVER_ENDED = "too many requests never ended"
@@ -51,3 +53,34 @@ def test_a_run_with_a_defect_meets_no_limit(kind, word):
     judgement = judge(Reading(1, defects=[Defect(kind, "It broke.")]), 0, None)
     assert not judgement.met
     assert word in judgement.undecided
+
+
+@pytest.mark.parametrize(
+    ("requests", "reason"),
+    [
+        (work(started=13, ok=3), "never ended"),
+        (work(ok=0), "no request finished"),
+        (work(ok=0, failed=200), "none succeeded"),
+    ],
+)
+def test_a_latency_that_is_missing_has_a_reason(requests, reason):
+    assert reason in judge(Reading(None, requests, quantile=0.5), None, 1).undecided
+
+
+def objective_on(requests, metric, **limit):
+    scenario = {"objectives": [{"client": "web", "metric": metric, **limit}]}
+    timed = replace(requests, latency=Latency(mean=1, p50=1, p95=1, p99=1, max=1))
+    return objectives_of_totals(Facts(scenario=scenario), [timed])[0]
+
+
+@pytest.mark.parametrize(
+    ("metric", "tolerated"), [("mean", 20), ("p50", 20), ("p95", 10), ("p99", 2), ("max", 0)]
+)
+def test_an_objective_tolerates_the_overdue_work_that_lies_beyond_its_figure(metric, tolerated):
+    runs = (work(ok=200 - count, overdue=count) for count in (tolerated, tolerated + 1))
+    assert [objective_on(each, metric, at_most=2).met for each in runs] == [True, False]
+
+
+def test_mostly_open_work_supports_a_throughput_but_no_success_rate():
+    assert objective_on(work(ok=50), "throughput", at_least=0.4).met
+    assert not objective_on(work(ok=50), "success", at_least=0.4).met

@@ -26,6 +26,7 @@ from foundation_lab import (
 from foundation_lab.analytics.display import about_of
 from foundation_lab.errors import BackendError, Rejected, ServiceError, UnknownName
 from tests.analytics import kinds
+from tests.formats.span_writers import Spans
 
 
 @pytest.fixture
@@ -172,3 +173,57 @@ def test_a_request_without_an_id_or_a_status_is_not_called_a_success():
     run = formats.read_calls(pl.DataFrame({"time": [1, 2], "duration": 0.5}), unit="s")
     found = analytics.causes(run, run.requests["sequence"][0])
     assert "ended without a known failure" in about_of(found).caption
+
+
+def test_a_second_attempt_is_named_and_a_first_is_not(world):
+    once, twice = (Retry(world, f"r{n}", max_attempts=n, backoff=fixed_backoff(1)) for n in (1, 2))
+    db = broken(world, "db")
+    assert "was attempt 2 of 'r2'." in why(world, lambda: twice.call(lambda: once.call(db.request)))
+
+
+def test_a_success_names_the_failures_within_it_and_its_longest_step(world):
+    cache, db = broken(world, "cache"), Backend(world, "db", service_time=2)
+
+    def page():
+        with suppress(BackendError):
+            yield from cache.request()
+        yield from db.request()
+
+    text = why(world, page)
+    assert "Failed within it: 1 call" in text
+    assert "2 s, was spent in the backend 'db'." in text
+
+
+def test_a_request_without_calls_has_no_longest_step(world):
+    assert "largest part" not in why(world, lambda: world.sleep(1))
+
+
+def test_a_rejection_has_its_reason(world):
+    door = LoadShedder(world, "door", max_concurrent=1, max_waiting=0)
+    assert "(reason: full)" in why(world, lambda: door.call(lambda: world.sleep(1)), requests=2)
+
+
+def test_an_open_request_is_told_apart_from_the_other_open_ones(world):
+    assert "begun at 3 s" in why(world, lambda: world.sleep(99), requests=2, pause=2)
+
+
+def test_the_opening_is_the_last_one_of_the_breaker_that_rejected(world):
+    db = broken(world, "db")
+    own, other = (
+        CircuitBreaker(world, name, failure_threshold=1, reset_timeout=5) for name in "ab"
+    )
+    breakers = iter([own, other, own, own, own, other, own])
+    text = why(world, lambda: next(breakers).call(db.request), requests=7, pause=1.75)
+    assert "had opened at 9 s" in text
+
+
+def test_a_trace_names_the_operation_that_failed_last(tmp_path):
+    spans = Spans()
+    page = spans.add("shop", "GET /", "server", (0, 3), failed=True)
+    spans.add("db", "SELECT", "server", (1, 3), page, failed=True, tags={"reason": "private"})
+    spans.add("cache", "GET", "server", (1, 2), page, failed=True)
+    run = spans.read(tmp_path)
+    text = about_of(analytics.causes(run, run.requests["correlation_id"][0])).caption
+    assert "request to shop" in text
+    assert "because db (SELECT) failed" in text
+    assert "private" not in text

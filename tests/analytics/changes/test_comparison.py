@@ -5,6 +5,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics
+from foundation_lab.analytics.changes.populations import populations_of
 from foundation_lab.telemetry.events.request import Finished
 from tests.analytics import kinds
 from tests.reporting.worlds import play
@@ -51,3 +52,23 @@ def test_blocks_of_the_rate_of_two_runs_have_equal_lengths():
     count = len(times(change, "after"))
     assert times(change, "after") == pytest.approx(1 + 100 * (np.arange(count) + 0.5) / count)
     assert (change.measure, change.blocks["others"].count()) == ("rate", 0)
+
+
+def test_swapped_sides_are_those_of_the_swapped_arguments():
+    failing = pl.DataFrame(
+        {
+            "time": range(30),
+            "duration": 1.0,
+            "outcome": ["ok", "error"] * 15,
+            "route": ["/a", "/b", "/b"] * 10,
+        }
+    )
+    slow = failing.tail(25).with_columns(duration=2.0, outcome=pl.lit("ok"))
+    sides, expected = populations_of(failing, slow, "route"), populations_of(slow, failing, "route")
+    swapped = sides.swapped()
+    assert (sides.calmer, swapped.calmer) == (1, 0)
+    for name in ("side", "duration", "failed", "times", "shared_times"):
+        np.testing.assert_equal(getattr(swapped, name), getattr(expected, name))
+    assert swapped.labels.equals(expected.labels)
+    assert swapped.strata.equals(expected.strata)
+    assert populations_of(failing.drop("outcome"), slow.drop("outcome"), None).swapped().calmer == 1

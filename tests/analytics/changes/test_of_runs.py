@@ -344,3 +344,13 @@ def test_a_mean_wait_replaces_a_latency_that_medians_do_not_show():
     assert "geometric" not in verdict(
         changes(change("latency", 1, 1.1, ratio=2), change("wait", 1, 2))
     )
+
+
+def test_a_cure_has_the_counts_and_the_course_of_its_own_sides():
+    slow, quick = run(mean=0.1), run()
+    cure = analytics.what_changed(slow, quick)
+    (found,) = (each for each in cure.findings if each.measure == "latency")
+    assert cure.requests == (len(slow.requests), len(quick.requests))
+    assert found.requests == len(quick.requests.filter(outcome="ok"))
+    assert found.blocks["slice"][:12].mean() > 1.5 * found.blocks["slice"][12:].mean()
+    assert "too: votes" in str(cure.notes)

@@ -25,7 +25,7 @@ def found(services=(), incidents=(), clues=(), **fields):
     usual |= {"during": Requests(1000, 0, 3, 2), "before": USUAL}
     return Investigation(
         services=pl.DataFrame(every, SERVICES),
-        incidents=pl.DataFrame([each | {"is_spike": False} for each in incidents], INCIDENTS),
+        incidents=pl.DataFrame([{"is_spike": False} | each for each in incidents], INCIDENTS),
         clues=pl.DataFrame(list(clues), CLUES),
         **usual | fields,
     )
@@ -161,3 +161,27 @@ def test_source_that_cannot_be_searched_says_what_it_needs(source, has_advice):
     (sentence,) = found(status="too few", unexamined=(source,)).sentences
     assert sentence.startswith(f"The {source} cannot be searched for a period")
     assert ("at least 40 samples" in sentence) == has_advice
+
+
+@pytest.mark.parametrize(
+    ("further", "words"),
+    [
+        ([incident(30, 1, is_spike=True)], "was a brief spike of latency, for 5 s, at 30 s."),
+        ([incident(30, 1, is_spike=True), incident(50, 2, 2, is_spike=True)], "for 2 s to 5 s"),
+        (
+            [incident(30, 1, is_spike=True), incident(50, 2, is_spike=True, evidence="strong")],
+            "db probably explains 1 of them",
+        ),
+    ],
+)
+def test_spikes_are_summed_up_with_their_lengths_and_sure_causes(further, words):
+    assert words in str(found(incidents=[incident(10), *further]))
+
+
+def test_overdue_work_comes_first_unless_there_is_an_incident():
+    calm = {"start": None, "end": None, "service": None, "status": "unchanged"}
+    first, second, *_ = found(overdue="Work hangs.", **calm).sentences
+    assert first == "Work hangs."
+    assert "calls that ended" in second
+    assert found(overdue="Work hangs.").sentences.index("Work hangs.") > 0
+    assert "No incident stands out" in str(found(has_outcomes=False, **calm))

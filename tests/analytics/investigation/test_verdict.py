@@ -14,7 +14,7 @@ from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.result import SERVICES
 from foundation_lab.analytics.investigation.search.incidents import Change
 from foundation_lab.analytics.investigation.search.signals import OWN_TIME
-from foundation_lab.analytics.investigation.verdict import reach_verdict
+from foundation_lab.analytics.investigation.verdict import reach_verdict, with_sole_cause
 from foundation_lab.telemetry import events as e
 from tests.analytics.investigation.search.made import episode
 from tests.reporting.worlds import play
@@ -144,3 +144,12 @@ def test_events_are_listed_from_a_quarter_of_the_period_before_its_first_request
     requests = pl.DataFrame({"start": [0.0, began], "time": [1.0, 110]})
     listed = _events(play(stops, until=200), requests, PERIOD)
     assert (listed["time"].min(), listed["time"].max()) == (first, 140)
+
+
+def test_a_sole_cause_comes_first_and_has_all_the_blame():
+    services = pl.DataFrame(
+        [{"service": "api", "blame": 0.7}, {"service": "db", "blame": 0.3}], SERVICES
+    )
+    ranked = with_sole_cause(services, "db", "it froze")
+    assert ranked.schema == services.schema
+    assert ranked["service", "blame", "reason"].rows() == [("db", 1, "it froze"), ("api", 0, None)]

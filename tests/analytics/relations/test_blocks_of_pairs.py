@@ -72,3 +72,13 @@ def test_skewed_values_pay_for_two_tests_unless_several_lags_were_tried():
 
 def test_no_pairs_give_no_block():
     assert not list(Pairs(*np.empty((3, 0), int)).aligned(np.ones((2, 5))))
+
+
+def test_each_skewed_pair_has_its_own_p_value():
+    one, noise, other = np.random.default_rng(1).exponential(size=(3, 60)) ** 2
+    values = np.array([one, one + noise, other])
+    pairs = Pairs(*np.array([[0, 0], [1, 2], [0, 0]]))
+    related, unrelated = correlation_significance.p_values(
+        values, pairs, np.corrcoef(values)[0, 1:], np.full(2, 60), 2
+    )
+    assert related < 0.01 < unrelated

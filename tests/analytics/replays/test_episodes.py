@@ -1,9 +1,12 @@
 """Episodes, and the evidence that a recovery needs."""
 
+from dataclasses import replace
+
 import pytest
 
 from foundation_lab.analytics.replays.comparison import compare
 from foundation_lab.analytics.replays.episodes import episode_of, episodes_of
+from foundation_lab.recording.work.kinds import SESSIONS
 from tests.analytics.replays.by_hand import (
     UNTIL,
     as_ledger,
@@ -168,3 +171,17 @@ def test_a_client_is_named_only_if_it_is_the_sole_victim(failed, group, recovere
         recovered,
         UNTIL,
     )
+
+
+def test_the_worst_kind_of_work_comes_first():
+    (few,), (many,) = failing(range(50, 52)), failing(range(50, 60))
+    found = episode_of([few, replace(many, kind=SESSIONS)], [fault(50, 60)])
+    assert [each.pair.kind.name for each in found.harms] == ["sessions", "requests"]
+
+
+def test_joined_episodes_last_until_the_next_fault_in_order_of_time():
+    faults = [
+        fault(start, start + 5, plan)
+        for start, plan in [(90, "a"), (70, "a"), (10, "b"), (30, "b")]
+    ]
+    assert [each.period.until for each in episodes_of(failing([]), faults)] == [70, UNTIL]

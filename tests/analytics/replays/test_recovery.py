@@ -107,3 +107,27 @@ def test_work_that_exists_only_with_the_fault_can_fail_and_recover():
     pair = pair_of(steady(0), steady(30, failed=range(10)), 30)
     assert harmed_measures(pair, period(10, 30)) == ("errors",)
     assert recovery_of(pair, period(10, 30), ("errors",)).time == 10
+
+
+@pytest.mark.parametrize(("usual", "expected"), [(15, ()), (16, ("wait",))])
+def test_sixteen_earlier_pieces_stand_in_where_the_twin_has_no_work(usual, expected):
+    pair = pair_of(steady(usual), pieces_of([0.5] * 20 + [0.9] * 10), 30)
+    assert harmed_measures(pair.between(20, 30), Period(20, 20, 30, 30, is_open=False)) == expected
+
+
+def test_a_known_delay_goes_on_while_it_is_visible_at_all():
+    waits = np.resize([0.01] * 7 + [0.8], 160)
+    after = pieces_of(waits + 0.05 * (np.arange(160) < 64), starts=np.arange(160) + 0.5)
+    found = recovery_of(pair_of(pieces_of(waits), after, 160), period(5, 160), ("wait",))
+    assert found.time == 61  # from then on, the next eight wait less than a fifth longer
+
+
+def test_a_permanent_fault_gets_no_benefit_of_the_doubt():
+    pair = pair_of(steady(90, failed=[40, 50]), steady(90, failed=[60, 70, 80]), 90)
+    assert recovery_of(pair, period(0, 90), ("errors",)).time == 0
+    assert recovery_of(pair, period(0, 90, is_open=True), ("errors",)) == UNKNOWN
+
+
+def test_open_work_is_no_evidence_of_a_recovery():
+    pair = pair_of(steady(33), steady(33, failed=range(30), waiting=[32]), 33)
+    assert recovery_of(pair, period(30, 33), ("errors",)) == UNKNOWN

@@ -106,3 +106,7 @@ def test_a_pause_behind_the_burst_does_not_hide_the_gap():
     times = np.cumsum([0.0, *calm(20), 40, 4, *calm(20)])
     found = find_gaps(times, times, np.where(times == 60, 40, 1), 3)
     assert [each[:2] for each in found] == [(20, 60)]
+
+
+def test_a_gap_is_found_long_after_a_larger_one():
+    assert [each.length for each in gaps(*calm(20), 90, *calm(300), 40, *calm(20))] == [90, 40]

@@ -10,6 +10,7 @@ from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.usage import reading
 from foundation_lab.analytics.usage.figures import figures_of, in_windows
 from foundation_lab.analytics.usage.totals import rows_of_totals
+from foundation_lab.errors import BackendError
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts, summarise
 from foundation_lab.reporting.report import render
@@ -276,3 +277,74 @@ def test_the_options_hold_for_each_of_several_runs():
         figures(runs, by="owner")
     with pytest.raises(ValueError, match="5,000,001 rows"):
         reading.Usage.of(runs["only"]).edges(20 / 5_000_001)
+
+
+def test_requests_that_a_crash_drops_from_the_queue_got_no_slot():
+    sim = served("server", 1, [(0, 5), (0, 5), (0, 5)])
+    sim.call_in(0.5, sim.components["server", "it"].kill)
+    recording = run(sim, 1)
+    assert figures(recording, "withdrawn", "mean_wait", "mean_hold") == (2, 0, 0.5)
+    assert figures(recording, "requests", window=1) == (3,)
+
+
+def test_a_lost_level_hides_only_that_figure_of_that_resource():
+    history, _ = history_of(visit(0, "a", 0, 0, 1), visit(1, "b", 0, 0, 1))
+    history.resources[0] = history.resources[0]._replace(lost="level")
+    found = figures_of(history, 0, 2)
+    np.testing.assert_equal([found["mean_level"], found["requests"]], [[np.nan, 0.5], [1, 1]])
+
+
+def test_own_resources_and_services_keep_their_own_requests():
+    sim = served("own", 1, THREE)
+    sim.process(fl.Backend(sim, "db", service_time=2).request())
+    usage = analytics.resource_usage(run(sim, 20))
+    assert set(usage["requests", "mean_hold"].rows()) == {(3, 4), (1, 2)}
+    assert [type(each.requests) for each in summarise(sim.recording).usage] == [int, int]
+
+
+def test_shared_cores_are_busy_only_for_the_work_that_they_did():
+    sim = served("cores", 1, [(0, 4)])
+    fl.inject(sim, sim.components["server", "it"], fl.Pause(start=1, duration=2))
+    usage = analytics.resource_usage(run(sim, 10))
+    assert usage["mean_level"].to_list() == pytest.approx([0.6, 0.4])
+
+
+def test_a_failure_that_takes_no_time_had_a_slot_but_a_dropped_request_had_none():
+    sim = served("backend", 1, [(0, 5), (0, 5)])
+    sim.call_in(0.5, sim.components["backend", "it"].kill)
+    fl.Workload(
+        sim, "web", fl.timestamps([0]), fl.Backend(sim, "db", service_time=0, error_rate=1).request
+    )
+    usage = analytics.resource_usage(run(sim, 1))
+    assert usage["granted_share", "withdrawn"].rows() == [(0.5, 1), (1, 0)]
+
+
+@pytest.mark.parametrize("fails", [True, False])
+def test_a_consumer_is_busy_also_with_a_message_that_fails_or_is_late(fails):
+    def handle(_message):
+        yield 3
+        if fails:
+            raise BackendError
+
+    sim = fl.Simulation()
+    jobs = fl.Queue(sim, "jobs", max_deliveries=1, visibility_timeout=9 if fails else 1)
+    fl.Consumer(sim, "worker", jobs, handle)
+    jobs.offer("job")
+    assert figures(run(sim, 10), "mean_level") == (0.3,)
+
+
+def test_totals_count_no_wait_for_a_rejection():
+    sim = fl.Simulation()
+    fl.Workload(
+        sim,
+        "web",
+        fl.timestamps([0, 0]),
+        fl.Backend(sim, "db", service_time=1, queue_limit=0).request,
+    )
+    (totals,) = rows_of_totals(run(sim, 2))
+    assert (totals["granted_share"], totals["mean_queue"]) == (0.5, 0)
+
+
+def test_a_rounding_error_adds_no_window():
+    usage = analytics.resource_usage(run(served("backend", 1, THREE), 2.1), window=0.3)
+    assert len(usage) == 7

@@ -1,5 +1,7 @@
 """Without facts on resources, their figures come from the events and the scenario."""
 
+from functools import partial
+
 import msgspec
 import pytest
 
@@ -52,3 +54,15 @@ def test_abandoned_requests_leave_the_figures_of_a_backend_unknown():
     usage = usage_without_facts(sim, it={"concurrency": 1})
     assert usage["capacity", "utilisation", "is_bottleneck"].rows() == [(1, None, None)]
     assert "how busy it was" in about_of(usage).caption
+
+
+def test_a_pool_counts_from_its_creation_and_releases_only_its_own_connections():
+    sim = fl.Simulation()
+    sim.run(until=2)
+    for name, seconds in {"a": 2, "b": 99, "c": 4}.items():
+        sim.process(holder(sim, "pool", name, 1)(partial(sim.sleep, seconds)))
+    assert usage_without_facts(sim)["resource", "mean_level"].rows() == [
+        ("a", 0.25),
+        ("b", 1),
+        ("c", 0.5),
+    ]

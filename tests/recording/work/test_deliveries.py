@@ -90,3 +90,60 @@ def test_subscriber_that_stops_is_named(until, reason, has_links, tmp_path):
 )
 def test_messages_for_others_are_not_overdue(takers, tmp_path):
     assert work_named(topic(tmp_path, takers), "messages").overdue.is_empty()
+
+
+def open_messages(folder, count, **taken):
+    """Return how many of some messages are open, given the numbers that each service handled."""
+    spans = Spans()
+    for now, sent in published(spans, count):
+        for service in (name for name, numbers in taken.items() if now in numbers):
+            spans.add(service, "process", "consumer", (now + 0.1, now + 0.2), sent)
+    return len(work_named(spans.read(folder), "messages").unfinished)
+
+
+@pytest.mark.parametrize(
+    ("count", "taken", "expected"),
+    [
+        pytest.param(20, {"a": [0, *range(11, 20)]}, 10, id="ten skipped in a row"),
+        pytest.param(20, {"a": [0, *range(10, 20)]}, 0, id="nine skipped in a row"),
+        pytest.param(13, {"a": [0, 2, 4, 6]}, 6, id="six times the usual row"),
+        pytest.param(14, {"a": [0, 2, 4, 6, 8]}, 0, id="five times the usual row"),
+        pytest.param(10, {"a": [0, 2, 4]}, 0, id="three rows show the usual"),
+        pytest.param(17, {"a": [0, 2, 4, 6, 8, 10]}, 6, id="only the third row counts"),
+        pytest.param(32, {"a": range(19), "b": range(9, 32)}, 13, id="most are copies"),
+        pytest.param(32, {"a": range(20), "b": range(10, 32)}, 0, id="half are copies"),
+    ],
+)
+def test_skipped_messages_are_open_unless_a_filter_or_a_competitor_explains_them(
+    count, taken, expected, tmp_path
+):
+    assert open_messages(tmp_path, count, **taken) == expected
+
+
+def test_an_only_child_handles_the_whole_batch_of_its_subscription(tmp_path):
+    spans = Spans()
+    batch = [sent for _, sent in published(spans, 2)]
+    tags = {"messaging.destination.name": "orders", "messaging.consumer.group.name": "mail"}
+    poll = spans.add("worker", "receive", "consumer", (4, 5), links=batch, tags=tags)
+    spans.add("worker", "process", "consumer", (5, 6), poll)
+    rows = spans.read(tmp_path).work("messages")["start", "time", "subscription"].rows()
+    assert rows == [(0.01, 6, "orders, mail"), (1.01, 6, "orders, mail")]
+
+
+def test_two_children_take_one_message_each_and_an_early_poll_has_no_wait(tmp_path):
+    spans = Spans()
+    *batch, last = (sent for _, sent in published(spans, 3))
+    poll = spans.add("worker", "receive", "consumer", (4, 5), links=batch)
+    for start in (5, 7):
+        spans.add("worker", "process", "consumer", (start, start + 1), poll)
+    spans.add("worker", "receive", "consumer", (1, 3), links=[last])
+    assert spans.read(tmp_path).work("messages")["wait"].to_list() == pytest.approx([0, 4.99, 5.99])
+
+
+@pytest.mark.parametrize(("end", "overdue"), [(16.9, 0), (18, 1)])
+def test_the_span_of_a_consumer_may_take_five_seconds_to_be_exported(end, overdue, tmp_path):
+    spans = Spans()
+    for now, sent in list(published(spans, 13))[:-1]:
+        spans.add("worker", "process", "consumer", (now + 0.1, now + 0.2), sent)
+    spans.add("shop", "GET /", "server", (16, end))
+    assert len(work_named(spans.read(tmp_path), "messages").overdue) == overdue

@@ -3,7 +3,16 @@
 import numpy as np
 import pytest
 
-from foundation_lab import Consumer, Queue, Simulation, Workload, analytics, lab, poisson
+from foundation_lab import (
+    Consumer,
+    Queue,
+    Simulation,
+    Workload,
+    analytics,
+    lab,
+    poisson,
+    timestamps,
+)
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import main_work, work_named
@@ -355,3 +364,57 @@ def test_without_ages_the_open_work_is_taken_to_be_the_latest(now, overdue):
 def test_totals_without_open_work_have_no_verdict_and_groups_add_up():
     assert estimate(Counted(5, 5, 0, 4, 5, None, None), (0, 100)) == (0, None, 0, 0)
     assert together([OpenWork(1, 30, 5, 2), OpenWork(), OpenWork(2, 20, 6, 3)]) == (3, 20, 11, 5)
+
+
+def test_aggregates_take_a_queue_to_be_twice_as_old_as_its_mean():
+    def verdict(mean_age):
+        return estimate(Counted(110, 100, 0, 110, 110, lambda _: 5, 10 * mean_age), (0, 110))
+
+    assert (verdict(4.9).doubtful + verdict(4.9).overdue, verdict(5.1).overdue) == (0, 5)
+
+
+@pytest.mark.parametrize("ids", ["abcd", "aaaa", [None] * 4])
+def test_saved_requests_are_matched_by_their_ids_or_their_clients_and_times(ids, tmp_path):
+    sim = Simulation(1)
+
+    def send(correlation_id, client, start, duration):
+        yield start
+        with sim.telemetry.context(correlation_id=correlation_id):
+            sim.telemetry.emit(request.Started(client))
+            yield duration
+            sim.telemetry.emit(request.Finished(client, "ok", None, duration))
+
+    requests = [("web", 0.05, NEVER), ("app", 0.1, NEVER), ("web", 0.1, 0.7), ("web", 0.3, NEVER)]
+    for correlation_id, each in zip(ids, requests, strict=True):
+        sim.process(send(correlation_id, *each))
+    sim.run(until=1)
+    unfinished = main_work(Recording.load(sim.recording.save(tmp_path / "run"))).unfinished
+    assert unfinished["client", "start"].rows() == [("web", 0.05), ("app", 0.1), ("web", 0.3)]
+
+
+def jobs_of(clients, until):
+    """Return a run in which each client sends requests, given as durations by their starts."""
+    sim = Simulation(1)
+    for name, jobs in clients.items():
+        Workload(sim, name, timestamps(list(jobs)), lambda jobs=jobs: sim.sleep(jobs[sim.now]))
+    sim.run(until=until)
+    return sim.recording
+
+
+def test_a_client_without_ended_work_is_judged_by_that_of_the_others():
+    work = main_work(jobs_of({"web": dict.fromkeys(range(10), 0.01), "new": {99: NEVER}}, 100))
+    assert work.open_work["new"][:2] == (1, None)
+
+
+@pytest.mark.parametrize(("clients", "overdue"), [("a", 1), ("ab", 0)])
+def test_each_further_client_with_open_work_raises_the_evidence_needed(clients, overdue):
+    run = jobs_of({name: {0: 1, 1000: NEVER} for name in clients}, 1025)
+    assert summarise(run).requests.overdue == overdue
+    assert summarise(run).requests.doubtful == len(clients) - overdue
+
+
+def test_an_investigation_dates_the_oldest_overdue_work():
+    run = jobs_of({"web": dict.fromkeys(range(400), 0.5) | {40: NEVER, 45: NEVER}}, 400)
+    found = analytics.investigate(run)
+    assert found.status == "changed"
+    assert "began at 40 s" in found.overdue

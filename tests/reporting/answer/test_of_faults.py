@@ -11,11 +11,14 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.recording.schema import Defect
+from foundation_lab.recording.work.kinds import RESOURCE_USES
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.answer import answer
+from foundation_lab.reporting.answer import answer, reasons
+from foundation_lab.reporting.answer.of_faults import trouble_without_faults
 from foundation_lab.reporting.palette import GREEN
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
+from tests.analytics.replays.by_hand import as_ledger, pieces_of
 
 RATE = 2
 WINDOW = {"start": 20, "duration": 10}
@@ -120,3 +123,34 @@ def test_a_cell_counts_the_failures_after_a_crash_once():
     cell = run_of(fl.Crash(start=20))._repr_html_()
     assert "After the crash of db at 20 s, 80 requests failed." in cell
     assert "At other times" not in cell
+
+
+def test_two_defects_open_the_answer_and_the_others_open_the_reasons():
+    run = run_of(until=2)
+    run.facts = replace(
+        run.facts, defects=tuple(Defect("bug", each) for each in ("A.", "B.", "C."))
+    )
+    assert answer_on(run).lines[:2] == ["A.", "B."]
+    assert reasons(Evidence(run), summarise(run))[0] == ("Other defects", "C.")
+
+
+def test_work_that_hangs_without_faults_is_a_loss_unless_it_is_a_use_of_a_resource():
+    twin = as_ledger(pieces_of([1, 9, 9], hung=[1, 2]))
+    (sentence,), has_losses = trouble_without_faults(twin)
+    assert has_losses
+    assert "2 requests never ended" in sentence
+    assert trouble_without_faults(twin._replace(kinds={"requests": RESOURCE_USES})) == ([], False)
+
+
+def test_other_faults_are_in_order_of_time_and_have_an_effect_only_with_a_twin():
+    outages = [fl.Outage(start=5 * n, duration=n) for n in (1, 2, 3)]
+    measured = answer_on(run_of(*outages, until=25)).table
+    observed = answer_on(lab.run(shop(*outages), until=25)).table
+    assert [row[1].split()[0] for row in measured] == ["Effect", "2", "4"]
+    assert [row[1] for row in observed] == ["Meanwhile", "2 requests failed.", "4 requests failed."]
+
+
+def test_a_client_that_stood_still_beside_others_is_named():
+    sim = shop()
+    fl.Workload(sim, "batch", fl.timestamps([1, 2]), lambda: sim.sleep(99))
+    assert "of batch stood still from 1 s" in answer_on(lab.run(sim, until=10)).sentence

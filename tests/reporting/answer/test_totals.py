@@ -11,6 +11,7 @@ from foundation_lab import analytics, formats
 from foundation_lab.cli.printing import terminal
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer
+from foundation_lab.reporting.answer.totals import totals_of
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.latencies import explore
@@ -71,3 +72,20 @@ def test_unknown_outcomes_are_no_success():
         assert "unknown" in text
         assert not re.search(r"100\s%|\bok\b", text)
     assert "It is unknown how many" in str(analytics.investigate(recording.between(10, 390)))
+
+
+@pytest.mark.parametrize(("last", "expected"), [(7, None), (8, ("http_requests_total", 1, 1, {}))])
+def test_a_counter_that_stands_still_has_not_restarted(last, expected, tmp_path):
+    lines = [
+        f'http_requests_total{{code="500"}} {value} {1000 * time}\n'
+        for time, value in enumerate([7, 7, last], 1_780_000_000)
+    ]
+    path = tmp_path / "metrics.txt"
+    path.write_text("".join(lines), encoding="utf-8")
+    assert totals_of(formats.read(path)) == expected
+
+
+def test_the_totals_of_a_load_test_may_have_a_single_request(tmp_path):
+    lines = ["Timestamp,Name,Total Request Count,Total Failure Count"]
+    lines += [f"{1_780_000_000 + n},Aggregated,{n},{n}" for n in (0, 1)]
+    assert "1 of 1 request failed" in answer_to(lines, tmp_path / "history.csv").sentence

@@ -192,3 +192,15 @@ def test_percentiles_and_anomalies_have_their_figures():
     percentiles, *_, anomalies = patterns(Evidence(formats.read_calls(rows, unit="s")))
     assert f"p50 {1000 * rows['duration'].median():.3g} ms" in percentiles.sentence
     assert re.fullmatch(r"The requests were slow from 30\d s to 35\d s\.", anomalies.sentence)
+
+
+def test_percentiles_are_those_of_the_successes():
+    rows = pl.DataFrame(
+        {"time": [20, 21, 22], "duration": [1.0, 2, 9], "outcome": ["ok", "ok", "error"]}
+    )
+    percentiles, *_, anomalies = patterns(Evidence(formats.read_calls(rows, unit="s")))
+    assert "successful" in percentiles.sentence
+    assert re.findall(r"([\d.]+) s", percentiles.sentence) == ["1.5", "1.9", "1.95", "1.99", "2"]
+    assert "too few" in anomalies.sentence
+    failed, *_ = patterns(Evidence(formats.read_calls(rows.tail(1), unit="s")))
+    assert failed.sentence.startswith("No successful")

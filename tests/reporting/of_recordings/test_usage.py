@@ -1,5 +1,7 @@
 """The chart of utilisation, queues and waits, from a recording and from its table."""
 
+from datetime import UTC, datetime
+
 import pytest
 import simpy
 
@@ -62,5 +64,12 @@ def test_a_simpy_model_is_drawn_in_its_own_unit(draw):
         env.run(until=8000)
     chart = draw(runs[0], width=8000)
     assert list(chart.marks[-1].y) == [300]
+    assert chart.marks[-1].x[0] in {0, 4000}  # the start or the middle of the window
     assert "model" in chart.panels[-1].y.title
     assert "model" in chart.panels[-1].x.title
+
+
+def test_a_dated_run_can_be_drawn_in_seconds():
+    sim = fl.Simulation(start=datetime(2026, 3, 2, tzinfo=UTC))
+    sim.run(sim.process(fl.Backend(sim, "db", service_time=2).request()))
+    assert list(utilisation(sim.recording, width=2, wall_clock=False).marks[0].x) == [1]

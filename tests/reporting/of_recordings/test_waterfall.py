@@ -15,6 +15,10 @@ from foundation_lab import (
 )
 from foundation_lab.errors import BackendError
 from foundation_lab.reporting import charts
+from foundation_lab.reporting.drawing.marks import Points
+from foundation_lab.reporting.of_recordings.waterfall import waterfall
+from foundation_lab.telemetry.events.request import Finished
+from tests.reporting.worlds import play
 
 
 @pytest.fixture
@@ -97,3 +101,26 @@ def test_of_too_many_calls_the_longest_are_shown():
     layout = charts.waterfall(sim.recording).layout
     assert list(layout.yaxis.ticktext) == ["client job", *["backend quick"] * 198, "backend slow"]
     assert "the main 200 of 302 calls" in layout.title.subtitle.text
+
+
+@pytest.mark.parametrize(("seconds", "diamonds"), [(0.002, 1), (0.004, 0)])
+def test_a_call_that_is_too_short_to_see_is_a_diamond_with_a_note(seconds, diamonds):
+    sim = Simulation(seed=1)
+
+    def page():
+        yield 1
+        yield from Backend(sim, "db", service_time=seconds).request()
+
+    sim.run(sim.process(request(sim, "web", page)))
+    chart = waterfall(sim.recording)
+    points = [each for each in chart.marks if isinstance(each, Points)]
+    assert [(each.marker.symbol, "db" in each.texts[0], each.shows_values) for each in points] == [
+        ("diamond", True, False)
+    ] * diamonds
+    assert (chart.subtitle.count("diamond"), chart.subtitle.count("thick")) == (diamonds, 1)
+    assert not chart.panels[0].x.ticks
+
+
+def test_a_failure_that_took_no_time_has_one_tick():
+    chart = waterfall(play([(1, Finished("web", "error", "Broken", 0))], until=2))
+    assert chart.panels[0].x.ticks == [0]

@@ -78,3 +78,19 @@ def test_values_are_in_the_unit_of_their_axis(measure, in_model_time, title, fir
 def test_each_finding_has_its_lines_and_its_shade_in_its_own_panel():
     drawn = chart(panels=2)
     assert [each.panel for each in (*drawn.marks, *drawn.guides)] == [0, 0, 1, 1, 0, 1]
+
+
+@pytest.mark.parametrize(
+    ("measure", "in_model_time", "unit", "first"),
+    [
+        ("wait", False, "ms", 100),
+        ("wait", True, "model units", 0.1),
+        ("begun", False, "1/s", 0.1),
+        ("begun", True, "per model unit", 0.1),
+        ("unfinished", False, "%", 10),
+    ],
+)
+def test_the_measures_of_two_runs_are_drawn_in_their_units(measure, in_model_time, unit, first):
+    drawn = chart(measure=measure, in_model_time=in_model_time, others=(None,) * 4)
+    assert unit in drawn.panels[0].y.title
+    assert lines(drawn)[0][2][0] == first

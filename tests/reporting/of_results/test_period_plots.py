@@ -6,6 +6,8 @@ import pytest
 
 from foundation_lab import analytics
 from foundation_lab.reporting import charts
+from foundation_lab.reporting.drawing.marks import Box
+from foundation_lab.reporting.of_results.plots import plot
 from tests.reporting.drawn import Picture, assert_near
 
 
@@ -18,3 +20,22 @@ def test_medians_stand_in_the_middle_of_20_to_100_windows_of_about_20_calls(coun
     (medians,) = drawn.shapes("median")
     middles = (np.arange(windows) + 0.5) * 50 / windows
     assert_near(medians, [(middle, 2) for middle in middles], within=0.15)
+
+
+def test_each_run_has_a_row_in_which_its_periods_lie_on_a_line():
+    calm = pl.DataFrame({"time": range(200), "duration": 0.1, "outcome": "ok"})
+    calm = calm.with_columns(sequence="time", start=pl.col("time") - 0.1)
+    slow = calm.with_columns(duration=0.1 + 0.8 * pl.col("time").is_between(100, 130))
+    chart = plot(analytics.anomalies({"calm": calm, "slow": slow}))
+    _, rows = (each.y for each in chart.panels)
+    assert dict(zip(rows.ticks, rows.tick_labels, strict=True)) == {0: "calm", 1: "slow"}
+    assert (rows.range, rows.is_fixed) == ((1.5, -0.5), True)
+    medians, _, *lines = chart.marks
+    assert [(each.panel, list(each.y), each.shows_values) for each in lines] == [
+        (1, [0, 0], False),
+        (1, [1, 1], False),
+    ]
+    assert list(lines[0].x) == [medians.x[0], medians.x[-1]]
+    (box,) = (each for each in chart.guides if isinstance(each, Box))
+    assert (box.panel, box.outline) == (1, lines[1].colour)
+    assert 0 < box.end.y - 1 == 1 - box.start.y < 0.5

@@ -1,0 +1,38 @@
+"""The workers of services over time, and the score of their trouble."""
+
+import numpy as np
+
+import foundation_lab as fl
+from foundation_lab.reporting.views.activity import Activity, Service, Traffic, activity
+from foundation_lab.reporting.views.drawing import Windows
+
+
+def test_trouble_is_the_share_of_failures_and_of_calls_beyond_the_lower_quartile():
+    none, held = np.zeros(5), np.array([0, 1, 3, 5, 9])
+    failing = Traffic(rate=np.array([4, 4, 2, 0, 0]), errors=np.full(5, 0.5), held=none)
+    services = [
+        Service("db", "backend", Traffic(none, none, held), held, none, none),
+        Service("api", "server", failing, none, none, none),
+    ]
+    assert Activity(services, {}, 2).trouble().tolist() == [
+        [0, 0, 0.2, 0.4, 0.8],
+        [0.5, 0.5, 0.25, 0, 0],
+    ]
+
+
+def test_windows_without_calls_have_the_workers_of_their_neighbours():
+    sim = fl.Simulation(1)
+    for workers in (1, 3):
+        get = fl.Server(sim, f"api{workers}", workers=workers).endpoint(
+            lambda call: call.work(0.5), "get"
+        )
+        fl.Workload(sim, f"web{workers}", fl.timestamps([workers]), get)
+    sim.process(fl.Backend(sim, "db", service_time=1, concurrency=2).request())
+    sim.run(until=5)
+    run = sim.recording
+    found = activity(run, run.calls, Windows(run.horizon, run.clock, 5)).services
+    assert {each.name: set(each.capacity) for each in found if each.kind != "client"} == {
+        "api1": {1},
+        "api3": {3},
+        "db": {2},
+    }
