@@ -12,6 +12,7 @@ import json
 import shutil
 import sys
 import tarfile
+from contextlib import chdir
 from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -70,11 +71,11 @@ def save_samples(release: Path, folder: Path) -> None:
     for keys in release.parent.glob("*/keys/keys.yaml"):
         lab.run(keys, until=9).save(folder / f"keys_{keys.parents[1].name}")
     lab.run("agents_vote", until=30).save(folder / "agents_vote")
-    with TemporaryDirectory() as temporary:
-        traces = formats.write_otlp(lab.run("first_run", until=1), Path(temporary, "traces.jsonl"))
-        metrics = Path(temporary, "metrics.json")
+    with TemporaryDirectory() as temporary, chdir(temporary):  # imports store their paths
+        traces = formats.write_otlp(lab.run("first_run", until=1), Path("traces.jsonl"))
+        metrics = Path("metrics.json")
         metrics.write_text(METRICS, encoding="utf-8")
-        formats.read(traces).save(folder / "calls")
+        formats.read(traces.name).save(folder / "calls")
         formats.read(metrics).save(folder / "series")
     sim = Simulation(seed=7, name="own events", start=datetime(2026, 3, 2, 9, tzinfo=UTC))
     for second in range(5):
