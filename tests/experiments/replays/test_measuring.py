@@ -287,6 +287,7 @@ def test_an_effect_describes_its_fault_and_the_work_of_both_runs():
     assert fault.text(run.clock) == f"{fault.name} from 20 s to 30 s"
     assert (main.excess, main.first, main.last) == ((True, True, True, 30), 20, 30)
     assert main.figures == ((20, 20, 0, None), (20, 0, 0, 0.1))
+    assert main.run.filter(failed=1)["end"].max() == 29.5
     assert main.extra_wait == pytest.approx(-2)
     assert main.twin.columns == ["start", "end", "outcome", "failed", "wait", "count"]
     assert main.run["outcome"].drop_nulls().to_list() == run.requests["outcome"].to_list()
