@@ -27,7 +27,8 @@ _MIN_VALUES = 5  # four points in perfect order still have p = 2 / 4! = 0.083
 _MAX_PAIRED = 3_000  # Theil-Sen holds all pairs in memory: 36 MB for 3 000 points
 
 _MAX_SCORE = 8
-"""The widest interval, in standard deviations. Beyond it, the confidence rounds to 1."""
+"""The widest interval of a significant slope, in standard deviations. The latencies of a growing
+queue are so alike that the correction would otherwise admit almost any slope."""
 
 _SIGNIFICANT_SCORE = 1.96
 """The usual limit for an autocorrelation, in standard errors; below it, none is assumed."""
@@ -95,7 +96,7 @@ def trend(
     correlated, the p-value and the interval allow for it (Hamed and Rao, "A modified Mann-Kendall
     trend test for autocorrelated data", Journal of Hydrology 204, 1998). The correction uses the
     stronger of two autocorrelations: that of the series, and that of a first-order autoregressive
-    process with the same lag-1 correlation.
+    process with the same lag-1 correlation. If the test finds no trend, the interval includes 0.
 
     Args:
         frame: Rows in any order; a frame of polars or pandas. Null, NaN and infinite values in
@@ -260,7 +261,8 @@ def _tested(points: pl.DataFrame, confidence: float, about: About) -> Trend:
     inflation = _inflation(levels)
     if inflation > 1:
         score = float(ndtri(p_value / 2)) / np.sqrt(inflation)
-        p_value = 2 * float(stdtr(max(count / inflation - 2, 1), score))
+        p_value = 2 * float(stdtr(_degrees_of_freedom(count, inflation), score))
+    is_significant = p_value < 1 - confidence
 
     block = -(-count // _MAX_PAIRED)
     if block > 1:
@@ -268,12 +270,16 @@ def _tested(points: pl.DataFrame, confidence: float, about: About) -> Trend:
         sizes = np.diff(np.append(starts, count))
         times, values = (np.add.reduceat(each, starts) / sizes for each in (times, values))
         inflation = _inflation(values)
-    # The interval of the slope assumes independent values, so it is widened.
-    widened = float(ndtri((1 + confidence) / 2)) * np.sqrt(inflation)
-    slope, low, high = median_slope(times, values, min(widened, _MAX_SCORE))
+    limit = _critical_score(len(values), inflation, confidence)
+    if is_significant:
+        slope, low, high = median_slope(times, values, min(limit, _MAX_SCORE))
+    else:
+        slope, low, high = median_slope(times, values, limit)
+        # The interval is approximate, or that of averages, so it can miss what the test allows.
+        low, high = min(low, 0.0), max(high, 0.0)
     rising: Literal["increasing", "decreasing"] = "increasing" if tau > 0 else "decreasing"
     return Trend(
-        direction=rising if p_value < 1 - confidence else "none",
+        direction=rising if is_significant else "none",
         p_value=p_value,
         tau=tau,
         slope_per_second=slope,
@@ -281,6 +287,21 @@ def _tested(points: pl.DataFrame, confidence: float, about: About) -> Trend:
         high=high,
         count=count,
     )
+
+
+def _critical_score(count: int, inflation: float, confidence: float) -> float:
+    """Return where the test becomes significant, in standard deviations of independent values."""
+    from scipy.special import ndtri, stdtrit  # noqa: PLC0415 - scipy is slow to import
+
+    level = (1 + confidence) / 2
+    if inflation == 1:
+        return float(ndtri(level))
+    return float(stdtrit(_degrees_of_freedom(count, inflation), level) * np.sqrt(inflation))
+
+
+def _degrees_of_freedom(count: int, inflation: float) -> float:
+    """Return the effective number of independent values, less the two parameters of a line."""
+    return max(count / inflation - 2, 1)
 
 
 def _inflation(values: Numbers) -> float:

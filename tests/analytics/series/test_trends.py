@@ -155,3 +155,29 @@ def test_p_value_and_interval_widen_only_for_a_significant_autocorrelation(waves
         (found.p_value, found.low, found.high) != pytest.approx(as_if_independent)
     ) == is_correlated
     assert found.low <= plain.low_slope < plain.high_slope <= found.high
+
+
+def wandering(seed: int, count: int, likeness: float) -> pl.DataFrame:
+    """Return a skewed series without a trend, whose neighbours are alike."""
+    noise = lfilter([1.0], [1.0, -likeness], np.random.default_rng(seed).normal(size=count))
+    return series(np.exp(noise / noise.std()).tolist())
+
+
+@pytest.mark.parametrize(("count", "likeness"), [(40, 0.9), (400, 0.98)])
+def test_interval_includes_zero_exactly_if_there_is_no_trend(count, likeness):
+    for seed in range(30):
+        found = trend(wandering(seed, count, likeness))
+        assert (found.low < 0 < found.high) == (found.direction == "none"), seed
+
+
+def test_interval_of_a_long_series_includes_zero_if_only_its_averages_rise():
+    growing = np.arange(1.0, 1601)
+    found = trend(series(np.column_stack([-growing, 3 * growing]).ravel().tolist()))
+    assert found.direction == "none"
+    assert found.low <= 0 < found.high
+
+
+def test_queue_that_grows_without_end_has_a_narrow_interval():
+    found = trend(series(np.random.default_rng(SEED).normal(0.2, 1, 1500).cumsum().tolist()))
+    assert found.direction == "increasing"
+    assert 0.1 < found.low < found.high < 0.3
