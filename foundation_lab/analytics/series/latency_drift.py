@@ -49,6 +49,13 @@ _BEND_PENALTY: Final = 15
 part, so it must be clearly better: this is the chi-squared limit for p = 0.01 among the 96 bends
 tried."""
 
+_GAP_PENALTY: Final = 4
+"""The same for a step in a gap of the series, whose time need not be searched for. About one noisy
+ramp in twenty exceeds this by chance."""
+
+_LONG_GAP: Final = 1 / _PARTS
+"""A gap in the series counts if it is this share of the time, and so as long as one of its ends."""
+
 _MEDIAN_WINDOW: Final = 13
 """The groups in the rolling median with which each group is compared. The median ignores a spike of
 up to six groups, but follows a step or a trend."""
@@ -137,7 +144,16 @@ def _middle_half(values: Numbers) -> Numbers:
 def _is_steady(times: Numbers, values: Numbers) -> bool:
     """Return whether linear or exponential growth fits better than a step or a late beginning."""
     scales = [values, np.log(values)] if values.min() > 0 else [values]
-    return any(_is_line(times, each) for each in scales)
+    return any(_is_line(times, each) and not _steps_in_a_gap(times, each) for each in scales)
+
+
+def _steps_in_a_gap(times: Numbers, values: Numbers) -> bool:
+    """Return whether a step in a long gap, such as an incident that was left out, beats a line."""
+    gap_starts = times[:-1][np.diff(times) > _LONG_GAP * np.ptp(times)]
+    steps = (times > gap_starts[:, np.newaxis]).astype(float)
+    by_step = _least_squares(steps, values)
+    noise = by_step / len(values)
+    return by_step + _GAP_PENALTY * noise < _least_squares(np.array([times]), values)
 
 
 def _is_line(times: Numbers, values: Numbers) -> bool:

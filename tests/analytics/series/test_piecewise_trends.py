@@ -105,3 +105,13 @@ def test_typical_latency_is_the_mean_of_the_middle_half():
 @pytest.mark.parametrize(("spike", "groups"), [(2, 48), (2.1, 47)])
 def test_group_of_more_than_twice_its_neighbours_is_left_out(spike, groups):
     assert len(drift_of(requests([1] * 20 + [spike] + [1] * 27)).series) == groups
+
+
+@pytest.mark.parametrize(("is_ramp", "seed"), [(False, 16), (True, 13)])
+def test_step_within_a_period_that_is_left_out_is_not_steady(is_ramp, seed):
+    # With these seeds, a step fits both series better than a line, but the ramp only slightly.
+    times = np.arange(600)
+    rise = times / 420 if is_ramp else times > 300
+    rows = requests(rise + np.random.default_rng(seed).normal(5, 1, len(times)), each=1)
+    found = drift_of(rows.filter(~pl.col("time").is_between(180, 419)))
+    assert (found.rises, found.is_steady) == (True, is_ramp)
