@@ -156,7 +156,7 @@ def _facts(effect: Effect) -> list[str]:
         clause = _failures if measure == "errors" else _overdue
         facts.append(clause(effect, None if facts else _words(effect)))
     if "wait" in effect.harmed and "unfinished" not in effect.harmed:
-        facts += filter(None, [_waits(effect, "others" if facts else _words(effect))])
+        facts += filter(None, [_other_waits(effect) if facts else _waits(effect, _words(effect))])
         left, usually_left = (int(each.is_open.sum()) for each in (affected, usual))
         if facts and effect.recovery.is_lasting and is_clearly_more(left, usually_left):
             facts.append(f"{left:,} were still waiting at the end")
@@ -194,6 +194,16 @@ def _waits(effect: Effect, subject: str) -> str:
         return ""
     took = f"up to {text}" if shows_longest else f"{text} on average"
     return f"{subject} took {took} instead of {usual_text}"
+
+
+def _other_waits(effect: Effect) -> str:
+    """Return a clause on the work that did not fail, without open work that may yet time out."""
+    affected = effect.affected
+    slowest_failure = affected.wait[affected.is_failed].max(initial=0)
+    others = affected[~affected.is_open | (affected.wait > slowest_failure)]
+    if len(others) < len(affected) and not is_much_slower(others, effect.usual):
+        return ""
+    return _waits(effect._replace(affected=others), "others")
 
 
 def _observed(effect: Effect) -> str:

@@ -14,7 +14,9 @@ from foundation_lab import (
     Outage,
     Pause,
     Periodic,
+    Retry,
     Simulation,
+    SlowDown,
     Window,
     Workload,
     constant_rate,
@@ -26,6 +28,7 @@ from foundation_lab import (
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.faults import LostResponse
+from foundation_lab.formatting import duration_text
 from foundation_lab.reporting.of_recordings.impact_chart import impact_chart
 
 WINDOW = Window(start=20, duration=10)
@@ -298,3 +301,17 @@ def test_an_effect_counts_the_work_that_never_ended():
     assert (effect.fault.is_open, effect.main.excess.recovered) == (True, None)
     assert [each.unfinished for each in effect.main.figures] == [20, 0]
     assert effect.main.run["end"].null_count() == 20
+
+
+def test_requests_that_are_about_to_time_out_do_not_count_as_slow_successes():
+    def model(seed=1):
+        sim = Simulation(seed)
+        db = Backend(sim, "db", service_time=0.1, abandoned="served")
+        retry = Retry(sim, "retry", max_attempts=3, attempt_timeout=1)
+        Workload(sim, "web", constant_rate(8), lambda: retry.call(db.request))
+        inject(sim, db, SlowDown(factor=3), when=WINDOW)
+        return sim
+
+    run = lab.run(model, until=60)
+    longest = run.requests.filter(outcome="ok")["duration"].max()
+    assert f"others took up to {duration_text(longest)} " in lab.impact(run).sentences[0]
