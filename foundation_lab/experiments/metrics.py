@@ -129,7 +129,10 @@ class Metric(NamedTuple):
             case "share":
                 return intervals.share(data, confidence)
             case _:
-                return intervals.mean(data, confidence)
+                found = intervals.mean(data, confidence)
+                if found.low is None or self.is_measured or not _are_simulations(outcomes):
+                    return found
+                return found._replace(low=max(found.low, 0.0))  # it is a duration or a count
 
     def difference(self, runs: Sequence[tuple[Outcome, Outcome]], confidence: float) -> Interval:
         """Return its change from the first to the second run of pairs with the same seed."""

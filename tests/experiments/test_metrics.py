@@ -121,3 +121,12 @@ def test_latency_needs_enough_successes_of_its_own_client():
 def test_interval_of_a_flag_has_the_given_confidence(confidence, z):
     interval = Metric("ok", "flag", "ok").estimate([OF_FUNCTION] * 5, confidence)
     assert interval.low == pytest.approx(5 / (5 + z**2), rel=0.001)  # Wilson's, without a miss
+
+
+@pytest.mark.parametrize("measured", [(), ("nurse.mean_wait",)])
+def test_interval_reaches_below_zero_only_for_a_measure_of_the_user(measured):
+    runs = [
+        Outcome(digest="a", figures={"nurse.mean_wait": wait}, measured=measured) for wait in (1, 9)
+    ]
+    found = metric_named("nurse.mean_wait", runs).estimate(runs)
+    assert (found.low, found.high) == pytest.approx((-45.8 if measured else 0, 55.8), abs=0.1)

@@ -13,6 +13,7 @@ from typing import Final
 from foundation_lab.experiments.cautions.listing import Settings, in_runs, listed, work_in
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.formatting import share_text
+from foundation_lab.summary.bottleneck import is_backlog
 from foundation_lab.summary.requests import Client
 
 _NEAR_SATURATION: Final = 0.9
@@ -38,9 +39,7 @@ def cautions(settings: Settings) -> Iterator[str]:
         resource, utilisation = _busiest(runs)
         if utilisation >= _NEAR_SATURATION:
             saturated[resource][label] = share_text(utilisation)
-        elif count := _count_if_common(
-            runs, lambda run: any(map(has_backlog, work_in(run).values()))
-        ):
+        elif count := _count_if_common(runs, _ends_with_backlog):
             growing[label] = count
         elif count := _count_if_common(runs, lambda run: run.is_too_short):
             short[label] = count
@@ -75,6 +74,20 @@ def _count_if_common(runs: Sequence[Outcome], applies: Callable[[Outcome], bool]
     """Return the number of runs to which something applies; 0 if that is less than half."""
     count = sum(map(applies, runs))
     return count if 2 * count >= len(runs) else 0
+
+
+def _ends_with_backlog(run: Outcome) -> bool:
+    """Return whether work piled up, if only in a service whose callers have given up on it."""
+    work = work_in(run).values()
+    if any(map(has_backlog, work)):
+        return True
+    if any(each.overdue for each in work):  # work that hangs has a caution of its own
+        return False
+    return any(
+        is_backlog(waiting or 0, run.usage.get(f"{name.rpartition('.')[0]}.requests") or 0)
+        for name, waiting in run.usage.items()
+        if name.endswith(".still_waiting")
+    )
 
 
 def has_backlog(work: Client) -> bool:

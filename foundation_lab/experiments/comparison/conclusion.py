@@ -198,15 +198,20 @@ def _distance(columns: Sequence[Judged], place: int) -> list[float]:
 
 
 def _differences(columns: Sequence[Judged], place: int) -> str:
-    texts = []
-    for direction in _DIRECTIONS:
-        differing = [
-            f"{_subject(column)} is {_value(column, place)} instead of {_value(column, 0)}"
-            for column in columns
-            if column.verdicts[place] in direction
-        ]
-        texts += differing[:_MOST_FIGURES]
-    return "; ".join(texts)
+    """Return the reasons for a rating, and in brackets the differences that are not rated."""
+    better, worse, unrated = (
+        [column for column in columns if column.verdicts[place] in direction][:_MOST_FIGURES]
+        for direction in _DIRECTIONS
+    )
+    reasons = "; ".join(_difference(column, place) for column in better + worse)
+    if not unrated:
+        return reasons
+    scope = "among the successes, " if all(each.metric.is_latency for each in unrated) else ""
+    return f"{reasons} ({scope}{'; '.join(_difference(column, place) for column in unrated)})"
+
+
+def _difference(column: Judged, place: int) -> str:
+    return f"{_subject(column)} is {_value(column, place)} instead of {_value(column, 0)}"
 
 
 def _subject(column: Judged) -> str:

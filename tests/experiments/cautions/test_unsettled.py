@@ -167,3 +167,18 @@ def test_short_runs_are_mentioned_if_they_are_half_of_all(seeds, count):
 def test_warm_up_of_a_function_that_returns_numbers_is_refused():
     with pytest.raises(ValueError, match="return the simulation"):
         lab.sweep(lambda seed: seed, seeds=1, warm_up=0.5, workers=0)
+
+
+@KEEP
+@pytest.mark.parametrize(("duration", "remains"), [(30, True), (3, False)])
+def test_backlog_counts_although_its_callers_have_given_up(keep, duration, remains):
+    def impatient(seed):
+        sim = fl.Simulation(seed, keep=keep)
+        db = fl.Backend(sim, "db", service_time=0.05, abandoned="served")
+        retry = fl.Retry(sim, "retry", max_attempts=1, attempt_timeout=0.5)
+        fl.Workload(sim, "web", fl.poisson(10), lambda: retry.call(db.request))
+        fl.inject(sim, db, fl.SlowDown(factor=5), when=fl.Window(start=30, duration=duration))
+        return sim
+
+    results = lab.sweep(impatient, seeds=1, until=60, workers=0)
+    assert ("backlog" in " ".join(results.cautions)) == remains

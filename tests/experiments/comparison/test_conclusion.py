@@ -217,3 +217,10 @@ def test_change_far_below_one_has_its_direction():
 
 def test_curve_with_like_ends_names_the_setting_that_is_farthest_from_the_first():
     assert text(costs(10, 12.5, 12.1, 11.5)) == "cost is 10 at n=1, but 12.5 at n=2."
+
+
+def test_latency_that_is_not_rated_is_no_reason_for_a_rating():
+    assert text(plans(served(0.5), served(0.99, p99=2), served(0.9))) == (
+        "plan=b is better than plan=a: the success rate is 99 % instead of 50 % (among the "
+        "successes, the p99 latency is 2 s instead of 500 ms). So is plan=c."
+    )
