@@ -90,7 +90,12 @@ def among_services(summary: Summary) -> str | None:
     if resource.mean_wait:
         parts.append(f"requests waited {duration_text(resource.mean_wait)} on average")
     if rejected := getattr(resource, "rejected", 0):
-        parts.append(f"it rejected {rejected:,} of {count_text(resource.requests, 'request')}")
+        # A service also rejects requests while it is down, and no capacity would prevent that.
+        own = (each for each in summary.services if each.name == resource.resource)
+        down = max((each.down_seconds for each in own), default=0)
+        outage = f" and was down for {duration_text(down)}" if down else ""
+        requests = count_text(resource.requests, "request")
+        parts.append(f"it rejected {rejected:,} of {requests}{outage}")
     return "; ".join([f"{_use(resource)}: {', '.join(parts)}", *found.clauses])
 
 
@@ -102,6 +107,11 @@ def basis(summary: Summary) -> str:
         f"The figures come from one run{warm_up}; lab.sweep gives intervals over several runs. "
         f"{OWN_UNIT}"
     )
+
+
+def is_backlog(still_waiting: float, requests: float) -> bool:
+    """Return whether many of the requests to a resource were still in its queue at the end."""
+    return still_waiting >= max(_LEAST_BACKLOG, _BACKLOG_SHARE * requests)
 
 
 def _of_slots(summary: Summary) -> str:
@@ -164,4 +174,4 @@ def _waits(resource: ModelResource) -> str:
 
 
 def _has_backlog(resource: ModelResource) -> bool:
-    return resource.still_waiting >= max(_LEAST_BACKLOG, _BACKLOG_SHARE * resource.requests)
+    return is_backlog(resource.still_waiting, resource.requests)

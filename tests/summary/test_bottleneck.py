@@ -5,8 +5,10 @@ from types import SimpleNamespace
 import pytest
 
 import foundation_lab as fl
+from foundation_lab import lab
 from foundation_lab.reporting import summarise
 from foundation_lab.summary.bottleneck import _has_backlog, among_services
+from foundation_lab.summary.summary import summarise
 
 
 @pytest.mark.parametrize(
@@ -25,3 +27,10 @@ def test_the_bottleneck_among_services_has_its_waits_and_rejections():
     text = among_services(summarise(sim.recording))
     assert "waited 1 s" in text
     assert "rejected 1 of 3" in text
+
+
+def test_rejections_of_a_bottleneck_come_with_the_time_for_which_it_was_down():
+    outage = {"kind": "outage", "service": "db", "start": 2, "duration": 1}
+    changes = {"faults": [outage], "services.db.concurrency": 2}
+    summary = summarise(lab.run("first_run", until=6, overrides=changes))
+    assert among_services(summary).endswith("requests and was down for 1 s")

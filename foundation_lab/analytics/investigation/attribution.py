@@ -55,6 +55,9 @@ _NEARLY_ALL: Final = 0.8
 _MINOR_REASON: Final = 0.1
 """A second reason with less than this share of the first one's cost would only distract from it."""
 
+_SEVERAL_CALLS: Final = 1.5
+"""More calls per request round to two, and their total time must not read as that of one call."""
+
 _TIMES: Final = ("self_time", "backlog", "checkout", "outbound", "closing")
 _WAITS: Final = ("transit", "backlog", "checkout")
 
@@ -289,7 +292,7 @@ class _Suspect:
         if self.added("checkout") > half:
             return f"a request waited {figures('checkout', 'for a pooled connection ')}"
         if self.added("transit") <= half:
-            is_sum = row["is_model"] and row["calls"] > row["len"]
+            is_sum = row["calls"] > row["len"] * (1 if row["is_model"] else _SEVERAL_CALLS)
             subject = "its calls together" if is_sum else "it"
             took = figures("self_time", "per request ")
             return f"{subject} took {took}" if half else NO_SLOWER_ON_AVERAGE

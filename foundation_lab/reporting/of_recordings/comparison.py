@@ -17,6 +17,7 @@ from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
+from foundation_lab.reporting.drawing.incidents import faults_of
 from foundation_lab.reporting.drawing.marks import Line, Marker
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
@@ -96,7 +97,9 @@ def comparison(
     samples = {name: sample_text(each.facts) for name, each in recordings.items()}
     if len(set(samples.values())) > 1:  # the canvas has stated the sample of the first run
         canvas.notes = [f"{shortened(name)}: {text}" for name, text in samples.items() if text]
-    canvas.notes.append(f"in windows of {duration_text(width)}; faults of the first run")
+    faults, _ = faults_of(timeline)
+    whose = "; faults of the first run" if faults else ""
+    canvas.notes.append(f"in windows of {duration_text(width)}{whose}")
     return canvas.finish(has_joint_tooltip=True)
 
 

@@ -188,7 +188,7 @@ def _grid(
     y = Axis(scale="category", grid=None, is_reversed=True)
     canvas = Canvas("Correlations", x, y, panel_height=80 + 36 * len(rows))
     canvas.notes.append(f"in brackets: may be chance (p ≥ {SIGNIFICANT})")
-    if pairs.filter(pl.col("p_value") < SIGNIFICANT)["lag"].ne(0).any():
+    if pairs["lag"].ne(0).any():
         canvas.notes.append("each pair at its best lag")
     heat = Heat("", columns, rows, shades, _CORRELATION_COLOURS, lowest=-1, highest=1)
     canvas.add(replace(heat, labels=labels, cell_texts=tooltips))

@@ -125,6 +125,7 @@ def test_callee_explains_its_caller_if_it_fails_or_holds_it_up(callee, caller, e
         ({}, "it took 11 s per request instead of 1 s"),
         ({"backlog": 5, "checkout": 5, "transit": 5}, "it took 11 s per request instead of 1 s"),
         ({"calls": 101}, "it took 11 s per request instead of 1 s"),
+        ({"calls": 300}, "its calls together took 11 s per request instead of 1 s"),
         ({"is_model": True}, "it took 11 s per request instead of 1 s"),
         ({"is_model": True, "calls": 101}, "its calls together took 11 s per request instead of"),
         ({"self_time": 0.9}, NO_SLOWER_ON_AVERAGE),

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import pytest
 
+from foundation_lab import lab
 from foundation_lab.reporting import charts
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import play
 
+OUTAGE = {"kind": "outage", "service": "db", "start": 0.5, "duration": 0.2}
 FAST = play([(1.0, e.request.Finished("web", "ok", None, 0.5))] * 4, until=2.0)
 SLOW = play(
     [
@@ -53,3 +55,9 @@ def test_comparison_without_requests_shows_a_message() -> None:
 def test_comparison_rejects_no_runs_and_too_many_runs(number: int) -> None:
     with pytest.raises(ValueError, match=f"{number} recordings; give 1 to 10"):
         charts.comparison({f"run {k}": FAST for k in range(number)})
+
+
+def test_faults_are_mentioned_only_if_some_are_drawn() -> None:
+    faulty = lab.run("first_run", until=1, overrides={"faults": [OUTAGE]})
+    assert "faults" in charts.comparison({"a": faulty, "b": FAST}).layout.title.subtitle.text
+    assert "faults" not in charts.comparison({"a": FAST, "b": faulty}).layout.title.subtitle.text

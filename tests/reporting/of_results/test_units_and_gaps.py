@@ -167,3 +167,9 @@ def test_alerts_are_shown_as_a_table_with_their_rule_as_text():
         assert "&lt;b&gt;slow" in shown
     assessed = alerting.assess({"mine": replayed.alerts}, [(40, 55)])
     assert "100 %" in assessed._repr_html_()
+
+
+@pytest.mark.parametrize("max_lag", [0, 5])
+def test_correlations_say_that_they_are_shifted_even_if_they_may_be_chance(max_lag):
+    chart = plot(analytics.correlations(kinds.nested(), max_lag=max_lag))
+    assert ("best lag" in " ".join(chart.notes)) == bool(max_lag)
