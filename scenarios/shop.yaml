@@ -3,8 +3,8 @@ name: shop
 description: >
   Where does the time of a request go in a shop of ten services? Visitors browse the catalogue,
   which asks three services in parallel. Buyers place orders, which reserve stock, are sometimes
-  checked for fraud, are paid, and cause an email. Nothing fails: the service map and the table of
-  servers in the report show a healthy system, from which to start experiments.
+  checked for fraud, are paid, and cause an email. Without changes, this is a healthy system, from
+  which to start experiments.
 seed: 7
 horizon: 60
 
