@@ -8,7 +8,6 @@ import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.reporting import summarise
 from foundation_lab.summary.bottleneck import _has_backlog, among_services
-from foundation_lab.summary.summary import summarise
 
 
 @pytest.mark.parametrize(
