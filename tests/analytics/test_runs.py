@@ -2,6 +2,7 @@
 
 from functools import partial
 
+import msgspec
 import pandas as pd
 import polars as pl
 import pytest
@@ -276,7 +277,7 @@ LAGS = {"first": "value", "second": "code", "max_lag": 2}
                 "refractory": 9,
                 "by": "host",
                 "min_points": 3,
-                "min_deviation": 0.5,
+                "min_deviation": 3,
             },
         ),
         ("lag_correlation", LAGS | {"width": 2, "min_pairs": 15}),
@@ -296,3 +297,13 @@ def test_trends_percentiles_and_plots_of_runs_take_their_options():
     chart = plot(given, column="code", by="host", time="at")
     assert "code" in chart.title
     assert len({each.name for each in chart.marks}) == 2
+
+
+def test_the_caption_names_the_sample_of_a_run():
+    sampled = run_with(99, 0.01, until=3)
+    sampled.facts = msgspec.structs.replace(sampled.facts, sample_rate=0.25)
+    assert "1 trace in 4" in about_of(analytics.percentiles({"a": sampled}, by="service")).rows
+
+
+def test_each_run_has_a_distribution_for_each_group():
+    assert set(analytics.cdf({"only": UNUSUAL}, "value", by="host")["host"]) == {0, 1}

@@ -12,6 +12,8 @@ from foundation_lab.alerting import AlertRule, backtest_series
 from foundation_lab.cli.printing.terminal import render
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import cells, summarise, tables
+from foundation_lab.telemetry.events.request import Finished
+from tests.reporting.worlds import play
 
 
 def text_of(value):
@@ -96,3 +98,9 @@ def test_table_in_a_report_says_nothing_of_frames():
     assert "the frame itself holds" in cells.frame_cell(frame, {"wait": "seconds"})
     in_report = cells.frame_cell(frame, {"wait": "seconds"}, caption=caption, is_in_report=True)
     assert not re.search("frame|run.calls|rows ×", in_report)
+
+
+@pytest.mark.parametrize(("clients", "has_table"), [(["web"], False), (["web", "app"], True)])
+def test_clients_get_a_table_from_two_on(clients, has_table):
+    run = play([(1, Finished(name, "ok", None, 0.5)) for name in clients], until=2)
+    assert (">web<" in run._repr_html_()) == has_table

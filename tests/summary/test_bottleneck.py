@@ -33,3 +33,13 @@ def test_rejections_of_a_bottleneck_come_with_the_time_for_which_it_was_down():
     changes = {"faults": [outage], "services.db.concurrency": 2}
     summary = summarise(lab.run("first_run", until=6, overrides=changes))
     assert among_services(summary).endswith("requests and was down for 1 s")
+
+
+def test_services_are_listed_by_their_queues_and_then_by_their_utilisation():
+    sim = fl.Simulation(1)
+    for name, sizes in {"idle": [], "busy": [5], "queued": [1, 1]}.items():
+        backend = fl.Backend(sim, name, service_time=1)
+        for size in sizes:
+            sim.process(backend.request(size=size))
+    sim.run(until=10)
+    assert [each.resource for each in summarise(sim.recording).usage][:2] == ["queued", "busy"]

@@ -41,3 +41,18 @@ def test_a_period_has_the_overdue_work_that_began_in_it(start, end, expected):
     sim.run(until=40)
     (web,) = clients(sim.recording, start, end)
     assert (web.started, web.overdue, web.standstill) == expected
+
+
+def test_all_clients_together_have_the_open_work_of_each():
+    sim = fl.Simulation(1)
+    for name, start in {"web": 1, "app": 4}.items():
+        fl.Workload(sim, name, fl.timestamps([start]), lambda: sim.sleep(99))
+    sim.run(until=10)
+    both = total(sim.recording)
+    assert (both.name, both.finished, both.overdue, both.mean_age, both.standstill) == (
+        "all",
+        0,
+        2,
+        7.5,
+        1,
+    )

@@ -227,3 +227,27 @@ def test_a_trace_names_the_operation_that_failed_last(tmp_path):
     assert "request to shop" in text
     assert "because db (SELECT) failed" in text
     assert "private" not in text
+
+
+def test_of_the_requests_with_one_id_the_failed_one_is_explained():
+    rows = pl.DataFrame(
+        {
+            "time": [5, 6, 7],
+            "duration": [1, 2, 3],
+            "outcome": ["error", "ok", "error"],
+            "correlation_id": list("aab"),
+        }
+    )
+    run = formats.read_calls(rows, unit="s")
+    assert "1 s after it began" in about_of(analytics.causes(run, "a")).caption
+
+
+def test_the_wait_is_that_of_the_longest_call_of_the_request_itself(world):
+    db = Backend(world, "db", service_time=1, concurrency=1)
+    world.process(db.request(size=4))
+
+    def page():
+        yield from db.request()
+        yield from db.request()
+
+    assert "a call waited 3 s for its turn." in why(world, page)

@@ -5,6 +5,7 @@ import pytest
 
 from foundation_lab import Crash, Latency, Partition, analytics, inject
 from foundation_lab.agents import Coordinator
+from foundation_lab.analytics.calls.session_causes import listed
 from foundation_lab.analytics.display import about_of
 from tests.recording.sessions import teams
 
@@ -87,3 +88,7 @@ def test_the_messages_of_an_auction_are_found_by_its_id():
     rows = analytics.messages(teams.auctions(), request='auction-a "vase"')
     assert sorted(set(rows["kind"])) == ["bid", "lost", "offer", "won"]
     assert rows["sent"].max() == 1
+
+
+def test_a_list_counts_equal_texts_and_those_beyond_the_eighth():
+    assert listed(list("aabcdefghi")) == "a (2 times), b, c, d, e, f, g, h and 1 more"

@@ -4,6 +4,7 @@ from functools import partial
 
 import pytest
 
+import foundation_lab as fl
 from foundation_lab import Backend, Retry, Server, Simulation, Timeout, analytics, lab
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.report import render
@@ -83,3 +84,21 @@ def test_report_says_where_workers_wait():
     assert "All 32 workers of orders were busy for" in page
     assert "99.59 % of their time they waited for payments.charge." in page
     assert "32/32 busy" in page
+
+
+def test_a_brief_time_in_which_all_workers_were_busy_decides_the_finding():
+    sim = fl.Simulation(1)
+    api, db = (
+        fl.Server(sim, "api", workers=2),
+        fl.Backend(sim, "db", service_time=0.1, concurrency=2),
+    )
+    query, compute = (
+        api.endpoint(lambda _call: db.request(), "query"),
+        api.endpoint(lambda call: call.work(5), "compute"),
+    )
+    fl.Workload(sim, "web", fl.timestamps([0, 0]), query)
+    fl.Workload(sim, "batch", fl.timestamps([1]), compute)
+    sim.run(until=10)
+    assert analytics.worker_pools(sim.recording)["all_busy", "waits_for", "waiting"].rows() == [
+        (0.1, "db", 1)
+    ]

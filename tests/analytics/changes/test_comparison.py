@@ -1,5 +1,7 @@
 """Where in time the blocks of a comparison lie, and in which unit."""
 
+from dataclasses import replace
+
 import numpy as np
 import polars as pl
 import pytest
@@ -54,7 +56,8 @@ def test_blocks_of_the_rate_of_two_runs_have_equal_lengths():
     assert (change.measure, change.blocks["others"].count()) == ("rate", 0)
 
 
-def test_swapped_sides_are_those_of_the_swapped_arguments():
+@pytest.mark.parametrize("later_by", [0, 100])
+def test_swapped_sides_are_those_of_the_swapped_arguments(later_by):
     failing = pl.DataFrame(
         {
             "time": range(30),
@@ -63,12 +66,15 @@ def test_swapped_sides_are_those_of_the_swapped_arguments():
             "route": ["/a", "/b", "/b"] * 10,
         }
     )
-    slow = failing.tail(25).with_columns(duration=2.0, outcome=pl.lit("ok"))
+    slow = failing.tail(25).with_columns(
+        pl.col("time") + later_by, duration=2.0, outcome=pl.lit("ok")
+    )
     sides, expected = populations_of(failing, slow, "route"), populations_of(slow, failing, "route")
     swapped = sides.swapped()
     assert (sides.calmer, swapped.calmer) == (1, 0)
     for name in ("side", "duration", "failed", "times", "shared_times"):
         np.testing.assert_equal(getattr(swapped, name), getattr(expected, name))
+    assert replace(sides, sample_rates=(1, 0.5)).swapped().sample_rates == (0.5, 1)
     assert swapped.labels.equals(expected.labels)
     assert swapped.strata.equals(expected.strata)
     assert populations_of(failing.drop("outcome"), slow.drop("outcome"), None).swapped().calmer == 1

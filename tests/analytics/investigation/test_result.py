@@ -185,3 +185,17 @@ def test_overdue_work_comes_first_unless_there_is_an_incident():
     assert "calls that ended" in second
     assert found(overdue="Work hangs.").sentences.index("Work hangs.") > 0
     assert "No incident stands out" in str(found(has_outcomes=False, **calm))
+
+
+def test_a_recurring_incident_is_not_listed_again_beside_the_others():
+    text = str(
+        found(
+            incidents=[
+                incident(10),
+                incident(30),
+                incident(50),
+                incident(70, 1, symptom="it failed"),
+            ]
+        )
+    )
+    assert (text.count("3 times"), text.count("30 s"), text.count("it failed")) == (1, 1, 1)

@@ -14,7 +14,8 @@ from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.result import SERVICES
 from foundation_lab.analytics.investigation.search.incidents import Change
 from foundation_lab.analytics.investigation.search.signals import OWN_TIME
-from foundation_lab.analytics.investigation.verdict import reach_verdict, with_sole_cause
+from foundation_lab.analytics.investigation.sources.freezes import Freeze
+from foundation_lab.analytics.investigation.verdict import Verdict, reach_verdict, with_sole_cause
 from foundation_lab.telemetry import events as e
 from tests.analytics.investigation.search.made import episode
 from tests.reporting.worlds import play
@@ -153,3 +154,12 @@ def test_a_sole_cause_comes_first_and_has_all_the_blame():
     ranked = with_sole_cause(services, "db", "it froze")
     assert ranked.schema == services.schema
     assert ranked["service", "blame", "reason"].rows() == [("db", 1, "it froze"), ("api", 0, None)]
+
+
+def test_a_freeze_replaces_the_clues_of_traces_and_keeps_the_others():
+    slow, logged = Clue("db", "traces", 9, "slow"), Clue("db", "logs", 9, "logged")
+    is_clear, services = False, pl.DataFrame(schema=SERVICES)
+    frozen = Verdict(Period(0, 9), "db", is_clear, services, [slow, logged]).with_freeze(
+        Freeze("api", "it froze")
+    )
+    assert (frozen.clues[1:], frozen.is_confirmed) == ([logged], True)

@@ -15,6 +15,7 @@ from foundation_lab import (
 )
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.counted import open_messages
 from foundation_lab.recording.work.kinds import main_work, work_named
 from foundation_lab.recording.work.overdue import (
     Counted,
@@ -418,3 +419,22 @@ def test_an_investigation_dates_the_oldest_overdue_work():
     found = analytics.investigate(run)
     assert found.status == "changed"
     assert "began at 40 s" in found.overdue
+
+
+def test_ids_decide_which_saved_request_is_open_if_several_began_together(tmp_path):
+    sim, durations = Simulation(1), iter([NEVER, 1])
+    Workload(sim, "web", timestamps([0, 0]), lambda: sim.sleep(next(durations)))
+    sim.run(until=2)
+    first = sim.recording.frame("request.started")["correlation_id"][0]
+    for run in (sim.recording, Recording.load(sim.recording.save(tmp_path / "run"))):
+        unfinished = main_work(run).unfinished
+        assert unfinished["correlation_id"].to_list() == [first]
+        assert unfinished["duration"].dtype.is_float()
+
+
+@pytest.mark.parametrize(("delay", "overdue"), [(0, 1), (3600, 0)])
+def test_aggregates_do_not_call_a_message_overdue_before_its_time(delay, overdue):
+    sim = Simulation(1, keep="aggregates")
+    Queue(sim, "jobs").offer("later", delay=delay)
+    sim.run(until=100)
+    assert together(open_messages(sim.aggregates).values()).overdue == overdue

@@ -81,3 +81,9 @@ def test_the_route_with_the_most_delay_is_named():
     routes = episode(name="/a", factor=4), episode(name="/b", factor=9, observations=10)
     assert "/a" in describe_slowest_route(Change(0, 9, routes))
     assert "usual for their routes" in describe_slowest_route(incident(9))
+
+
+def test_a_table_of_metrics_has_no_spikes():
+    metrics = table()
+    metrics.step = 15
+    assert not any(each.is_spike for each in rank_incidents([incident(15), incident(900)], metrics))
