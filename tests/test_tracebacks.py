@@ -8,6 +8,8 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
+from foundation_lab._tracebacks import chain_of, down_to_original
+
 MODEL = """
 import asyncio, json
 from foundation_lab import Backend, ErrorRate, Simulation, Timeout, Workload, lab, poisson, testing
@@ -163,3 +165,10 @@ def test_ipython_shows_all_frames_of_the_last_error_on_request(in_ipython):
 def test_failure_of_a_unittest_case_shows_only_the_users_lines(in_pytest):
     assert '{}["tea"]' in in_pytest[UNITTEST]
     assert not OUR_FRAME.search(in_pytest[UNITTEST])
+
+
+def test_group_passes_on_its_first_member_and_has_all_in_its_chain():
+    first, second = KeyError(), ValueError()
+    group = ExceptionGroup("both", [first, second])
+    assert list(down_to_original(group)) == [group, first]
+    assert list(chain_of(group)) == [group, first, second]

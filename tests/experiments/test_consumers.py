@@ -4,6 +4,7 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.reporting import summarise
+from tests.analytics.usage import stations
 
 MAILER = "{kind: server, workers: 1, endpoints: {send: 2}}"
 IN_BACKGROUND = "[1, {call: mailer.send, background: true}]"
@@ -70,3 +71,12 @@ def test_consumers_are_in_the_default_summary_and_on_the_page(system):
 def test_the_summary_of_a_run_has_the_time_from_publishing(system):
     servers = {each.name: each for each in summarise(lab.run(system())).servers}
     assert servers["mailer"].duration.max == 6
+
+
+def test_consumer_has_the_rate_of_its_jobs_and_those_that_hang():
+    jobs = [(0, 0.1), (1, 0.1), (2, 1000)]
+    results = lab.sweep(
+        lambda seed: stations.served("consumer", 1, jobs), seeds=1, until=100, workers=0
+    )
+    (consumer,) = results.runs[0].finished[0].consumers
+    assert (consumer.throughput, consumer.overdue) == (0.02, 1)

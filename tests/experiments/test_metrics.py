@@ -11,12 +11,15 @@ from foundation_lab.experiments.metrics import (
     Metric,
     limits_of,
     metric_named,
+    metrics_of_other_kinds,
     usual_metrics,
     why_no_limit_is_met,
 )
 from foundation_lab.experiments.outcome import Outcome, Sample
+from foundation_lab.recording.work.kinds import SESSIONS
 from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.requests import client_of
+from tests.experiments import made_up
 
 SAMPLE = Sample.of(np.arange(1.0, 1001))
 OF_FUNCTION = Outcome(
@@ -130,3 +133,22 @@ def test_interval_reaches_below_zero_only_for_a_measure_of_the_user(measured):
     ]
     found = metric_named("nurse.mean_wait", runs).estimate(runs)
     assert (found.low, found.high) == pytest.approx((-45.8 if measured else 0, 55.8), abs=0.1)
+
+
+def test_figures_of_a_service_have_their_units():
+    outcome = Outcome(
+        digest="d", usage={"db.mean_wait": 0.5, "db.utilisation": 0.5, "db.mean_queue": 0.5}
+    )
+    metrics = [metric_named(name, [outcome]) for name in outcome.usage]
+    assert [(each.unit, each.text(0.5)) for each in metrics] == [
+        ("s", "500 ms"),
+        ("%", "50 %"),
+        ("", "0.5"),
+    ]
+
+
+def test_three_other_kinds_of_work_are_shown_by_default():
+    outcome = Outcome(kinds=tuple((SESSIONS, made_up.client(name)) for name in "abcd"))
+    assert metrics_of_other_kinds([outcome]) == [
+        f"{name}.{figure}" for name in "abc" for figure in ("success", "p99")
+    ]

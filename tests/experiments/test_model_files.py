@@ -96,3 +96,15 @@ def test_import_within_a_function_works_or_warns(tmp_path):
 def test_unusable_file_is_refused_with_its_line(tmp_path, text, reason):
     with pytest.raises(InvalidFile, match=reason):
         lab.run(write_model(tmp_path, text), until=1)
+
+
+def test_file_does_not_inherit_postponed_annotations(tmp_path):
+    model = write_model(tmp_path, "def shop(tills: int): pass")
+    assert function_at(reference_in(model)).__annotations__ == {"tills": int}
+
+
+def test_late_import_of_a_name_from_a_namesake_warns(tmp_path):
+    function_at(reference_in(write_model(tmp_path / "old")))
+    model = write_model(tmp_path / "new", "def shop(): from till_times import SECONDS")
+    with pytest.warns(UserWarning, match="imports till_times inside a function"):
+        function_at(reference_in(model))

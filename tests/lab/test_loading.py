@@ -8,7 +8,7 @@ from functools import partial
 import pytest
 
 from foundation_lab import Simulation, analytics, lab, reporting
-from foundation_lab.errors import InvalidFile, InvalidRecording
+from foundation_lab.errors import InvalidFile, InvalidRecording, SimulationFailed
 from foundation_lab.reporting import views
 from tests.experiments.models import sweep_here
 from tests.handed_over import KEY, MODEL, received, write_model
@@ -215,3 +215,45 @@ def test_unreadable_results_are_refused(folder, tmp_path, text, reason):
     (copy / "last_results.json").write_text(text, encoding="utf-8")
     with pytest.raises(InvalidFile, match=reason):
         lab.load(copy)
+
+
+# -- Unusual runs ----------------------------------------------------------------------------------
+
+
+def ticks(seed=1, api_key=None, keep="events"):
+    sim = Simulation(seed, keep=keep)
+    for time in (1, 3):
+        sim.call_at(time, lambda: sim.telemetry.emit("shop.tick", luck=sim.stream("luck").random()))
+    if api_key:
+        sim.call_at(2, lambda: {}[api_key])
+    return sim
+
+
+def test_run_that_was_made_by_hand_is_repeated_with_its_seed_and_its_end():
+    sim = ticks(seed=5)
+    sim.run(until=2)
+    assert lab.reproduce(sim.recording, ticks).identical
+
+
+def test_failed_run_is_repeated_up_to_its_failure(tmp_path):
+    failing = partial(ticks, api_key=KEY)
+    with pytest.raises(SimulationFailed) as caught:
+        lab.run(failing, until=5)
+    assert KEY not in caught.value.recording.facts.error
+    assert lab.reproduce(caught.value.recording.save(tmp_path / "run"), failing).identical
+
+
+def test_failed_aggregates_have_their_arguments_but_no_secret():
+    with pytest.raises(SimulationFailed) as caught:
+        lab.aggregate(partial(ticks, api_key=KEY, keep="aggregates"), until=5)
+    facts = caught.value.aggregates.facts
+    assert facts.function.values == {"keep": "aggregates"}
+    assert KEY not in facts.error
+    assert len(caught.value.args) == 1
+
+
+def test_default_that_was_not_stored_is_not_asked_for(tmp_path):
+    def model(seed=1, build=ticks):
+        return build(seed)
+
+    assert lab.reproduce(lab.run(model, until=2).save(tmp_path / "run"), model).identical

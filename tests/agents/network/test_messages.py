@@ -183,3 +183,7 @@ def test_body_that_contains_itself_and_a_lock_is_not_copied() -> None:
     body: list[Any] = [threading.Lock()]
     body.append(body)
     assert copied(body) is body
+
+
+def test_size_of_a_text_is_that_of_its_bytes() -> None:
+    assert described("café") == (5, "café")

@@ -224,3 +224,9 @@ def test_latency_that_is_not_rated_is_no_reason_for_a_rating():
         "plan=b is better than plan=a: the success rate is 99 % instead of 50 % (among the "
         "successes, the p99 latency is 2 s instead of 500 ms). So is plan=c."
     )
+
+
+@pytest.mark.parametrize(("count", "subject"), [(1, "plan=c is"), (2, "plan=c and plan=d are")])
+def test_settings_that_are_worse_in_another_metric_are_named_apart(count, subject):
+    results = plans(served(), served(0.1), *[served(p99=0.7)] * count)
+    assert f"{subject} worse only in other respects" in text(results)

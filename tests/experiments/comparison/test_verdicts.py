@@ -3,8 +3,13 @@
 import numpy as np
 import pytest
 
-from foundation_lab.experiments.comparison.verdicts import TimeSeries, final_success, judge
-from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.experiments.comparison.verdicts import (
+    TimeSeries,
+    final_success,
+    in_order,
+    judge,
+)
+from foundation_lab.experiments.outcome import Outcome, Sample
 from tests.experiments.made_up import results_of, shifted, simulated
 
 
@@ -78,3 +83,15 @@ def test_course_sums_the_chosen_clients_and_ends_with_its_last_tenth():
     outcome.final_overdue = {"app": 12}
     assert (final_success(outcome, "app"), final_success(outcome, "web")) == (0.75, 0.25)
     assert np.array_equal(TimeSeries.of(outcome, None).goodput, [5] * 54 + [3.5] * 6)
+
+
+@pytest.mark.parametrize(
+    ("success", "first"), [(1, "app.mean"), (0.88, "app.mean"), (0.87, "web.success")]
+)
+def test_doubled_latency_weighs_as_much_as_the_failure_of_an_eighth(success, first):
+    def run(success, mean):
+        figures = {"web.success": success, "web.in_flight": 0, "app.mean": mean, "app.in_flight": 0}
+        return Outcome(digest="d", figures=figures, samples={"app.latency": Sample.of(np.ones(1))})
+
+    results = results_of([run(1.0, 1)], [run(success, 2)])
+    assert in_order(results.metrics("web.success", "app.mean"), results)[0].name == first

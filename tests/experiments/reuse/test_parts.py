@@ -1,5 +1,6 @@
 """An edit changes the digest of the smallest part of a model that holds it."""
 
+import warnings
 from functools import partial
 from itertools import count
 from types import SimpleNamespace
@@ -50,3 +51,28 @@ def test_edit_changes_one_part(holder, path):
     before, after = digests(holder(1)), digests(holder(2))
     changed = ["".join(part.path) for part in before if before[part] != after[part]]
     assert changed == [f".held{path}"]
+
+
+def test_object_that_warns_when_it_is_pickled_stays_quiet(recwarn):
+    class Outdated(Exception):
+        def __reduce__(self):
+            warnings.warn("outdated", DeprecationWarning, stacklevel=1)
+            return int, ()
+
+    digests([Outdated()])
+    assert not recwarn
+
+
+def test_edited_value_in_a_large_dict_is_seen():
+    assert digests(dict.fromkeys(range(2001), 1)) != digests(dict.fromkeys(range(2001), 2))
+
+
+def test_list_to_which_the_model_appends_is_no_part_of_it():
+    log = []
+
+    def model():
+        log.append(1)
+
+    before = digests_of_parts(model, {})
+    model()
+    assert digests_of_parts(model, {}) == before

@@ -162,3 +162,37 @@ def test_job_has_a_size_of_one_by_default_and_no_work_is_left_of_it():
     mill = Mill(sim, "mill")
     assert (sim.run(sim.process(mill.request())), sim.now) == (0, 1)
     assert (sim.run(sim.process(mill.request(0))), sim.now) == (0, 1)
+
+
+def test_coroutine_is_an_operation_that_is_awaited():
+    class Till(CustomService):
+        async def pay(self):
+            await self.sim.do(self.work(2))
+            return "paid"
+
+    async def main():
+        return await Till(sim, "till").pay()
+
+    sim = Simulation()
+    assert sim.run_async(main()) == "paid"
+    assert sim.recording.calls["operation", "duration"].rows() == [("pay", 2)]
+
+
+def test_main_loop_is_a_named_daemon_on_the_node_of_its_service():
+    class Mill(CustomService):
+        def main(self):
+            process = sim.active_process
+            sim.telemetry.emit("mill.began", loop=process.name, is_daemon=process.daemon)
+            yield from self.wait_for_jobs()
+
+    sim = Simulation()
+    with sim.telemetry.context(node="north"):
+        mill = Mill(sim, "mill", health_interval=2)
+    sim.call_at(1, mill.kill)
+    sim.call_at(2, mill.restart)
+    sim.run(until=5)
+    assert (
+        sim.recording.frame("mill.began")["node", "loop", "is_daemon"].rows()
+        == [("north", "mill.main", True)] * 2
+    )
+    assert list(sim.recording.frame(mill.ServiceHealth)["time"]) == [2, 4]

@@ -544,3 +544,21 @@ def test_coroutine_that_a_process_drops_gets_the_remedy_for_processes() -> None:
     with pytest.warns(RuntimeWarning, match="never awaited"):
         (text,) = defects_of(sim)
     assert "sim.call(" in text
+
+
+def test_run_that_is_loaded_with_its_function_pages_nobody(tmp_path) -> None:
+    saved = lab.run(paged(Pager()), until=31).save(tmp_path / "run")
+    lab.load(saved, paged(pager := Pager()))
+    assert not pager.notifications
+
+
+def test_dropped_call_of_a_partial_function_is_found() -> None:
+    sim, rest = Simulation(), partial(pause)
+
+    def page():
+        rest()
+        yield 0.1
+
+    sim.process(page())
+    (text,) = defects_of(sim)
+    assert "rest() in page" in text

@@ -41,6 +41,7 @@ USED = [
     "yield from (db.request() or ())",
     "if call := db.request():\n    yield from call",
     "flag.append(db.request())",
+    "flag.calls.append(db.request())",
     "calls = flag.calls\ncalls.append(db.request())",
     "calls = flag or []\ncalls.append(db.request())",
     "calls = flag if flag else []\ncalls.append(db.request())",
@@ -57,3 +58,12 @@ def test_call_is_suspected_only_if_its_result_is_unused(body: str) -> None:
     source = f"def page(db, flag):\n{textwrap.indent(body, '    ')}"
     code = compile(source, "page.py", "exec").co_consts[0]
     assert ("request" in [site.name for site in call_sites(code).unused]) == (body in UNUSED)
+
+
+def test_call_that_a_process_returns_is_suspected_but_not_lost() -> None:
+    def page(db):
+        yield 1
+        return db.request()
+
+    sites = call_sites(page.__code__)
+    assert ([site.text for site in sites.unused], sites.lost) == (["db.request"], ())

@@ -8,12 +8,16 @@ from foundation_lab.simulation.kernel.garbage import GC_THRESHOLD
 
 @pytest.fixture(autouse=True)
 def _restored_thresholds():
-    before = gc.get_threshold()
+    before, callbacks = gc.get_threshold(), list(gc.callbacks)
+    gc.callbacks.clear()  # the command line of an earlier test may have left one that sets them
     yield
     gc.set_threshold(*before)
+    gc.callbacks[:] = callbacks
 
 
-@pytest.mark.parametrize(("own", "in_run"), [(700, GC_THRESHOLD), (0, 0), (10**6, 10**6)])
+@pytest.mark.parametrize(
+    ("own", "in_run"), [(1, GC_THRESHOLD), (700, GC_THRESHOLD), (150_000, 150_000), (0, 0)]
+)
 def test_threshold_is_raised_only_during_a_run_even_if_it_fails(own, in_run):
     gc.set_threshold(own, 7)
     sim, seen = Simulation(), []

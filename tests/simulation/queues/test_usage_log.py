@@ -5,8 +5,10 @@ from array import array
 
 import pytest
 
-from foundation_lab import Simulation
+from foundation_lab import Queue, Server, Simulation, analytics
 from foundation_lab.simulation.queues.usage_log import UsageLog
+from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WAITING
+from tests.analytics.usage.stations import served
 
 
 def test_slots_count_from_their_creation_and_also_during_a_pause():
@@ -44,3 +46,37 @@ def test_endless_span_adds_no_seconds():
     log = UsageLog(Simulation(), "pool", "db", 1)
     log.not_granted(math.inf)
     assert not any(log.facts().seconds)
+
+
+def test_queue_without_consumers_counts_the_messages_that_wait_or_are_held():
+    def work():
+        for body in "abc":
+            yield from jobs.publish(body)
+        yield from jobs.receive()
+
+    sim = Simulation()
+    jobs = Queue(sim, "jobs")
+    sim.process(work())
+    sim.run(until=2)
+    (facts,) = sim.recording.facts.resources
+    assert (facts.seconds[WAITING], facts.seconds[HOLDING]) == (4, 2)
+
+
+@pytest.mark.parametrize(("serial", "kind", "capacity"), [(0.4, "serial", 2.5), (0.2, "cores", 4)])
+def test_cores_or_serial_work_limit_a_computation_that_has_not_ended(serial, kind, capacity):
+    sim = Simulation()
+    api = Server(sim, "api", cores=4, serial=serial)
+    sim.process(api.endpoint(lambda call: call.work(9), "pay")())
+    sim.run(until=2)
+    facts = sim.recording.facts.resources[-1]
+    assert (facts.kind, facts.capacity, facts.work) == (kind, capacity, pytest.approx(2))
+    assert (facts.counts[GRANTED], facts.seconds[HOLDING]) == (1, 2)
+
+
+@pytest.mark.parametrize("kind", ["backend", "sharing", "pool", "server"])
+def test_service_has_no_slots_after_its_crash(kind):
+    sim = served(kind, 2, [(0, 1)])
+    (service,) = (each for each in sim.components.values() if each.name == "it")
+    sim.call_at(4, service.kill)
+    sim.run(until=10)
+    assert analytics.resource_usage(sim.recording)["capacity", "utilisation"].rows() == [(2, 1 / 8)]

@@ -165,3 +165,37 @@ def test_wait_sees_an_entry_expire_although_nothing_is_scheduled(block):
         testing.wait_for(sim, lambda: time.monotonic() > ends, within=60)
         sim.run_async(store_and_wait())
     assert sim.now == pytest.approx(60, abs=0.2)
+
+
+def test_busy_worker_of_a_pool_warns(sim):
+    began, stop = threading.Event(), threading.Event()
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(lambda: (began.set(), stop.wait()))
+        began.wait()
+        try:
+            with pytest.warns(VacuousWait, match="still runs, in real time"):
+                refutation(sim)
+        finally:
+            stop.set()
+
+
+def test_callback_of_the_application_warns_but_one_of_asyncio_does_not():
+    def charge():
+        pass
+
+    async def test():
+        async with asyncio.timeout(500):
+            await asyncio.sleep(0)
+            refutation(Simulation())
+        asyncio.get_running_loop().call_later(500, charge)
+        with pytest.warns(VacuousWait, match=r"the callback charge\(\)"):
+            refutation(Simulation())
+
+    asyncio.run(test())
+
+
+def test_predicate_on_the_clock_is_asked_at_each_thousandth_of_its_timeout():
+    with testing.virtual_time(Simulation()) as sim:
+        end = time.monotonic() + 0.0022
+        testing.wait_for(sim, lambda: time.monotonic() > end, within=1)
+    assert sim.now == pytest.approx(0.003)

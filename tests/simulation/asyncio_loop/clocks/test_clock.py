@@ -13,6 +13,7 @@ import pytest
 
 from foundation_lab import Simulation, Workers
 from foundation_lab.agents import Network
+from foundation_lab.errors import LivelockError
 from foundation_lab.simulation.asyncio_loop.clocks import clock, start_times
 from foundation_lab.testing import virtual_time
 
@@ -373,3 +374,21 @@ def test_sleep_itself_may_be_passed_to_a_thread():
     sim = Simulation()
     sim.run_async(asyncio.to_thread(time.sleep, 3))
     assert sim.now == 3
+
+
+def test_block_allows_as_many_readings_again_after_a_busy_wait():
+    own = clock.clock_of(Simulation())
+    with own.in_a_block(0, reads_at_once=2):
+        for _ in range(2):
+            assert (own.read(), own.read()) == (0, 0)
+            with pytest.raises(LivelockError):
+                own.read()
+    assert own.all_reads == 6
+
+
+def test_listener_hears_of_every_500th_reading_at_one_instant():
+    own, heard = clock.clock_of(Simulation()), []
+    own.when_busy = heard.append
+    for _ in range(1001):
+        own.read()
+    assert heard == [500, 1000]

@@ -1,9 +1,14 @@
 """A script is warned if it hands a run a time from a clock that is behind."""
 
+import asyncio
 import runpy
+import time
 import warnings
 
 import pytest
+
+from foundation_lab import Simulation
+from foundation_lab.simulation.asyncio_loop.clocks import start_times
 
 START = """\
 import asyncio, datetime as dt, time
@@ -47,6 +52,8 @@ HEALTHY = {
     "first run": "x = token()\nRUN",
     "stopwatch": "for _ in 'ab':\n began = time.time()\n RUN\n took = time.time() - began",
     "empty cache": "RUN\nx = {}\nx[1] = TTLCache(1, 60)\nRUN",
+    "generator": "RUN\ndef g(): yield time.time() + 60\nx = g()\nRUN",
+    "expression": "RUN\nx = [dict][0]()\nRUN",
     "shared": "x = Lease()\nRUN\nRUN",
     "shared in a loop": "x = Lease()\nfor _ in 'ab':\n RUN",
     "shared in a comprehension": "x = Lease()\n[RUN for _ in 'ab']",
@@ -69,3 +76,11 @@ def test_only_a_reading_that_is_too_old_is_named(name, tmp_path):
     named = [str(each.message).partition(" reads the time outside")[0] for each in caught]
     lines = enumerate(source.splitlines(), start=1)
     assert named == [f"{script}:{number}" for number, line in lines if line.endswith("# here")]
+
+
+@pytest.mark.parametrize(("lead", "count"), [(1, 0), (3, 1)])
+def test_lead_that_rounding_explains_gives_no_warning(lead, count, monkeypatch, recwarn):
+    monkeypatch.setattr(start_times, "real", lambda name: 0)
+    start_times.HISTORY.note_uptime(lead * 10**9)
+    Simulation().run_async(asyncio.sleep(0, time.monotonic()))
+    assert sum("outside of a run" in str(each.message) for each in recwarn) == count

@@ -317,3 +317,16 @@ def test_thread_that_joins_itself_gets_the_usual_error():
             return pool.submit(lambda: threading.current_thread().join(1)).exception()
 
     assert isinstance(run(main), RuntimeError)
+
+
+def test_each_turn_of_a_thread_may_read_the_clock_up_to_the_limit(monkeypatch):
+    monkeypatch.setattr("foundation_lab.simulation.asyncio_loop.clocks.clock.READS_AT_ONCE", 1)
+    monkeypatch.setattr(real_threads, "QUIET", HOUR)
+    readings = []
+
+    def main():
+        for _ in range(2):
+            started(lambda: readings.append(time.monotonic())).join()
+
+    run(main)
+    assert readings[0] == readings[1]

@@ -141,3 +141,11 @@ def test_more_than_100_000_reads_at_one_instant_are_a_busy_wait():
             time.monotonic()
         with pytest.raises(LivelockError, match="100,000 times"):
             time.monotonic()
+
+
+def test_clocks_may_be_a_century_ahead_but_not_one_and_a_half():
+    year = 365 * 86_400
+    read_after(100 * year)
+    read_after(50 * year)
+    with pytest.warns(RuntimeWarning, match="go back to the present"):
+        first_readings()

@@ -1,0 +1,99 @@
+"""The options of a command reach the function of `lab` that does its work."""
+
+from unittest import mock
+
+import pytest
+
+from foundation_lab import lab
+from tests.cli.running import command_line
+from tests.handed_over import forgetting_models, write_model
+
+SHOP = "shop_file.py:shop"
+
+SCENARIO = """
+name: shop
+description: One request per second.
+seed: 1
+horizon: 3
+services: {db: {kind: backend, service_time: 0.1}}
+workloads: {web: {arrivals: {kind: poisson, rate: 1}, call: [db]}}
+"""
+
+
+@pytest.fixture(scope="module")
+def typed(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("options")
+    write_model(folder)
+    (folder / "forgetful.py").write_text("def shop(): pass", encoding="utf-8")
+    (folder / "shop.yaml").write_text(SCENARIO, encoding="utf-8")
+    lab.run(folder / "shop.yaml").save(folder / "monday")
+    with forgetting_models():
+        yield lambda line: command_line(*line.split(), folder=folder)
+
+
+@pytest.mark.parametrize(
+    ("line", "verb", "expected"),
+    [
+        ("sweep shop.yaml --warm-up 2s", "sweep", {"warm_up": 2}),
+        ("sweep shop.yaml --page page.html", "sweep", {"keep": "events"}),
+        (f"find {SHOP} tills=1..2 --at-most p99=1 --warm-up 2s", "find", {"warm_up": 2}),
+        (f"sensitivity {SHOP} tills=1..2 --warm-up 2s", "sensitivity", {"warm_up": 2}),
+        ("gate shop.yaml --at-most p99=1 --warm-up 2s", "gate", {"warm_up": 2}),
+        ("compare shop.yaml", "sweep", {"keep": "events", "out": None}),
+        ("compare shop.yaml --set keep=aggregates", "sweep", {"keep": "aggregates"}),
+        (
+            f"compare {SHOP} {SHOP} --seed 3 --set rate=1",
+            "run",
+            {"seed": 3, "overrides": ["rate=1"]},
+        ),
+        ("check shop.yaml monday --workers 2", "check", {"seeds": 5, "workers": 2}),
+        ("check shop.yaml monday --set a=1 --seeds 1", "check", {"overrides": ["a=1"], "seeds": 1}),
+        (
+            "check shop.yaml monday --users 3 --sample-rate 0.5",
+            "check",
+            {"users": 3, "sample_rate": 0.5},
+        ),
+    ],
+)
+def test_options_are_passed_on(typed, line, verb, expected):
+    with mock.patch.object(lab, verb, side_effect=KeyboardInterrupt) as function:
+        done = typed(line)
+    assert function.called, done.stderr
+    assert expected.items() <= function.call_args.kwargs.items()
+
+
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [
+        ("check shop.yaml monday --seeds 0", "--seeds"),
+        (f"compare {SHOP} --variant fast", "sweep --vary"),
+        ("compare shop.yaml --set keep=aggregates --out page.html", "--set keep=events"),
+        ("validate forgetful.py:shop", "returned nothing"),
+        ("validate shop.yaml --set services.db.concurrency=0", "concurrency"),
+        (f"run {SHOP} --keep aggregates --report", "--report needs events"),
+        ("run monday --keep aggregates --row-limit 5", "--row-limit limits events"),
+        ("run shop.yaml --keep aggregates --out forgetful.py", "give --out"),
+        ("reproduce monday --set tills=1", "lacks no such value"),
+    ],
+)
+def test_option_that_cannot_act_is_refused(typed, line, reason):
+    done = typed(line)
+    assert done.returncode == 2
+    assert reason in done.stderr
+
+
+def test_saved_scenario_is_run_with_another_seed(typed):
+    assert "seed 8" in typed("run monday --seed 8 --keep aggregates").stdout
+
+
+def test_aggregates_of_a_standstill_say_so(typed):
+    stuck = "--until 100 --set services.db.service_time=1000"
+    words = " ".join(typed(f"run shop.yaml --keep aggregates {stuck}").stdout.split())
+    assert "web stood still" in words
+    assert "were overdue" in words
+
+
+def test_failed_function_leaves_its_aggregates(typed):
+    done = typed("run shop_file.py:fails_later --until 2 --keep aggregates --out failed.json")
+    assert done.returncode == 3
+    assert "failed.json" in done.stdout
