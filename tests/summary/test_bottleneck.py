@@ -7,7 +7,7 @@ import pytest
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.reporting import summarise
-from foundation_lab.summary.bottleneck import _has_backlog, among_services
+from foundation_lab.summary.bottleneck import _has_backlog, among_services, finding
 
 
 @pytest.mark.parametrize(
@@ -43,3 +43,14 @@ def test_services_are_listed_by_their_queues_and_then_by_their_utilisation():
             sim.process(backend.request(size=size))
     sim.run(until=10)
     assert [each.resource for each in summarise(sim.recording).usage][:2] == ["queued", "busy"]
+
+
+def test_a_service_can_be_the_bottleneck_beside_a_resource_of_simpy():
+    with lab.record() as runs:
+        sim = fl.Simulation(1)
+        desk, db = fl.Resource(sim), fl.Backend(sim, "db", service_time=2)
+        desk.request()
+        for _ in range(2):
+            sim.process(db.request())
+        sim.run(until=5)
+    assert "bottleneck is db" in finding(summarise(runs[0]))[0]

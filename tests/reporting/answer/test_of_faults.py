@@ -6,10 +6,12 @@ from functools import partial
 
 import pytest
 from msgspec.structs import replace
+from python_calamine import CalamineWorkbook
 
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab.errors import BackendError
 from foundation_lab.recording.schema import Defect
 from foundation_lab.recording.work.kinds import RESOURCE_USES
 from foundation_lab.reporting import summarise
@@ -154,3 +156,44 @@ def test_a_client_that_stood_still_beside_others_is_named():
     sim = shop()
     fl.Workload(sim, "batch", fl.timestamps([1, 2]), lambda: sim.sleep(99))
     assert "of batch stood still from 1 s" in answer_on(lab.run(sim, until=10)).sentence
+
+
+def test_the_cards_count_failed_overdue_and_unfinished_work_apart():
+    sim = fl.Simulation(1)
+
+    def pack(seconds):
+        with sim.telemetry.span("shop.pack"):
+            yield seconds
+            if seconds == 0.5:
+                raise BackendError
+
+    sizes = iter([0.25, 0.5, 0.5, 99, *[0.5] * 17])
+    fl.Workload(sim, "web", fl.timestamps(range(21)), lambda: pack(next(sizes)))
+    page = render(lab.run(sim, until=20.1))
+    assert ">Requests</span>" in page
+    assert "1 more had not ended" in page
+    assert ">5 %</b><span>18 failed, 1 never ended" in page
+    assert ">5 %</b><span>1 never ended" in page
+    assert "; only 5 % succeeded" in page
+
+
+def test_the_workbook_of_a_run_with_trouble_asks_what_went_wrong(tmp_path):
+    lab.report(run_of(fl.Outage(start=1, duration=2), until=4), tmp_path / "report.xlsx")
+    with (tmp_path / "report.xlsx").open("rb") as file:
+        rows = CalamineWorkbook.from_filelike(file).get_sheet_by_index(0).to_python()
+    assert "What went wrong" in [row[0] for row in rows]
+
+
+def test_the_reactions_to_several_episodes_have_their_times():
+    def retrying(seed=1):
+        sim = fl.Simulation(seed)
+        db = fl.Backend(sim, "db", service_time=0.1)
+        retry = fl.Retry(sim, "again", max_attempts=4, backoff=fl.fixed_backoff(0.01))
+        fl.Workload(sim, "web", fl.constant_rate(2), lambda: retry.call(db.request))
+        for start in (2, 12):
+            fl.inject(sim, db, fl.Outage(start=start, duration=3))
+        return sim
+
+    run = lab.run(retrying, until=20)
+    assert "From 12 s: 18 retries" in dict(reasons(Evidence(run), summarise(run)))["Reactions"]
+    assert all("retrying()" in each._repr_html_() for each in (run, summarise(run)))

@@ -157,3 +157,16 @@ def test_a_recurring_fault_is_the_reason_why_no_recovery_is_known():
 def test_reactions_are_named_only_beside_harm(reaction, words):
     assert words in sentences.reactions(finding(FAILED, reactions=[reaction]))
     assert not sentences.reactions(finding(UNCHANGED, reactions=[reaction]))
+
+
+@pytest.mark.parametrize(
+    ("waits", "words"),
+    [
+        ([0.5, 0.1, 0.4], "failed"),
+        ([0.5, 0.1, 0.6], "600 ms instead of 100 ms"),
+        ([0.5, 0.2, 0.4], "200 ms on average instead of 100 ms"),
+    ],
+)
+def test_open_work_is_a_delay_only_if_it_has_outlasted_the_failures(waits, words):
+    effect = effect_of(work(0.1), pieces_of(waits, failed=[0], waiting=[2]), "errors", "wait")
+    assert sentences.harm(finding(effect).episode).endswith(words)
