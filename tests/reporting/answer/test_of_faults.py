@@ -197,3 +197,12 @@ def test_the_reactions_to_several_episodes_have_their_times():
     run = lab.run(retrying, until=20)
     assert "From 12 s: 18 retries" in dict(reasons(Evidence(run), summarise(run)))["Reactions"]
     assert all("retrying()" in each._repr_html_() for each in (run, summarise(run)))
+
+
+@pytest.mark.parametrize(("duration", "is_marked"), [(0.5, False), (999, True)])
+def test_a_single_overdue_request_marks_the_success_rate(duration, is_marked):
+    sim = fl.Simulation(1)
+    fl.Workload(
+        sim, "web", fl.timestamps(range(150)), lambda: sim.sleep(0.5 if sim.now else duration)
+    )
+    assert ('Success rate</span><b class="missed">' in render(lab.run(sim, until=150))) == is_marked

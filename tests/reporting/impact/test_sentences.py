@@ -162,7 +162,7 @@ def test_reactions_are_named_only_beside_harm(reaction, words):
 @pytest.mark.parametrize(
     ("waits", "words"),
     [
-        ([0.5, 0.1, 0.4], "failed"),
+        ([0.5, 0.12, 0.4], "failed"),
         ([0.5, 0.1, 0.6], "600 ms instead of 100 ms"),
         ([0.5, 0.2, 0.4], "200 ms on average instead of 100 ms"),
     ],

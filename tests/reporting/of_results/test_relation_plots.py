@@ -21,7 +21,7 @@ def pair(first, second, correlation, p_value, lag=0, **more):
 
 @pytest.mark.parametrize("lag", [0, 1])
 def test_only_significant_pairs_are_coloured_on_a_scale_from_minus_one_to_one(lag):
-    pairs = [pair("a", "b", 0.8, 0.001, lag), pair("a", "c", 0.3, 0.5, lag=5)]
+    pairs = [pair("a", "b", 0.8, 0.001, lag), pair("a", "c", 0.3, 0.5)]
     chart = correlations(pl.DataFrame(pairs), About())
     (heat,), (panel,) = chart.marks, chart.panels
     np.testing.assert_equal(heat.cells[0], [np.nan, 0.8, 0])
