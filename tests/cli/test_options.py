@@ -1,5 +1,6 @@
 """The options of a command reach the function of `lab` that does its work."""
 
+import re
 from unittest import mock
 
 import pytest
@@ -66,7 +67,7 @@ def test_options_are_passed_on(typed, line, verb, expected):
     ("line", "reason"),
     [
         ("check shop.yaml monday --seeds 0", "--seeds"),
-        (f"compare {SHOP} --variant fast", "sweep --vary"),
+        (f"compare {SHOP} --variant fast", "only scenarios have variants"),
         ("compare shop.yaml --set keep=aggregates --out page.html", "--set keep=events"),
         ("validate forgetful.py:shop", "returned nothing"),
         ("validate shop.yaml --set services.db.concurrency=0", "concurrency"),
@@ -97,3 +98,14 @@ def test_failed_function_leaves_its_aggregates(typed):
     done = typed("run shop_file.py:fails_later --until 2 --keep aggregates --out failed.json")
     assert done.returncode == 3
     assert "failed.json" in done.stdout
+
+
+def test_run_of_a_function_is_named_after_it_its_seed_and_a_short_hash(typed):
+    done = typed(f"run {SHOP} --until 1 --keep aggregates")
+    assert re.search(r"shop-1-[0-9a-f]{8}\.json", done.stdout)
+
+
+def test_recording_beside_another_file_is_not_taken_for_all_traces(typed):
+    with mock.patch.object(lab, "check") as check:
+        assert typed("check shop.yaml monday lost.json").returncode == 2
+    assert not check.called

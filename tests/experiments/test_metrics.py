@@ -152,3 +152,17 @@ def test_three_other_kinds_of_work_are_shown_by_default():
     assert metrics_of_other_kinds([outcome]) == [
         f"{name}.{figure}" for name in "abc" for figure in ("success", "p99")
     ]
+
+
+@pytest.mark.parametrize(
+    ("outcome", "name", "has_hint"),
+    [
+        (OF_SIMULATION, "profit", True),
+        (OF_SIMULATION, "sucess", False),
+        (OF_FUNCTION, "profit", False),
+    ],
+)
+def test_only_a_new_name_for_a_simulation_points_to_measure(outcome, name, has_hint):
+    with pytest.raises(UnknownName) as caught:
+        metric_named(name, [outcome])
+    assert ("measure=" in str(caught.value)) == has_hint

@@ -108,3 +108,9 @@ def test_late_import_of_a_name_from_a_namesake_warns(tmp_path):
     model = write_model(tmp_path / "new", "def shop(): from till_times import SECONDS")
     with pytest.warns(UserWarning, match="imports till_times inside a function"):
         function_at(reference_in(model))
+
+
+def test_module_of_a_package_is_imported_as_usual(tmp_path):
+    model = write_model(tmp_path / "shop_package", "def shop(): pass")
+    (tmp_path / "shop_package" / "__init__.py").touch()
+    assert function_at(reference_in(model)) is sys.modules["shop_package"].shop_file.shop

@@ -453,3 +453,16 @@ def test_two_seeds_that_give_the_same_run_are_enough_for_a_warning():
     with pytest.warns(SameRuns, match="If the model sets a seed of its own"):
         sweep_here(lambda seed: 0.5, seeds=2)
     assert len(sweep_here(lambda seed: 0.5, seeds=1)) == 1
+
+
+def test_run_of_a_function_reports_its_progress(monkeypatch):
+    monkeypatch.setattr("foundation_lab.simulation.kernel.run_loop.PROGRESS_EVERY", 1)
+
+    def model(seed=1):
+        sim = Simulation(seed)
+        sim.process(sim.sleep(1))
+        return sim
+
+    seen = []
+    lab.run(model, until=2, progress=seen.append)
+    assert seen

@@ -4,7 +4,17 @@ from contextlib import suppress
 
 import pytest
 
-from foundation_lab import Backend, Simulation, TimedOut
+from foundation_lab import (
+    Backend,
+    Outage,
+    Simulation,
+    TimedOut,
+    Workload,
+    constant_rate,
+    inject,
+    lab,
+    timestamps,
+)
 from foundation_lab.errors import ModelDefect
 from tests.experiments.models import sweep_here
 
@@ -45,3 +55,37 @@ def test_event_that_occurs_only_in_the_warm_up_counts_as_zero():
     (outcome,) = sweep_here(model, seeds=1, until=2, warm_up=1).runs[0].finished
     assert outcome.events["shop.opened"] == 0
     assert not any(outcome.samples["latency"].counts)
+
+
+def outcome_of(model, until):
+    return sweep_here(model, seeds=1, until=until).runs[0].finished[0]
+
+
+@pytest.mark.parametrize(("has_fault", "is_too_short"), [(False, True), (True, False)])
+def test_run_with_a_fault_need_not_settle(has_fault, is_too_short):
+    def model(seed):
+        sim = Simulation(seed, keep="aggregates")
+        db = Backend(sim, "db", service_time=0.8)
+        Workload(sim, "web", constant_rate(1), db.request)
+        if has_fault:
+            inject(sim, db, Outage(start=5, duration=0.1))
+        return sim
+
+    assert outcome_of(model, 20).is_too_short == is_too_short
+
+
+def test_only_requests_that_hang_from_the_last_tenth_count_against_the_end():
+    hanging = [10, 89.5, 90.5, 92]
+
+    def model(seed):
+        sim = Simulation(seed)
+        arrivals = timestamps(sorted([*hanging, *range(1, 100, 2)]))
+        Workload(sim, "web", arrivals, lambda: sim.sleep(1000 if sim.now in hanging else 0.001))
+        return sim
+
+    assert outcome_of(model, 100).final_overdue == {"web": 2}
+
+
+def test_gate_keeps_events_for_a_warm_up():
+    options = {"overrides": {"keep": "aggregates"}, "seeds": 1, "until": 1, "workers": 0}
+    assert lab.gate("first_run", warm_up=0.5, at_most={"mean": 9}, **options)

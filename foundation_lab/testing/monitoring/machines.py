@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import math
-import warnings
 from collections.abc import Callable, Hashable
 from inspect import isfunction
 
 import msgspec
 
+from foundation_lab import errors
 from foundation_lab.instants import passed
 from foundation_lab.telemetry.record import Invariant, Record
 from foundation_lab.testing.expecting.expected_event import Wanted
@@ -250,13 +250,12 @@ class NoPair(Machine):
         before.append(record)
         if len(before) > _MANY_EVENTS and not self._has_warned:
             self._has_warned = True
-            warnings.warn(
+            errors.warn(
                 f"the invariant '{self}' is slow, because it compares all pairs of more than "
                 f"{_MANY_EVENTS:,} events. Give it by='FIELD' to compare only events that agree in "
                 "a field, or consecutive=True to compare each with the one before. For mutual "
                 "exclusion, write never_after(ENTERED, ENTERED, until=LEFT)",
                 RuntimeWarning,
-                stacklevel=4,
             )
 
 

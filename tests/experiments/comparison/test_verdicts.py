@@ -95,3 +95,8 @@ def test_doubled_latency_weighs_as_much_as_the_failure_of_an_eighth(success, fir
 
     results = results_of([run(1.0, 1)], [run(success, 2)])
     assert in_order(results.metrics("web.success", "app.mean"), results)[0].name == first
+
+
+def test_with_two_seeds_a_large_difference_must_also_be_significant():
+    results = results_of(*([simulated(cost=cost) for cost in costs] for costs in ([1, 9], [30, 2])))
+    assert judge(results, ["cost"], None)[0].verdicts == [None, "same"]

@@ -315,3 +315,8 @@ def test_requests_that_are_about_to_time_out_do_not_count_as_slow_successes():
     run = lab.run(model, until=60)
     longest = run.requests.filter(outcome="ok")["duration"].max()
     assert f"others took up to {duration_text(longest)} " in lab.impact(run).sentences[0]
+
+
+def test_unknown_kind_of_work_is_refused_even_without_faults():
+    with pytest.raises(ValueError, match="requests"):
+        lab.impact(lab.run(shop(), until=2), work="reqests")

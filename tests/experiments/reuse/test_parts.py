@@ -76,3 +76,18 @@ def test_list_to_which_the_model_appends_is_no_part_of_it():
     before = digests_of_parts(model, {})
     model()
     assert digests_of_parts(model, {}) == before
+
+
+def test_cache_that_the_model_fills_is_no_part_of_it():
+    cache = {}
+
+    def model():
+        cache[1] = 2
+
+    before = digests_of_parts(model, {})
+    model()
+    assert digests_of_parts(model, {}) == before
+
+
+def test_only_a_sample_of_a_long_list_of_objects_is_read():
+    assert digests(["a", "b", *"a" * 1999]) == digests(["a"] * 2001)

@@ -52,3 +52,8 @@ def test_later_block_of_rows_may_have_further_details(calls_with, monkeypatch):
 
 def test_binary_ids_are_shown_in_hexadecimal(calls_with):
     assert set(calls_with({"trace_id": [b"\xab\xcd"] * 2})["correlation_id"]) == {"abcd"}
+
+
+def test_column_with_an_attribute_of_the_resource_names_the_node(calls_with):
+    calls = calls_with({"resource.attributes.host.name": ["north", "south"]})
+    assert calls["node"].to_list() == ["north", "south"]

@@ -196,3 +196,28 @@ def test_main_loop_is_a_named_daemon_on_the_node_of_its_service():
         == [("north", "mill.main", True)] * 2
     )
     assert list(sim.recording.frame(mill.ServiceHealth)["time"]) == [2, 4]
+
+
+class Kiln(CustomService):
+    loops = 0
+
+    def main(self):
+        self.loops += 1
+        for job in (yield from self.wait_for_jobs(timeout=60)):
+            job.finish()
+
+
+def test_timeout_that_is_no_longer_needed_does_not_prolong_the_run():
+    sim = Simulation()
+    Workload(sim, "web", timestamps([1]), Kiln(sim, "kiln").request)
+    sim.run()
+    assert sim.now == 1
+
+
+def test_restart_before_the_run_starts_only_one_loop():
+    sim = Simulation()
+    kiln = Kiln(sim, "kiln")
+    kiln.kill()
+    kiln.restart()
+    sim.run(until=1)
+    assert kiln.loops == 1

@@ -562,3 +562,19 @@ def test_dropped_call_of_a_partial_function_is_found() -> None:
     sim.process(page())
     (text,) = defects_of(sim)
     assert "rest() in page" in text
+
+
+def test_repeat_of_a_function_that_calls_run_itself_pages_nobody() -> None:
+    pager = Pager()
+    run = lab.run(lambda: lab.run(paged(pager), until=31))
+    assert (len(pager.notifications), pager.flushes) == (1, 1)
+    repeatable(run).repeat(is_muted=True)
+    assert (len(pager.notifications), pager.flushes) == (1, 1)
+
+
+def test_number_from_an_inner_run_has_the_defects_of_that_run() -> None:
+    def events(seed):
+        return len(lab.run(partial(shop, broken_invariant), until=1))
+
+    (defect,) = run_once(source_of(events).model({}), None, 1).defects
+    assert defect.kind == "violation"

@@ -5,7 +5,7 @@ from array import array
 
 import pytest
 
-from foundation_lab import Queue, Server, Simulation, analytics
+from foundation_lab import Queue, Server, Simulation, Workload, analytics, timestamps
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WAITING
 from tests.analytics.usage.stations import served
@@ -80,3 +80,11 @@ def test_service_has_no_slots_after_its_crash(kind):
     sim.call_at(4, service.kill)
     sim.run(until=10)
     assert analytics.resource_usage(sim.recording)["capacity", "utilisation"].rows() == [(2, 1 / 8)]
+
+
+def test_request_that_a_full_server_rejects_has_left_its_queue():
+    sim = Simulation()
+    pay = Server(sim, "api", workers=1, queue_limit=0).endpoint(lambda call: call.work(9), "pay")
+    Workload(sim, "web", timestamps([0, 1]), pay)
+    sim.run(until=2)
+    assert analytics.resource_usage(sim.recording)["requests", "granted_share"].rows() == [(2, 0.5)]

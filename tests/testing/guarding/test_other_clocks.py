@@ -199,3 +199,19 @@ def test_predicate_on_the_clock_is_asked_at_each_thousandth_of_its_timeout():
         end = time.monotonic() + 0.0022
         testing.wait_for(sim, lambda: time.monotonic() > end, within=1)
     assert sim.now == pytest.approx(0.003)
+
+
+def test_short_count_beside_another_loop_may_have_missed_events(sim):
+    with (
+        application_in_a_thread(),
+        pytest.warns(VacuousWait, match="may have missed"),
+        testing.assert_count(sim, EVENT, exactly=1, within=0.5),
+    ):
+        sim.telemetry.emit(EVENT)
+
+
+def test_wait_on_the_clock_leaves_no_timer_behind():
+    with testing.virtual_time(Simulation()) as sim:
+        end = time.monotonic() + 0.5
+        testing.wait_for(sim, lambda: time.monotonic() > end, within=1000)
+        assert sim.peek() == float("inf")

@@ -71,7 +71,7 @@ def test_invariant_on_very_many_pairs_says_once_how_to_be_faster(monkeypatch):
     monkeypatch.setattr(machines, "_MANY_EVENTS", 2)
     with pytest.warns(RuntimeWarning, match="consecutive=True") as caught:
         verdict_on(Invariant("any", "door.taken", lambda *_: False), product(["taken"], "abcde"))
-    assert len(caught) == 1
+    assert [each.filename for each in caught] == [__file__]
 
 
 def test_unread_monitor_tells_of_its_violation_and_of_model_functions():
