@@ -1,6 +1,5 @@
 """A script is warned if it hands a run a time from a clock that is behind."""
 
-import asyncio
 import runpy
 import time
 import warnings
@@ -82,5 +81,9 @@ def test_only_a_reading_that_is_too_old_is_named(name, tmp_path):
 def test_lead_that_rounding_explains_gives_no_warning(lead, count, monkeypatch, recwarn):
     monkeypatch.setattr(start_times, "real", lambda name: 0)
     start_times.HISTORY.note_uptime(lead * 10**9)
-    Simulation().run_async(asyncio.sleep(0, time.monotonic()))
+
+    async def use(reading):
+        pass
+
+    Simulation().run_async(use(time.monotonic()))
     assert sum("outside of a run" in str(each.message) for each in recwarn) == count
