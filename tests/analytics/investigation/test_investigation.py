@@ -43,7 +43,8 @@ def test_investigation_names_the_service_with_the_fault(benchmark, family):
     injected = recording.frame("fault.injected")["time"][0]
     assert found.start == pytest.approx(injected, abs=15)
     assert "fault.injected" in found.events["event"]
-    assert f"The cause is probably {culprit}: it " in repr(found)
+    subject = "its calls together" if family == "retry storm" else "it"
+    assert f"The cause is probably {culprit}: {subject} " in repr(found)
     assert culprit in found._repr_html_()
     assert found.requests["is_changed"].any()
 
