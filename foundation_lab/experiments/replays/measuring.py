@@ -32,7 +32,7 @@ def impact(
     remembers it.
 
     A fault changes the order of random draws, so the runs may also differ by chance. If an effect
-    is no larger than this noise, its sentence says so; a sweep over seeds then tells more.
+    is no larger than this noise, its sentence says so; a sweep over seeds can then decide.
 
     Args:
         run: A result of `run` for a scenario or a model function, or its folder.

@@ -10,7 +10,7 @@ client. The ages of a group's open pieces are compared with the durations of its
 2. The durations in the run's worst episode are capped once that episode is over, so that an outage
    does not hide a later hang.
 3. Unusually old work is *overdue*, unless the durations have a tail that is heavy enough to explain
-   it. In that case it is *doubtful*: only a longer run could tell.
+   it. In that case it is *doubtful*: only a longer run could decide.
 
 The same rule is applied to two other times. One is the time since a later piece overtook an open
 one, which an earlier outage does not affect. The other is the time since any piece ended, compared

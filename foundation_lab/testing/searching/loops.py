@@ -158,7 +158,7 @@ class LoopDisturbances:
             self._run.tell(wait.actor, f"waits in {wait.calls}", source=wait.source)
         elif task.cancelled():
             self._run.tell(task.get_name(), "ends, cancelled")
-        elif task._exception is None:  # `TaskErrors` tells the rest
+        elif task._exception is None:  # `TaskErrors` reports tasks that raised
             self._run.tell(task.get_name(), "ends")
 
     # -- limits --------------------------------------------------------------------------------
