@@ -31,8 +31,10 @@ def ranked(values: Numbers) -> Numbers:
     return np.where(np.isnan(values), np.nan, mean_ranks[levels])
 
 
-def kendall_test(first: Numbers, second: Numbers) -> tuple[float, float]:
-    """Return tau-b and its two-sided p-value, for two series of three or more values that vary.
+def kendall_test(first: Numbers, second: Numbers) -> tuple[float, float, float]:
+    """Return tau-b, its two-sided p-value and its z-score, for series of three or more values.
+
+    Both series must vary. The z-score is absolute, and stays finite if the p-value underflows.
 
     Source: Kendall, "Rank Correlation Methods" (1975).
     """
@@ -50,16 +52,17 @@ def kendall_test(first: Numbers, second: Numbers) -> tuple[float, float]:
     tau = score / math.sqrt(pairs - tied_in_first) / math.sqrt(pairs - tied_in_second)
     tau = min(max(tau, -1.0), 1.0)
 
-    exceptions = min(concordant, discordant)
-    has_ties = tied_in_first or tied_in_second
-    if not has_ties and (count <= _LONGEST_EXACT or exceptions <= 1):
-        return tau, min(2 * _share_of_permutations(count, exceptions), 1.0)
     variance = (
         _score_variance(count, first_ties, second_ties)
         + tied_in_first * tied_in_second / pairs
         + 2 / 3 * _triples_within(first_ties) * _triples_within(second_ties) / math.comb(count, 3)
     )
-    return tau, math.erfc(abs(score) / math.sqrt(2 * variance))
+    z_score = abs(score) / math.sqrt(variance)
+    exceptions = min(concordant, discordant)
+    has_ties = tied_in_first or tied_in_second
+    if not has_ties and (count <= _LONGEST_EXACT or exceptions <= 1):
+        return tau, min(2 * _share_of_permutations(count, exceptions), 1.0), z_score
+    return tau, math.erfc(z_score / math.sqrt(2)), z_score
 
 
 def median_slope(times: Numbers, values: Numbers, score: float) -> tuple[float, float, float]:

@@ -24,7 +24,7 @@ def series(count):
 def test_kendalls_test_is_that_of_scipy(count):
     for times, values in series(count):
         expected = tuple(stats.kendalltau(times, values))
-        assert kendall_test(times, values) == pytest.approx(expected, rel=1e-10, abs=1e-300)
+        assert kendall_test(times, values)[:2] == pytest.approx(expected, rel=1e-10, abs=1e-300)
 
 
 @pytest.mark.parametrize("count", [5, 6, 34, 200])

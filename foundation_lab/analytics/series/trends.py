@@ -257,10 +257,11 @@ def _tested(points: pl.DataFrame, confidence: float, about: About) -> Trend:
     levels = values.round(DURATION_DIGITS) if about.is_seconds else values
     if levels.min() == levels.max():
         return Trend("none", 1.0, 0.0, 0.0, 0.0, 0.0, count)
-    tau, p_value = kendall_test(times, levels)
+    tau, p_value, z_score = kendall_test(times, levels)
     inflation = _inflation(levels)
     if inflation > 1:
-        score = float(ndtri(p_value / 2)) / np.sqrt(inflation)
+        one_sided = p_value / 2  # it is exact in short series, and may underflow in long ones
+        score = (float(ndtri(one_sided)) if one_sided else -z_score) / np.sqrt(inflation)
         p_value = 2 * float(stdtr(_degrees_of_freedom(count, inflation), score))
     is_significant = p_value < 1 - confidence
 

@@ -181,3 +181,10 @@ def test_queue_that_grows_without_end_has_a_narrow_interval():
     found = trend(series(np.random.default_rng(SEED).normal(0.2, 1, 1500).cumsum().tolist()))
     assert found.direction == "increasing"
     assert 0.1 < found.low < found.high < 0.3
+
+
+def test_autocorrelation_counts_even_if_the_plain_p_value_underflows():
+    values = lfilter([1], [1, -0.9995], np.random.default_rng(SEED).normal(size=(8, 10_000)))
+    extreme = [each for each in values if stats.kendalltau(range(10_000), each).pvalue == 0]
+    assert extreme
+    assert all(trend(series(each)).p_value > 0.001 for each in extreme)
