@@ -26,7 +26,7 @@ def _load_sweep(folder):  # noqa: ANN001, ANN202  (`_saved_sweeps` has the types
 
 _saved_sweeps.load = _load_sweep
 _repeats.counterfactual_for_report = _counterfactual_for_report
-sys.meta_path.append(FormerModules())
+sys.meta_path.insert(0, FormerModules())
 
 if "IPython" in sys.modules:
     from foundation_lab._tracebacks import hide_our_frames_in_ipython

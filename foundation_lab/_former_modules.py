@@ -88,7 +88,11 @@ MOVED: Final = {
 
 
 class FormerModules:
-    """A finder and loader for the end of `sys.meta_path`; both names give the same module."""
+    """A finder and loader for `sys.meta_path`; both names give the same module.
+
+    It must precede Python's own finder, which takes the folder of a moved package for an empty
+    package if an upgrade has left compiled files in it.
+    """
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:  # noqa: ARG002  (Python's protocol)
         """Return the specification of a module that has moved; ``None`` for all others."""

@@ -34,7 +34,8 @@ class _PackageFinder:
 
     @staticmethod
     def find_spec(name, path=None, target=None):
-        return PathFinder.find_spec(name, path) if name.startswith("foundation_lab.") else None
+        spec = PathFinder.find_spec(name, path) if name.startswith("foundation_lab.") else None
+        return spec if spec and spec.has_location else None
 
 
 def leave_package_unchanged() -> None:

@@ -1,6 +1,7 @@
 """Modules that have moved can be imported by their former names."""
 
 import pickle
+import sys
 from importlib import import_module
 
 import pytest
@@ -45,3 +46,10 @@ def test_other_names_are_still_errors():
         import_module("foundation_lab.simulation.nothing")
     with pytest.raises(AttributeError, match="has no attribute 'nothing'"):
         _ = recording.nothing
+
+
+def test_folder_that_an_upgrade_left_behind_does_not_hide_a_moved_package(tmp_path, monkeypatch):
+    (tmp_path / "figures" / "__pycache__").mkdir(parents=True)
+    monkeypatch.setattr(reporting, "__path__", [*reporting.__path__, str(tmp_path)])
+    monkeypatch.delitem(sys.modules, "foundation_lab.reporting.figures", raising=False)
+    assert import_module("foundation_lab.reporting.figures").__file__
