@@ -247,7 +247,7 @@ class _Tail(NamedTuple):
 def _judge_ages(ages: Floats, ended: Ended, now: float, chance: float) -> OpenWork:
     """Return how many open pieces are overdue or doubtful, given their ages in descending order."""
     starts = ended.times - ended.durations
-    tail = _tail_of(ended.durations[np.argsort(starts, kind="stable")])
+    tail = _tail_of(ended)
     old_ranks = _unusually_old(ages, tail)
     if not len(old_ranks):
         return OpenWork()
@@ -278,9 +278,12 @@ def _overdue_since_overtaken(open_starts: Floats, ended: Ended, now: float, chan
     return _judge_ages(now - overtaken_at, Ended(ends, lags), now, chance).overdue
 
 
-def _tail_of(durations: Floats) -> _Tail:
-    """Return the tail of durations, which are given in the order of their starts."""
-    capped = _cap_worst_episode(durations[durations > 0])
+def _tail_of(ended: Ended) -> _Tail:
+    """Return the tail of the durations of the work that took any time."""
+    starts = ended.times - ended.durations
+    order = np.argsort(starts, kind="stable")
+    order = order[ended.durations[order] > 0]
+    capped = _cap_worst_episode(starts[order], ended.durations[order])
     return _Tail(np.sort(capped)[::-1], len(capped))
 
 
@@ -302,15 +305,22 @@ def _is_unlikely(positions: np.ndarray, expected: Floats, chance: float) -> bool
     return bool((log_chances[positions] < math.log(chance)).any())
 
 
-def _cap_worst_episode(durations: Floats) -> Floats:
+def _cap_worst_episode(starts: Floats, durations: Floats) -> Floats:
     """Return the durations, which are in the order of their starts, with the worst episode capped.
 
     That episode extends from the longest duration to the nearest fast piece on each side. A piece
     counts as fast if it is in the fastest quarter.
+
+    If only one of several hosts stalls, fast pieces lie among the slow ones. So the episode also
+    has all pieces that began during the longest one, provided that the run went on twice as long.
+    By then, long jobs that merely recur would have begun and ended again.
     """
     worst, quarter = durations.argmax(), len(durations) // 4
     fast = np.flatnonzero(durations <= np.partition(durations, quarter)[quarter])
-    before, after = fast[fast < worst], fast[fast > worst]
+    end = starts[worst] + durations[worst]
+    is_long_ago = starts[fast[-1]] > end + 2 * durations[worst]
+    after = fast[starts[fast] >= end] if is_long_ago else fast[fast > worst]
+    before = fast[fast < worst]
     if not len(after):
         return durations
     first = before[-1] + 1 if len(before) else 0
@@ -348,7 +358,7 @@ def _standstill(
     ):
         return since
     if has_overdue:
-        return since if len(_unusually_old(silence, _tail_of(gaps))) else None
+        return since if len(_unusually_old(silence, _tail_of(Ended(ends, gaps)))) else None
     # If work is slow, no age looks unusual, so the silence is judged by itself. It must be far
     # longer than the wait for the first end, which recurs whenever work arrives at an idle system.
     is_long = silence[0] > _TOLERATED_SLOWDOWN * gaps[0]

@@ -103,6 +103,16 @@ def test_an_earlier_pause_excuses_no_standstill(verdict):
     assert (found.overdue, round(found.standstill)) == (200, 250)
 
 
+def test_a_pause_of_one_of_two_hosts_excuses_no_later_hang():
+    held = {start: 90 - start for start in range(40, 90)}
+    assert judged(taking(held | {220: NEVER})).overdue == 1
+
+
+def test_long_jobs_are_no_episode_until_later_ones_had_time_to_end():
+    jobs = dict.fromkeys([40, 80, 190, 230], 115) | {10: 120}
+    assert judged(taking(jobs)).overdue == 0
+
+
 @BOTH
 def test_a_queue_that_grows_is_slow_and_does_not_hang(verdict):
     assert verdict(0.1 + 3 * STARTS)[:2] == (0, None)
