@@ -12,6 +12,9 @@ CLAIMS_RECOVERY = re.compile(r"\brecovered")
 DENIES_RECOVERY = re.compile(r"(not|never) (yet |fully )?recover|lasted until the run ended")
 DENIES_CHANGE = re.compile(r"Nothing changed|No group")
 
+NEUTRAL = {"traffic", "rate"}
+"""More or less work is neither a harm nor a cure."""
+
 
 def check_comparisons(case: Case) -> None:
     """Compare the runs with and without faults through each entry point."""
@@ -31,7 +34,9 @@ def _check_changes(case: Case) -> None:
     healthy, faulty, expect = case.healthy, case.faulty, case.expect
     harm = analytics.what_changed(healthy.recording, faulty.recording)
     cure = analytics.what_changed(faulty.recording, healthy.recording)
-    improvements = len(cure.findings) - len(cure.regressions)
+    improvements = [
+        each for each in cure.findings if not each.is_regression and each.measure not in NEUTRAL
+    ]
     expect(
         "a swap turns a harm into a cure", bool(harm.regressions) == bool(improvements), harm, cure
     )

@@ -150,7 +150,7 @@ def _of_runs(
     else:  # the search takes its baseline from the first side, which must be the calmer run
         sides = populations_of(before, after, by)
         searched = _searched(sides, measures, confidence, mirror=sides.calmer == AFTER)
-    findings = merged(found, searched)
+    findings = merged(found, searched, has_other_faults=runs.has_other_faults)
     return replace(
         searched,
         findings=findings,
@@ -274,9 +274,10 @@ class _Comparison:
         is_timed = np.isfinite(self._sides.duration) & (self._sides.side == AFTER)
         share = 1 - self._cells.is_timed[is_timed].mean()
         if share > _UNCOMPARED:
+            own, other = ("earlier", "later") if self._mirror else ("later", "earlier")
             self._notes.append(
-                f"Not compared: the latency of {share_text(share)} of the later requests, whose "
-                "routes have no earlier durations."
+                f"Not compared: the latency of {share_text(share)} of the {own} requests, whose "
+                f"routes have no {other} durations."
             )
 
     def _add_rate(self, left: np.ndarray) -> None:

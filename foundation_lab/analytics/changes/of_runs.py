@@ -88,6 +88,11 @@ class TwoRuns:
                     yield from (self._change(each, measure) for each in changed)
 
     @property
+    def has_other_faults(self) -> bool:
+        """Whether the runs spent different times under faults."""
+        return len(set(self._time_under_faults)) > 1
+
+    @property
     def has_total_loss(self) -> bool:
         """Whether none of the main work ended in one run, which leaves nothing to search."""
         main_work = [next(iter(each.pieces.values()), None) for each in self._ledgers]
@@ -106,9 +111,9 @@ class TwoRuns:
         found = pair.overall(measure)
         low, high = sorted([found.before.item(), found.after.item()])
         sides = pair.before, pair.after
-        has_other_faults = len(set(self._time_under_faults)) > 1
         is_large_error_change = measure == "errors" and high - low > _MANY_FAILURES
-        margin = 1 if has_other_faults or is_large_error_change else _EXTRA_MARGINS.get(measure, 1)
+        needs_no_margin = self.has_other_faults or is_large_error_change
+        margin = 1 if needs_no_margin else _EXTRA_MARGINS.get(measure, 1)
         is_clear = found.is_clear(margin * self._critical_t).item()
         match measure:
             case "rate" if self._has_lost_work(pair):
@@ -174,14 +179,18 @@ class TwoRuns:
         )
 
 
-def merged(of_runs: Sequence[Change], searched: Changes) -> tuple[Change, ...]:
+def merged(
+    of_runs: Sequence[Change], searched: Changes, *, has_other_faults: bool = False
+) -> tuple[Change, ...]:
     """Combine the findings on whole runs with those of the search by attributes, the worst first.
 
     The search is more specific, so its finding replaces one that says the same of all the main
     work. If the mix of routes changed, only the search can judge latency, because it compares each
-    route with itself.
+    route with itself. But it cannot judge a route to which a fault has diverted the requests.
     """
-    has_other_mix = any(each.measure == "traffic" for each in searched.findings)
+    shares = [each for each in searched.findings if each.measure == "traffic"]
+    is_diverted = has_other_faults and any(0 in {each.before, each.after} for each in shares)
+    has_other_mix = bool(shares) and not is_diverted
     main_slice = f"all {searched.noun}s"
     has_stopped = any(each.measure == "begun" and each.slice == main_slice for each in of_runs)
     exact = [each for each in searched.findings if not (has_stopped and each.measure == "rate")]

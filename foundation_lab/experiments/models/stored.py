@@ -82,8 +82,8 @@ def lacks_function(facts: Facts, call: FunctionCall) -> InvalidRecording:
     message = (
         f"recording {facts.name!r} was made by the function {call.name}, but holds only its name "
         "and arguments, because a recording never runs code. Supply the function: "
-        f"lab.load(folder, model={name}) returns a run for all verbs, and lab.run, lab.reproduce "
-        f"and lab.impact take model={name} themselves. On the command line, add "
+        f"lab.load(folder, model={name}) returns a run that can be repeated, and lab.run, "
+        f"lab.reproduce and lab.impact take model={name} themselves. On the command line, add "
         f"--model FILE.py:{name}"
     )
     return InvalidRecording(printable(message))

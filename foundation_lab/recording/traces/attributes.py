@@ -9,6 +9,7 @@ from weakref import WeakKeyDictionary
 import msgspec
 import polars as pl
 
+from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.calls import IMPORTED, SCHEMA, requests_of, work_on_messages
 from foundation_lab.recording.texts.shown import each_shown, shown_errors, shown_operation
 from foundation_lab.recording.traces import routes
@@ -53,7 +54,7 @@ def with_attributes(recording: Recording, calls: pl.DataFrame | None = None) -> 
 
 def with_attribute_columns(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     """Return calls with `node`, their attributes, and the operation that gives their route."""
-    known = recording.calls.select("sequence", operation=_operations(recording.calls))
+    known = recording.calls.select("sequence", operation=_operations(recording))
     return _with_columns(recording, add_by_sequence(calls.drop("operation"), known))
 
 
@@ -177,7 +178,7 @@ def columns_of(texts: pl.Series) -> pl.DataFrame:
 def _keep_routes(recording: Recording, values: pl.DataFrame) -> None:
     """Derive the routes of all calls, given the `attribute_values` that `routes_of` reads."""
     calls = recording.calls
-    sources = calls.select("sequence", "service", operation=_operations(calls))
+    sources = calls.select("sequence", "service", operation=_operations(recording))
     if stated := [name for name in routes.ATTRIBUTES if values[name].count()]:
         sources = add_by_sequence(sources, values.select("sequence", *stated))
     _ROUTES[recording] = routes.routes_of(sources)
@@ -194,13 +195,18 @@ def _with_columns(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     return rows.with_columns(attributes.drop(copied).rename(names, strict=False).get_columns())
 
 
-def _operations(calls: pl.DataFrame) -> pl.Series:
-    """Return `operation`; a simulated client has none, and takes the first that it calls."""
+def _operations(recording: Recording) -> pl.Series:
+    """Return each call's operation; a simulated client has none, and takes the first that it calls.
+
+    Gates do not count, because only the requests that they delay or refuse have a call there.
+    """
+    calls = recording.calls
     is_unnamed = (pl.col("kind") == "client") & pl.col("operation").is_null()
     if not calls["operation"].count() or not calls.select(is_unnamed.any()).item():
         return calls["operation"]
     first = (
         calls.drop_nulls(["operation", "correlation_id"])
+        .filter(~has_role("gate", recording))
         .sort("start", "sequence", descending=[False, True])  # of equal starts, the outer call
         .unique("correlation_id", keep="first")
         .select("correlation_id", called="operation")

@@ -1,6 +1,6 @@
 """`what_changed` on a run and its replay."""
 
-from functools import cache
+from functools import cache, partial
 
 import numpy as np
 import polars as pl
@@ -259,6 +259,45 @@ def test_a_delay_is_one_of_all_work_unless_another_mix_may_explain_it(
     assert [
         each.slice for each in compared(pieces_of([1] * 60, clients=2), after, "latency")
     ] == slices
+
+
+def work_for(seconds, call):
+    yield seconds
+
+
+def test_requests_that_wait_for_a_token_keep_their_route():
+    def limited(tokens):
+        sim = fl.Simulation(1)
+        api = fl.Server(sim, "api", workers=50)
+        api.endpoint(partial(work_for, 1), "buy")
+        manager = fl.ResourceManager(sim, "manager", {"tokens": tokens})
+        buy = partial(manager.call, "tokens", partial(api.request, "buy"), wait=True)
+        fl.Workload(sim, "web", fl.poisson(2.8), buy)
+        sim.run(until=200)
+        return sim.recording
+
+    found = analytics.what_changed(limited(50), limited(3))
+    assert [(each.measure, each.slice) for each in found.findings] == [("latency", "all requests")]
+
+
+def test_a_fault_that_diverts_requests_to_a_slow_route_is_a_regression():
+    def diverted(*faults):
+        sim = fl.Simulation(1)
+        db = fl.Backend(sim, "db", concurrency=50, service_time=fl.exponential(0.05))
+        archive = fl.Server(sim, "archive", workers=50)
+        archive.endpoint(partial(work_for, 3), "search")
+        fallback = fl.Fallback(sim, "fallback", call=partial(archive.request, "search"))
+        fl.Workload(sim, "web", fl.poisson(5), partial(fallback.call, db.request))
+        for fault in faults:
+            fl.inject(sim, db, fault)
+        sim.run(until=200)
+        return sim.recording
+
+    healthy, faulty = diverted(), diverted(fl.Outage(start=40, duration=80))
+    harm, cure = analytics.what_changed(healthy, faulty), analytics.what_changed(faulty, healthy)
+    assert "latency" in [each.measure for each in harm.regressions]
+    assert "latency" in [each.measure for each in cure.findings if not each.is_regression]
+    assert "of the earlier requests, whose routes have no later durations" in str(cure)
 
 
 def change(measure, before, after, **fields):
