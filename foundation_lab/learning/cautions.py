@@ -21,7 +21,7 @@ from foundation_lab.learning.groups import column, number_labels
 from foundation_lab.learning.limits.ceilings import Numbers, count_peak, is_closed_loop, quickest
 from foundation_lab.learning.limits.slots import Slots
 from foundation_lab.learning.limits.workers import network_time
-from foundation_lab.learning.load.users import estimate_users, find_changing_rate
+from foundation_lab.learning.load.users import come_from_users, estimate_users, find_changing_rate
 from foundation_lab.learning.system import USERS, System
 from foundation_lab.recording.traces.requests import NANO, Request
 
@@ -445,7 +445,20 @@ def _check_workers(system: System, deciding: list[str]) -> Iterator[dict[str, An
                 f"The number of workers of {name} was estimated; compare {path} with the real "
                 "number."
             )
-            yield {"service": name, "when": "busier", "text": text}
+            yield {"service": name, "when": "busier", "text": text + _doubt_of_users(system, name)}
+
+
+def _doubt_of_users(system: System, service: str) -> str:
+    """Return a further sentence if the estimated workers of a service may be the users instead."""
+    workers = system.workers[service]
+    was_counted = system.quality.allows_counting and workers.number == workers.least
+    if system.users is not None or not was_counted or not come_from_users(system.services[service]):
+        return ""
+    return (
+        f" If only {count_text(workers.least, 'user')} sent the requests and waited for each "
+        "response, the limit and the waits for it are not real; then learn "
+        f"again with --users {workers.least}, or users={workers.least} in Python."
+    )
 
 
 def _check_pools(system: System) -> Iterator[dict[str, Any]]:

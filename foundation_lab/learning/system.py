@@ -106,7 +106,9 @@ class System:
         self.providers = providers
         self._number_of_users = users
         horizon = horizon_after(max(each.end for each in requests if each.is_root))
-        with_holds, self.workers, self.pools, self.slots = find_limits(requests, quality, providers)
+        with_holds, self.workers, self.pools, self.slots = find_limits(
+            requests, quality, providers, users
+        )
         self.sites: dict[str, str] = {}
         if by_site:
             with_holds, self.sites = split_by_call_site(with_holds)

@@ -21,11 +21,13 @@ from foundation_lab.learning.limits.sampled_waits import explain_delays, has_del
 from foundation_lab.learning.limits.sampling import estimate_queueing
 from foundation_lab.learning.limits.slots import find_slots
 from foundation_lab.learning.limits.workers import (
+    Queueing,
     find_queueing,
     find_queueing_behind_callers,
     has_workers,
     unknown_queueing,
 )
+from foundation_lab.learning.load.users import come_from_users
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -33,7 +35,7 @@ if TYPE_CHECKING:
     from foundation_lab.learning.limits.instances import Instances
     from foundation_lab.learning.limits.providers import Provider
     from foundation_lab.learning.limits.slots import Slots
-    from foundation_lab.learning.limits.workers import Queueing, Workers
+    from foundation_lab.learning.limits.workers import Workers
     from foundation_lab.recording.traces.requests import Request
 
 
@@ -74,9 +76,15 @@ class Limits(NamedTuple):
 
 
 def find_limits(
-    requests: list[Request], quality: Quality, providers: Sequence[Provider] = ()
+    requests: list[Request],
+    quality: Quality,
+    providers: Sequence[Provider] = (),
+    users: int | None = None,
 ) -> Limits:
-    """Return the limits that requests have waited for; they are given in order of their start."""
+    """Return the limits that requests have waited for; they are given in order of their start.
+
+    `users` is the number of users of a load test, if it is known.
+    """
     names = list(_group_by_service(requests))
     held = holds.Held(requests, {})
     queueing = _find_workers(requests, quality, with_spans=True)
@@ -85,6 +93,8 @@ def find_limits(
         if held.pools:
             queueing = _find_workers(held.requests, quality, with_spans=True)
 
+    if users is not None:
+        queueing |= _remove_limits_of_users(held.requests, queueing, users)
     held = held._replace(requests=_apply_waits(held.requests, queueing))
     if not quality.is_coarse:
         held = holds.add_database_pools(held, can_count=quality.allows_counting)
@@ -111,6 +121,18 @@ def find_limits(
     queueing |= remaining
     workers = {name: queueing[name].workers for name in names}
     return Limits(_apply_waits(held.requests, remaining), workers, held.pools, slots)
+
+
+def _remove_limits_of_users(
+    requests: list[Request], queueing: dict[str, Queueing], users: int
+) -> dict[str, Queueing]:
+    """Return no limit for the services that seemed full only because all users were in them."""
+    unlimited = {}
+    for name, own in _group_by_service(requests).items():
+        found = queueing.get(name)
+        if found and found.arrivals and found.workers.least >= users and come_from_users(own):
+            unlimited[name] = Queueing(found.workers._replace(number=None, basis="unknown"), {}, {})
+    return unlimited
 
 
 def _has_waited(queueing: dict[str, Queueing], call: Request) -> bool:

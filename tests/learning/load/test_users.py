@@ -15,6 +15,7 @@ from foundation_lab import (
     Workload,
     constant_rate,
     exponential,
+    formats,
     lab,
     poisson,
 )
@@ -215,3 +216,28 @@ def test_paced_requests_to_the_busiest_target_are_no_users_among_other_requests(
 def test_a_long_ramp_hides_the_users():
     ramp = [(second - 660, second - 650) for second in range(0, 660, 11)]
     assert estimate_users(rows([*ramp, *loop(10, 300)])) is None
+
+
+@cache
+def one_client():
+    """Return requests of 12 ms from a client that sends the next at once, but sometimes pauses."""
+    random = np.random.default_rng(1)
+    durations = random.normal(0.012, 0.001, 300)
+    pauses = np.where(random.random(300) < 0.8, 0.0002, random.exponential(0.02, 300))
+    starts = np.cumsum(durations + pauses) - durations
+    calls = pl.DataFrame({"start": starts, "duration_s": durations, "service": "shop"})
+    return formats.read_calls(calls)
+
+
+def test_given_users_are_not_taken_for_workers_with_a_queue():
+    scenario = lab.learn(one_client(), users=1).scenario()
+    assert scenario.services["shop"].workers is None
+    assert lab.run(scenario).requests["duration"].median() == pytest.approx(0.012, rel=0.1)
+
+
+def test_fewer_workers_than_users_remain_a_limit():
+    assert lab.learn(one_client(), users=9).scenario().services["shop"].workers == 1
+
+
+def test_a_caution_says_that_estimated_workers_may_be_the_users():
+    assert "--users 1" in " ".join(str(lab.learn(one_client())).split())
