@@ -34,6 +34,12 @@ BAR = 1 / 1.05
 
 WITH_A_BAR = ("a name that does not occur", "a value in every sixth event")
 
+REASON = (
+    "If no event matches, the assertion reads all recorded values of the field, in order to warn "
+    "of a check that could not have failed. In a profile, that takes a fifth of the time, because "
+    "this model hardly computes, and each of its customers has another number."
+)
+
 Facts = tuple[float, int]
 
 
@@ -92,6 +98,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             spread=seconds.spread(name, "alone"),
             beside="the run alone",
             at_least=BAR if name in WITH_A_BAR else None,
+            reason=REASON if name.startswith("a value") else "",
             note=f"{size:,} events, {seconds[name] / seconds['alone'] - 1:+.1%}",
         )
         for name in what
