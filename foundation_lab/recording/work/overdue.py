@@ -308,27 +308,47 @@ def _is_unlikely(positions: np.ndarray, expected: Floats, chance: float) -> bool
 def _cap_worst_episode(starts: Floats, durations: Floats) -> Floats:
     """Return the durations, which are in the order of their starts, with the worst episode capped.
 
-    That episode extends from the longest duration to the nearest fast piece on each side. A piece
-    counts as fast if it is in the fastest quarter.
-
-    If only one of several hosts stalls, fast pieces lie among the slow ones. So the episode also
-    has all pieces that began during the longest one, provided that the run went on twice as long.
-    By then, long jobs that merely recur would have begun and ended again.
+    That episode is the stall around the longest piece, or else that piece alone. It extends to the
+    nearest fast piece on each side; a piece counts as fast if it is in the fastest quarter.
     """
-    worst, quarter = durations.argmax(), len(durations) // 4
+    worst, quarter = int(durations.argmax()), len(durations) // 4
     fast = np.flatnonzero(durations <= np.partition(durations, quarter)[quarter])
-    end = starts[worst] + durations[worst]
-    is_long_ago = starts[fast[-1]] > end + 2 * durations[worst]
-    after = fast[starts[fast] >= end] if is_long_ago else fast[fast > worst]
-    before = fast[fast < worst]
-    if not len(after):
-        return durations
-    first = before[-1] + 1 if len(before) else 0
-    rest = np.concatenate([durations[:first], durations[after[0] :]])
-    if len(rest) < _TAIL_SAMPLE_SIZE:
-        return durations
-    capped: Floats = np.minimum(durations, _WORST_EPISODE * rest.max())
+
+    def cap_without(first: int, last: int) -> float:
+        before, after = fast[fast < first], fast[fast > last]
+        if not len(after):
+            return math.inf
+        earlier = before[-1] + 1 if len(before) else 0
+        rest = np.concatenate([durations[:earlier], durations[after[0] :]])
+        return float(_WORST_EPISODE * rest.max()) if len(rest) >= _TAIL_SAMPLE_SIZE else math.inf
+
+    first, last = _stall_around(worst, starts, starts + durations)
+    cap = cap_without(first, last)
+
+    # Long jobs also overlap by chance. Each could have begun at any time that let it end.
+    others = np.sort(durations[durations > cap])[:-1]
+    possible = np.searchsorted(starts, (starts + durations).max() - others, side="right")
+    within_stall = np.minimum(possible, last + 1) - first
+    if np.prod(within_stall.clip(1) / possible.clip(1)) >= _FALSE_ALARM_RATE:
+        cap = cap_without(worst, worst)
+    capped: Floats = np.minimum(durations, cap)
     return capped
+
+
+def _stall_around(worst: int, starts: Floats, ends: Floats) -> tuple[int, int]:
+    """Return the positions of the first and the last piece that may have stalled with one.
+
+    If one of several hosts stalls, fast pieces lie among the slow ones. The host then works off
+    its backlog, and then what has arrived meanwhile, for as long as these rounds become shorter.
+    """
+    all_ended = np.maximum.accumulate(ends)
+    first = min(int(np.searchsorted(all_ended, (starts[worst] + ends[worst]) / 2)), worst)
+    end, length = ends[worst], ends[worst] - starts[worst]
+    while True:
+        last = int(np.searchsorted(starts, end, side="right")) - 1
+        if not 0 < all_ended[last] - end < length:
+            return first, last
+        end, length = all_ended[last], all_ended[last] - end
 
 
 def _standstill(

@@ -103,13 +103,24 @@ def test_an_earlier_pause_excuses_no_standstill(verdict):
     assert (found.overdue, round(found.standstill)) == (200, 250)
 
 
-def test_a_pause_of_one_of_two_hosts_excuses_no_later_hang():
-    held = {start: 90 - start for start in range(40, 90)}
-    assert judged(taking(held | {220: NEVER})).overdue == 1
+@pytest.mark.parametrize("load", [0, 0.3])
+@pytest.mark.parametrize(
+    ("begin", "end", "lost"), [(40, 90, 220), (100, 180, 200), (250, 270, 275), (150, 250, 100)]
+)
+def test_a_pause_of_one_of_several_hosts_excuses_no_hang(begin, end, lost, load):
+    waits = {start: end + load * (start - begin) - start for start in range(begin, END)}
+    held = {start: wait for start, wait in waits.items() if wait > 0}
+    assert judged(taking(held)).overdue == 0
+    assert judged(taking(held | {lost + 0.5: NEVER})).overdue == 1
 
 
-def test_long_jobs_are_no_episode_until_later_ones_had_time_to_end():
+def test_long_jobs_that_overlap_by_chance_are_no_episode():
     jobs = dict.fromkeys([40, 80, 190, 230], 115) | {10: 120}
+    assert judged(taking(jobs)).overdue == 0
+
+
+def test_long_jobs_are_no_episode_if_only_the_first_had_time_to_end():
+    jobs = {start: 170 - start / 100 for start in range(0, END, 5)}
     assert judged(taking(jobs)).overdue == 0
 
 
