@@ -14,7 +14,7 @@ from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.changes import significance
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure, cells_of
-from foundation_lab.analytics.changes.of_runs import TwoRuns, merged
+from foundation_lab.analytics.changes.of_runs import TwoRuns, merged, note_on_mix
 from foundation_lab.analytics.changes.populations import (
     AFTER,
     BEFORE,
@@ -74,7 +74,8 @@ def what_changed(
 
     Of two simulations, every kind of work is compared, and the noise is that of the calmer run.
     Swapping them turns each harm into a cure, and nothing is `undecided`. If they have the same
-    seed, the verdict names the change, and states a fact of that seed. Three more findings occur:
+    seed, the verdict names the change, and states a fact of that seed. A slower mix of routes is a
+    regression if a cache, a fallback or a fault has diverted the requests. Further findings are:
 
     | finding | part of | compares |
     |---|---|---|
@@ -150,7 +151,8 @@ def _of_runs(
     else:  # the search takes its baseline from the first side, which must be the calmer run
         sides = populations_of(before, after, by)
         searched = _searched(sides, measures, confidence, mirror=sides.calmer == AFTER)
-    findings = merged(found, searched, has_other_faults=runs.has_other_faults)
+    findings = merged(found, searched, is_diverted=runs.diverts(searched))
+    on_mix = note_on_mix(found, replace(searched, findings=findings))
     return replace(
         searched,
         findings=findings,
@@ -158,7 +160,7 @@ def _of_runs(
         measures=tuple(measures)
         if findings and not {"latency", "errors"} & {*searched.measures}
         else searched.measures,
-        notes=(*searched.notes, *runs.note_on_other_work(searched.noun)),
+        notes=(*on_mix, *searched.notes, *runs.note_on_other_work(searched.noun)),
         replay=replay_of(before, after, differs=any(each.differs for each in runs.pairs)),
     )
 

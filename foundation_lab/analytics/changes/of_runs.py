@@ -20,7 +20,7 @@ from foundation_lab.analytics.replays.ledger import Pieces, ledger_of
 from foundation_lab.analytics.replays.noise import BATCHES
 from foundation_lab.analytics.replays.reactions import is_clearly_more
 from foundation_lab.recording.recording import Recording
-from foundation_lab.telemetry.events import fault
+from foundation_lab.telemetry.events import cache, fallback, fault, request
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 _PART_OF: Final[dict[Measure, str]] = {
@@ -70,6 +70,7 @@ class TwoRuns:
         self._is_same_model = is_same_model(before.facts, after.facts)
         self._in_model_time = is_simpy_model(before.counts)
         self._time_under_faults = _time_under_faults(before), _time_under_faults(after)
+        self._diversion = abs(_diverted_share(after) - _diverted_share(before))
 
     def findings(self, measures: Collection[str], *, by_group: bool) -> Iterator[Change]:
         """Yield the changes of each kind of work, or else those of its clients or queues."""
@@ -88,7 +89,7 @@ class TwoRuns:
                     yield from (self._change(each, measure) for each in changed)
 
     @property
-    def has_other_faults(self) -> bool:
+    def _has_other_faults(self) -> bool:
         """Whether the runs spent different times under faults."""
         return len(set(self._time_under_faults)) > 1
 
@@ -101,6 +102,13 @@ class TwoRuns:
         first, second = (list(each.kinds)[:1] for each in self._ledgers)
         return first != second and self._is_same_model
 
+    def diverts(self, searched: Changes) -> bool:
+        """Return whether the system, and not its clients, has changed the mix of routes."""
+        shares = [each for each in searched.findings if each.measure == "traffic"]
+        if self._has_other_faults and any(0 in {each.before, each.after} for each in shares):
+            return True
+        return bool(shares) and self._diversion >= LEAST_MOVE["traffic"]
+
     def note_on_other_work(self, noun: str) -> list[str]:
         """Return a note that lists the other kinds of work; `noun` names the main kind."""
         others = dict.fromkeys(each.kind.plural for each in self.pairs if each.kind.noun != noun)
@@ -112,7 +120,7 @@ class TwoRuns:
         low, high = sorted([found.before.item(), found.after.item()])
         sides = pair.before, pair.after
         is_large_error_change = measure == "errors" and high - low > _MANY_FAILURES
-        needs_no_margin = self.has_other_faults or is_large_error_change
+        needs_no_margin = self._has_other_faults or is_large_error_change
         margin = 1 if needs_no_margin else _EXTRA_MARGINS.get(measure, 1)
         is_clear = found.is_clear(margin * self._critical_t).item()
         match measure:
@@ -180,20 +188,20 @@ class TwoRuns:
 
 
 def merged(
-    of_runs: Sequence[Change], searched: Changes, *, has_other_faults: bool = False
+    of_runs: Sequence[Change], searched: Changes, *, is_diverted: bool = False
 ) -> tuple[Change, ...]:
     """Combine the findings on whole runs with those of the search by attributes, the worst first.
 
     The search is more specific, so its finding replaces one that says the same of all the main
     work. If the mix of routes changed, only the search can judge latency, because it compares each
-    route with itself. But it cannot judge a route to which a fault has diverted the requests.
+    route with itself. But a mix that the system caused by diverting requests excuses no delay, and
+    the rates of its routes are not those at which requests arrive.
     """
-    shares = [each for each in searched.findings if each.measure == "traffic"]
-    is_diverted = has_other_faults and any(0 in {each.before, each.after} for each in shares)
-    has_other_mix = bool(shares) and not is_diverted
+    has_other_mix = _has_other_mix(searched) and not is_diverted
     main_slice = f"all {searched.noun}s"
     has_stopped = any(each.measure == "begun" and each.slice == main_slice for each in of_runs)
-    exact = [each for each in searched.findings if not (has_stopped and each.measure == "rate")]
+    omits_rates = has_stopped or is_diverted
+    exact = [each for each in searched.findings if not (omits_rates and each.measure == "rate")]
     findings = list(exact)
     for change in of_runs:
         may_be_due_to_mix = (
@@ -207,6 +215,30 @@ def merged(
         ):
             findings.append(change)
     return tuple(sorted(findings, key=lambda each: (not each.is_regression, -_size(each))))
+
+
+def note_on_mix(of_runs: Sequence[Change], result: Changes) -> list[str]:
+    """Return a note if the main work became slower or faster, but `merged` has no such finding."""
+    delays = {"latency", "wait"}
+    if not _has_other_mix(result) or any(each.measure in delays for each in result.findings):
+        return []
+    return [
+        f"The other mix changed the durations of {each}"
+        for each in of_runs
+        if each.measure in delays and each.slice == f"all {result.noun}s"
+    ][:1]
+
+
+def _has_other_mix(searched: Changes) -> bool:
+    return any(each.measure == "traffic" for each in searched.findings)
+
+
+def _diverted_share(run: Recording) -> float:
+    """Return how many calls a cache or a fallback answered for each request."""
+    hits, fallbacks, requests = (
+        run.counts.get(each.event_name, 0) for each in (cache.Hit, fallback.Used, request.Started)
+    )
+    return (hits + fallbacks) / max(requests, 1)
 
 
 def _already_covers(finding: Change, change: Change) -> bool:

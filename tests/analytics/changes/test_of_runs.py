@@ -300,6 +300,31 @@ def test_a_fault_that_diverts_requests_to_a_slow_route_is_a_regression():
     assert "of the earlier requests, whose routes have no later durations" in str(cure)
 
 
+def two_routes(*, ttl=None, slow_share=1.0):
+    sim = fl.Simulation(1)
+    api = fl.Server(sim, "api", workers=50)
+    slow = api.endpoint(partial(work_for, 0.5), "search")
+    quick = api.endpoint(partial(work_for, 0.05), "show")
+    if ttl:
+        slow = partial(fl.Cache(sim, "cache", ttl=ttl, single_flight=False).call, slow, key="all")
+    draw = sim.stream("choice").random
+    fl.Workload(sim, "web", fl.poisson(10), lambda: slow() if draw() < slow_share else quick())
+    sim.run(until=100)
+    return sim.recording
+
+
+def test_fewer_hits_of_a_cache_are_a_regression_and_no_change_of_the_load():
+    found = analytics.what_changed(two_routes(ttl=2), two_routes(ttl=0.01))
+    assert {each.measure for each in found.regressions} & {"latency", "wait"}
+    assert "rate" not in {each.measure for each in found.findings}
+
+
+def test_a_delay_through_the_clients_choice_of_routes_is_stated_but_no_regression():
+    found = analytics.what_changed(two_routes(slow_share=0.2), two_routes(slow_share=0.8))
+    assert not found.regressions
+    assert any("500 ms instead of 50 ms" in note for note in found.notes)
+
+
 def change(measure, before, after, **fields):
     ratios = dict.fromkeys(["ratio", "low", "high"], after / before)
     usual = {"slice": "all requests", "conditions": {}, "requests": 100, "blocks": pl.DataFrame()}
