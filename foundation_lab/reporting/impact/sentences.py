@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-import numpy as np
-
 from foundation_lab.analytics.replays.episodes import is_much_slower
 from foundation_lab.analytics.replays.reactions import FALLBACKS, OPENINGS, is_clearly_more
 from foundation_lab.formatting import count_text, duration_text, share_text
@@ -188,8 +186,8 @@ def _waits(effect: Effect, subject: str) -> str:
         return f"{subject} took up to {duration_text(waits.max())}" if len(waits) else ""
     # The mean understates the harm to a few victims, and that of a backlog which grows or shrinks.
     shows_longest = effect.harmed and waits.max() > _FAR_LONGER * usual.max()
-    figure = np.max if shows_longest else np.mean
-    text, usual_text = (duration_text(float(figure(each))) for each in (waits, usual))
+    figures = (each.max() if shows_longest else each.mean() for each in (waits, usual))
+    text, usual_text = (duration_text(float(each)) for each in figures)
     if text == usual_text:
         return ""
     took = f"up to {text}" if shows_longest else f"{text} on average"
