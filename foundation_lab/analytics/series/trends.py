@@ -98,6 +98,9 @@ def trend(
     stronger of two autocorrelations: that of the series, and that of a first-order autoregressive
     process with the same lag-1 correlation. If the test finds no trend, the interval includes 0.
 
+    The waits in an overloaded queue are a random walk, which never returns to its line. Their slope
+    varies far more between runs than the interval suggests, so compare several seeds.
+
     Args:
         frame: Rows in any order; a frame of polars or pandas. Null, NaN and infinite values in
             `column` are ignored. A dict of runs gives the frame of `trends`, with a row for each.
