@@ -6,6 +6,7 @@ import pytest
 from polars.testing import assert_frame_equal
 
 from foundation_lab import analytics
+from foundation_lab.analytics.floats import rescaled, without_mean
 
 ROWS = np.arange(600)
 NOISE = np.random.default_rng(1).normal(size=(2, 600))
@@ -96,3 +97,10 @@ def test_wave_follows_itself_without_a_lag(period):
     log = LOG.with_columns(duration=wave, other=wave)
     lags = analytics.lag_correlation(log, "duration", "other", window=1, max_lag=30)
     assert analytics.best_lag(lags).lag == analytics.correlations(log)["lag"][0] == 0
+
+
+def test_each_row_of_a_matrix_has_its_own_scale_and_mean():
+    rows = np.array([[3, -10], [1 / 64, 3 / 64]])
+    assert rescaled(rows).tolist() == [[3 / 8, -10 / 8], [1 / 2, 3 / 2]]
+    assert without_mean(rows).tolist() == [[6.5, -6.5], [-1 / 64, 1 / 64]]
+    assert rescaled(np.empty((2, 0))).shape == (2, 0)

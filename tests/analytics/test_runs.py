@@ -307,3 +307,11 @@ def test_the_caption_names_the_sample_of_a_run():
 
 def test_each_run_has_a_distribution_for_each_group():
     assert set(analytics.cdf({"only": UNUSUAL}, "value", by="host")["host"]) == {0, 1}
+
+
+def test_runs_need_distinct_names_and_results_of_one_kind():
+    rows = pl.DataFrame({"duration": [1.0, 2.0], "size": 3})
+    with pytest.raises(ValueError, match="same name"):
+        analytics.percentiles({1: rows, "1": rows})
+    with pytest.raises(ValueError, match="different kinds of results"):
+        stacked({name: analytics.percentiles(rows, name) for name in rows.columns})

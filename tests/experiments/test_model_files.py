@@ -4,6 +4,7 @@ import pickle
 import queue
 import sys
 from pathlib import PureWindowsPath
+from types import ModuleType
 
 import pytest
 
@@ -114,3 +115,24 @@ def test_module_of_a_package_is_imported_as_usual(tmp_path):
     model = write_model(tmp_path / "shop_package", "def shop(): pass")
     (tmp_path / "shop_package" / "__init__.py").touch()
     assert function_at(reference_in(model)) is sys.modules["shop_package"].shop_file.shop
+
+
+def test_file_knows_its_path_and_is_imported_once(tmp_path):
+    model = reference_in(write_model(tmp_path, "def shop(): return __file__"))
+    assert function_at(model)() == str((tmp_path / "shop_file.py").resolve())
+    assert function_at(model) is function_at(model)
+
+
+def test_package_beside_a_file_is_the_one_that_a_late_import_gets(tmp_path):
+    text = "import shop_parts as early\ndef shop(): import shop_parts; return shop_parts is early"
+    (tmp_path / "shop_parts").mkdir()
+    (tmp_path / "shop_parts" / "__init__.py").touch()
+    assert function_at(reference_in(write_model(tmp_path, text)))()
+
+
+def test_loaded_module_with_the_name_of_a_neighbour_is_not_replaced(tmp_path):
+    loaded = sys.modules["till_times"] = ModuleType("till_times")
+    loaded.__file__ = str(tmp_path / "elsewhere" / "till_times.py")
+    model = write_model(tmp_path, "import till_times\ndef shop(): return till_times.SECONDS")
+    assert function_at(reference_in(model))() == 0.1
+    assert sys.modules.pop("till_times") is loaded

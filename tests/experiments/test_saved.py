@@ -1,6 +1,7 @@
 """What the folder of a sweep keeps beside the figures."""
 
 import json
+from datetime import timedelta
 
 import pytest
 
@@ -48,3 +49,13 @@ def test_folder_of_an_earlier_version_gets_a_note_and_needs_a_run_for_each_row(t
     results.frame.with_columns(seed=7).write_parquet(tmp_path / "results.parquet")
     with pytest.raises(InvalidFile, match=r"no readable run .* seed 7"):
         Results.load(tmp_path)
+
+
+def test_results_keep_durations_and_the_call_of_their_function(tmp_path):
+    def shop(pause):
+        return pause.total_seconds()
+
+    pauses = [timedelta(seconds=1.5), timedelta(minutes=2)]
+    loaded = Results.load(sweep_here(shop, {"pause": pauses}, seeds=1).save(tmp_path))
+    assert loaded.parameters == {"pause": pauses}
+    assert loaded.runs[0].call.name == "shop"

@@ -1,7 +1,9 @@
 """The facts of a run."""
 
 import pytest
+from msgspec.structs import replace
 
+from foundation_lab import Backend, Simulation
 from foundation_lab.recording.schema import Facts, FunctionCall
 from foundation_lab.telemetry.resource_facts import ResourceFacts
 
@@ -22,3 +24,12 @@ def test_aggregates_keep_no_facts_that_grow_with_the_run():
     pool = ResourceFacts("pool", "db", spans=bytes(32), capacities=bytes(16))
     facts = Facts(resources=(pool,), requesters=bytes(4))
     assert facts.for_aggregates() == Facts(resources=(ResourceFacts("pool", "db"),))
+
+
+def test_facts_of_aggregates_have_nothing_that_grows_with_the_run():
+    sim = Simulation()
+    sim.process(Backend(sim, "db", service_time=2).request())
+    sim.run(until=1)
+    facts = replace(sim.recording.facts, requesters=bytes(4)).for_aggregates()
+    (db,) = facts.resources
+    assert (db.spans, db.capacities, facts.requesters, sum(db.seconds)) == (b"", b"", b"", 1)

@@ -3,11 +3,12 @@
 from types import SimpleNamespace
 
 import pytest
+import simpy
 
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.reporting import summarise
-from foundation_lab.summary.bottleneck import _has_backlog, among_services, finding
+from foundation_lab.summary.bottleneck import _has_backlog, among_services, evidence, finding
 
 
 @pytest.mark.parametrize(
@@ -54,3 +55,21 @@ def test_a_service_can_be_the_bottleneck_beside_a_resource_of_simpy():
             sim.process(db.request())
         sim.run(until=5)
     assert "bottleneck is db" in finding(summarise(runs[0]))[0]
+
+
+def test_only_the_second_longest_queue_is_the_runner_up():
+    def use(resource):
+        with resource.request() as turn:
+            yield turn
+            yield env.timeout(1)
+
+    with lab.record() as runs:
+        env = simpy.Environment()
+        desk, door, till = simpy.Resource(env), simpy.Resource(env), simpy.Resource(env)
+        for resource in [desk] * 2 + [door] * 4 + [till] * 3:
+            env.process(use(resource))
+        env.run(until=5)
+    summary = summarise(runs[0])
+    assert [text[:4] for heading, text in evidence(summary) if heading == "Runner-up"] == ["till"]
+    assert f"mean queue was {(1 + 2 + 3) / 5}" in among_services(summary)
+    assert "rejected" not in among_services(summary)

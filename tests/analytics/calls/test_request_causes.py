@@ -251,3 +251,28 @@ def test_the_wait_is_that_of_the_longest_call_of_the_request_itself(world):
         yield from db.request()
 
     assert "a call waited 3 s for its turn." in why(world, page)
+
+
+def test_a_timeout_waits_for_the_call_that_ends_last(world):
+    limit = Timeout(world, "limit", 1)
+    near, far = Backend(world, "near", service_time=2), Backend(world, "far", service_time=3)
+    text = why(
+        world,
+        lambda: limit.call(lambda: world.process(near.request()) & world.process(far.request())),
+    )
+    assert "while waiting for the backend 'far'" in text
+
+
+def test_an_abandoned_call_may_wait_for_longer_than_its_request_lasted(world):
+    limit, db = Timeout(world, "limit", 1), Backend(world, "db", service_time=4, abandoned="served")
+    world.process(db.request())
+    assert "waited 3 s for its turn, longer than" in why(world, lambda: limit.call(db.request))
+
+
+def test_an_open_request_ends_with_its_own_last_event(world):
+    for _ in range(2):
+        world.process(request(world, "web", lambda: world.sleep(99)))
+    world.run(until=1)
+    first = world.recording.frame("request.started").row(0, named=True)
+    found = analytics.causes(world.recording, first["correlation_id"])
+    assert found["sequence"].max() == first["sequence"]

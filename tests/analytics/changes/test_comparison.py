@@ -78,3 +78,18 @@ def test_swapped_sides_are_those_of_the_swapped_arguments(later_by):
     assert swapped.labels.equals(expected.labels)
     assert swapped.strata.equals(expected.strata)
     assert populations_of(failing.drop("outcome"), slow.drop("outcome"), None).swapped().calmer == 1
+
+
+def test_a_cure_has_the_inverse_interval_of_its_harm_and_its_own_counts():
+    def run(count, seconds):
+        durations = seconds * np.random.default_rng(count).uniform(0.8, 1.2, count)
+        ends = [Finished("web", "ok", None, each) for each in durations.tolist()]
+        return play(zip(np.linspace(1, 100, count).tolist(), ends, strict=True), until=101)
+
+    fast, slow = run(200, 0.1), run(220, 0.3)
+    (harm,) = analytics.what_changed(fast, slow, measures="latency").overall
+    cured = analytics.what_changed(slow, fast, measures="latency")
+    (cure,) = cured.overall
+    assert (cure.before, cure.after) == pytest.approx((0.3, 0.1), rel=0.05)
+    assert (cure.low, cure.high) == pytest.approx((1 / harm.high, 1 / harm.low))
+    assert (cured.requests, cure.requests, harm.requests) == ((220, 200), 200, 220)

@@ -1,10 +1,12 @@
 """Periods and inputs of `resource_usage`; tests/simulation/simpy_models checks its figures."""
 
 import pandas as pd
+import polars as pl
 import pytest
 import simpy
 
-from foundation_lab import Simulation, analytics, lab
+from foundation_lab import Backend, Simulation, Workload, analytics, formats, lab, timestamps
+from foundation_lab.analytics.display import about_of
 from foundation_lab.recording.recording import Recording
 
 
@@ -65,3 +67,45 @@ def test_mistakes_name_their_remedy():
         analytics.resource_usage(runs[0].between(2, 9))
     with pytest.raises(ValueError, match="own unit of time"):
         analytics.resource_usage(runs[0], start="5m")
+
+
+def test_frame_of_events_is_measured_until_its_last_change():
+    events = recorded()[0].frame("simpy.resource")
+    usage = analytics.resource_usage(events)
+    assert figures(usage) == (3, 1, 5 / 12, 5 / 3, 0)
+    assert usage.schema["requests"] == pl.Int64
+    assert (about_of(usage).rows, about_of(usage).in_model_time) == (
+        "1 resource from time 0 to 12",
+        True,
+    )
+    assert analytics.resource_usage(events.clear()).is_empty()
+
+
+def test_windows_of_a_model_are_in_its_own_unit_and_have_no_groups():
+    (run,) = recorded()
+    assert analytics.resource_usage(run, window=8)["utilisation"].to_list() == [1, 0.5, 0]
+    assert about_of(analytics.resource_usage(run, by="owner")).groups == ("owner",)
+    with pytest.raises(ValueError, match="own unit of time"):
+        analytics.resource_usage(run, window="8s")
+    with pytest.raises(ValueError, match="without window"):
+        analytics.resource_usage(run, window=8, by="owner")
+
+
+def test_table_of_services_shows_rejections_only_if_there_are_some():
+    def run(calls):
+        sim = Simulation()
+        db = Backend(sim, "db", service_time=1, concurrency=1, queue_limit=0)
+        Workload(sim, "web", timestamps([0] * calls), db.request)
+        sim.run(until=2)
+        return sim.recording
+
+    calm, full = (about_of(analytics.resource_usage(run(calls))) for calls in (1, 2))
+    assert set(full.main_columns) - set(calm.main_columns) == {"rejected"}
+    over_time = about_of(analytics.resource_usage(run(1), window=1))
+    assert (over_time.groups, over_time.main_columns) == (("resource",), ())
+
+
+def test_empty_table_names_the_function_that_helps():
+    imported = formats.read_calls(pl.DataFrame({"time": [1, 2], "duration": 0.5}), unit="s")
+    assert "lab.learn" in about_of(analytics.resource_usage(imported)).notes[0]
+    assert "lab.record" in about_of(analytics.resource_usage(Simulation().recording)).notes[0]

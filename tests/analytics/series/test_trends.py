@@ -8,8 +8,9 @@ from hypothesis import given, strategies as st
 from scipy import stats
 from scipy.signal import lfilter
 
-from foundation_lab import lab
+from foundation_lab import analytics, lab
 from foundation_lab.analytics import Trend, correlations, trend, trends
+from foundation_lab.analytics.display import about_of
 
 SEED = 20_260_103
 
@@ -188,3 +189,25 @@ def test_autocorrelation_counts_even_if_the_plain_p_value_underflows():
     extreme = [each for each in values if stats.kendalltau(range(10_000), each).pvalue == 0]
     assert extreme
     assert all(trend(series(each)).p_value > 0.001 for each in extreme)
+
+
+def test_p_value_of_an_autoregressive_series_agrees_with_the_corrected_variance():
+    n, likeness, values = 100, 0.5, [0.0]
+    for step in np.random.default_rng(2).normal(size=n - 1):
+        values.append(likeness * values[-1] + step)
+    places, ranks = np.arange(n), stats.rankdata(values)
+    rest = ranks - np.polyval(np.polyfit(places, ranks, 1), places)
+    unbiased = (n * (rest[1:] @ rest[:-1]) / (rest @ rest) + 2) / (n - 4)
+    inflation = 1 + 2 / (n * (n - 1) * (n - 2)) * sum(
+        (n - k) * (n - k - 1) * (n - k - 2) * 6 / np.pi * np.arcsin(unbiased**k / 2)
+        for k in range(1, n)
+    )
+    score = stats.norm.isf(stats.kendalltau(places, values).pvalue / 2) / np.sqrt(inflation)
+    expected = 2 * stats.t.sf(score, n / inflation - 2)
+    assert trend(pl.DataFrame({"time": places, "value": values})).p_value == pytest.approx(expected)
+
+
+def test_table_counts_the_groups_with_a_trend():
+    rising = pl.DataFrame({"time": range(20), "value": range(20), "service": "db"})
+    rows = pl.concat([rising, rising.with_columns(pl.col("value") * 0, service=pl.lit("web"))])
+    assert about_of(analytics.trends(rows, by="service")).notes == ("increasing: 1 of 2",)

@@ -1,5 +1,7 @@
 """The requests of a SimPy model, by their groups."""
 
+import math
+
 import simpy
 
 from foundation_lab import analytics, lab
@@ -26,3 +28,38 @@ def test_each_priority_has_its_own_waits_and_its_part_of_the_utilisation():
         ("desk", "resource", 2, 0.2, 0, 2),
         ("door", "resource", None, 1, 0, None),
     ]
+
+
+def test_a_run_that_ends_at_infinity_is_measured_until_its_last_change():
+    def use():
+        yield env.timeout(3)
+        with desk.request() as turn:
+            yield turn
+            yield env.timeout(1)
+        yield env.timeout(math.inf)
+
+    with lab.record() as runs:
+        env = simpy.Environment()
+        desk = simpy.Resource(env)
+        env.process(use())
+        env.run()
+    assert analytics.resource_usage(runs[0])["utilisation"].item() == 1 / 4
+
+
+def test_a_frame_of_events_cannot_tell_which_of_two_queues_causes_the_other():
+    def use():
+        with room.request() as place:
+            yield place
+            with desk.request() as turn:
+                yield turn
+                yield env.timeout(1)
+
+    with lab.record() as runs:
+        env = simpy.Environment()
+        room, desk = simpy.Resource(env, 2), simpy.Resource(env)
+        for _ in range(10):
+            env.process(use())
+        env.run()
+    whole, of_frame = map(analytics.resource_usage, (runs[0], runs[0].frame("simpy.resource")))
+    assert dict(whole["resource", "waits_for"].rows()) == {"room": "desk", "desk": None}
+    assert of_frame["waits_for"].to_list() == [None, None]

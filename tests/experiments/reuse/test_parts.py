@@ -91,3 +91,7 @@ def test_cache_that_the_model_fills_is_no_part_of_it():
 
 def test_only_a_sample_of_a_long_list_of_objects_is_read():
     assert digests(["a", "b", *"a" * 1999]) == digests(["a"] * 2001)
+
+
+def test_every_number_of_a_long_list_is_read():
+    assert digests([0, 1, *[0] * 3000]) != digests([0] * 3002)

@@ -355,3 +355,10 @@ def test_sessions_are_work_of_their_own_kind_and_no_requests():
     assert sessions.ended["session_id"].to_list() == ["lookup-1"]
     assert sessions.unfinished["session_id"].to_list() == ["lookup-2"]
     assert sim.recording.work("requests").is_empty()
+
+
+def test_event_without_a_duration_is_no_work_but_has_a_frame():
+    sim = Simulation()
+    sim.telemetry.emit("shop.opened")
+    with pytest.raises(UnknownName, match=r"recording\.frame\('shop\.opened'\)"):
+        sim.recording.work("shop.opened")

@@ -89,3 +89,21 @@ def test_the_totals_of_a_load_test_may_have_a_single_request(tmp_path):
     lines = ["Timestamp,Name,Total Request Count,Total Failure Count"]
     lines += [f"{1_780_000_000 + n},Aggregated,{n},{n}" for n in (0, 1)]
     assert "1 of 1 request failed" in answer_to(lines, tmp_path / "history.csv").sentence
+
+
+def test_failures_are_a_lower_bound_if_one_file_has_no_outcomes(tmp_path):
+    rows = pl.DataFrame({"time": [1, 2, 3], "duration_ms": 5})
+    rows.write_csv(tmp_path / "a.csv")
+    rows.with_columns(status=pl.Series([500, 200, 500])).write_csv(tmp_path / "b.csv")
+    recording = formats.read(tmp_path / "a.csv", tmp_path / "b.csv")
+    assert "at least 2 failed" in answer(Evidence(recording), summarise(recording)).sentence
+
+
+def test_totals_follow_an_incident_in_the_metrics(tmp_path):
+    lines = ["Timestamp,Name,Total Request Count,Total Failure Count,latency_p99"]
+    for n in range(121):
+        latency = 900 if 60 < n < 80 else 9 + n % 3
+        lines.append(f"{1_780_000_000 + 10 * n},Aggregated,{n},0,{latency}")
+    found = answer_to(lines, tmp_path / "history.csv")
+    assert found.is_trouble
+    assert re.search(r"20:36:50.* 0 of 120 requests failed", found.sentence)

@@ -83,3 +83,27 @@ def test_correlation_is_named_if_it_is_large_and_significant(
         if named
         else "No two services clearly become slow and fast together."
     )
+
+
+def patterns_of(durations, outcome="ok"):
+    """Return the sentences on requests that end one second apart."""
+    ends = [events.request.Finished("web", outcome, None, each) for each in durations]
+    return dict(patterns(Evidence(play(enumerate(ends, 1), until=len(ends) + 1))))
+
+
+def test_percentiles_are_interpolated_and_two_requests_show_no_anomaly():
+    found = patterns_of([0.1, 0.2])
+    assert re.findall(r"(\d+) ms", found["Percentiles"]) == ["150", "190", "195", "199", "200"]
+    assert "too few" in found["Anomalies"]
+    assert patterns_of([0.1], "error")["Percentiles"].startswith("No successful")
+
+
+def test_the_largest_anomaly_is_named_first():
+    durations = np.random.default_rng(1).uniform(0.01, 0.012, 400)
+    durations[100:120] = durations[250:300] = 0.9
+    starts = re.findall(r"from (\d+)", patterns_of(durations.tolist())["Anomalies"])
+    assert starts == ["250", "100"]
+
+
+def test_a_steady_rise_by_a_tenth_is_a_trend():
+    assert " rose " in patterns_of(np.linspace(0.1, 0.11, 200).tolist())["Trend"]

@@ -6,7 +6,7 @@ from types import FunctionType
 import pytest
 import simpy
 
-from foundation_lab import Simulation, Workload, timestamps
+from foundation_lab import Simulation, Workload, analytics, timestamps
 
 
 class Shop:
@@ -57,3 +57,20 @@ def test_resource_is_left_out_if_it_is_in_use_foreign_or_far_away():
     used, far, foreign = simpy.Resource(sim), simpy.Resource(sim), simpy.Resource(Simulation())
     used.request()
     assert names_found(sim, partial(visit, used=used, foreign=foreign, far=[[[[[far]]]]])) == []
+
+
+def test_found_resource_has_the_waits_of_those_who_got_it_and_of_those_who_left():
+    sim = Simulation()
+    desk = simpy.Resource(sim)
+
+    def customer():
+        with desk.request() as turn:
+            if turn in (yield turn | sim.timeout(2)):
+                yield sim.timeout(4)
+
+    Workload(sim, "web", timestamps([0, 1, 2.5]), customer)
+    sim.run(until=10)
+    usage = analytics.resource_usage(sim.recording)
+    assert usage["requests", "withdrawn", "utilisation", "mean_queue", "mean_wait"].rows() == [
+        (3, 1, 8 / 10, (2 + 1.5) / 10, 1.5 / 2)
+    ]

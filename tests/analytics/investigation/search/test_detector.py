@@ -331,3 +331,31 @@ def test_warm_up_does_not_hide_an_incident_that_begins_near_its_end():
     warm_up = episode(start=0, length=600, factor=5, is_at_start=True)
     found = judge(warm_up, episode(start=540, name="/pay"))
     assert [(each.kind, each.start) for each in found] == [("incident", 540), ("warm-up", 0)]
+
+
+@pytest.mark.parametrize(("early_by", "changes"), [(49, 1), (51, 2)])
+def test_brief_episode_belongs_to_a_slowdown_if_both_end_within_half_its_length(early_by, changes):
+    brief = episode(OWN_TIME, 7000 - early_by - 100, 100, factor=50)
+    assert len(judge(episode(length=1000), brief)) == changes
+
+
+@pytest.mark.parametrize(("is_at_start", "changes"), [(False, 1), (True, 2)])
+def test_warm_up_does_not_take_in_an_episode_near_its_end(is_at_start, changes):
+    slow = episode(start=0, length=1000, is_at_start=is_at_start)
+    assert len(judge(slow, episode(OWN_TIME, 900, 100, factor=50))) == changes
+
+
+@pytest.mark.parametrize(
+    ("pause", "length", "is_part"), [(49, 499, True), (51, 499, False), (49, 501, False)]
+)
+def test_freeze_takes_in_a_slowdown_that_follows_soon_and_is_not_far_longer(pause, length, is_part):
+    freeze, slow = (
+        episode(SILENCE, length=100, waiting=5),
+        episode(start=6100 + pause, length=length),
+    )
+    first, *others = judge(freeze, slow)
+    if is_part:
+        assert (first.end, first.episodes, others) == (slow.end, (freeze, slow), [])
+        assert first.weight == pytest.approx(2 * 3)  # the size and the units of the slowdown
+    else:
+        assert (first.end, first.episodes, len(others)) == (6100, (freeze,), 1)
