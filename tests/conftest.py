@@ -101,6 +101,10 @@ def one_worker_process(monkeypatch: pytest.MonkeyPatch) -> None:
 NEEDS = ("browser", "server", "download", "trials")
 """The marks that keep a test out of the default run. Each of them also gives it `special`."""
 
+FORKING = ("tests/testing/plugin/", "tests/testing/searching/")
+"""The tests that run first. Each search for races forks this process, at a cost that is proportional
+to its memory, and that grows severalfold during the other tests."""
+
 RARE_COLLECTIONS = 100_000
 """The garbage collector's threshold, as in the command line; most objects end without it."""
 
@@ -167,6 +171,7 @@ def pytest_runtest_protocol() -> Generator[None, object, object]:
 
 @pytest.hookimpl(tryfirst=True)  # before -m selects by the marks that are added here
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    items.sort(key=lambda item: not item.nodeid.startswith(FORKING))
     for item in further_cases_of_grids(items):
         item.add_marker(pytest.mark.trials)
     reasons_to_skip = {

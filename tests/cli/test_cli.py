@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -20,6 +21,7 @@ from foundation_lab._core import DESCRIPTION
 from foundation_lab.cli import app
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
+from foundation_lab.services import Backend
 from foundation_lab.telemetry import catalogue
 from tests.cli.running import ROOT, command_line, names, process, refused
 from tests.scenario.shop import SHOP, quiet_shop, shop
@@ -27,6 +29,7 @@ from tests.systems import WINDOWS, not_on_windows
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+    from contextlib import AbstractContextManager
 
 COMMANDS = sorted(
     command.name or getattr(command.callback, "__name__", "") for command in app.registered_commands
@@ -41,8 +44,10 @@ def path(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="module")
-def recording(path: Path) -> Recording:
-    return lab.run(path, until=25)
+def recording(tmp_path_factory: pytest.TempPathFactory) -> Recording:
+    """A short run, in which an outage opens the breaker."""
+    early_outage = ("start: 20, duration: 5", "start: 1, duration: 2")
+    return lab.run(quiet_shop(tmp_path_factory.mktemp("early"), early_outage), until=5)
 
 
 @pytest.fixture(scope="module")
@@ -354,24 +359,30 @@ def test_failing_model_exits_with_3_and_keeps_the_recording(path: Path, tmp_path
     assert (tmp_path / "r" / "report.html").is_file()
 
 
+def press_ctrl_c() -> None:
+    signal.raise_signal(signal.SIGINT)
+
+
+def after_a_second(action: Callable[[], object]) -> AbstractContextManager[object]:
+    """Let the model itself act at a virtual time, which avoids a race with the wall clock."""
+    request = Backend.request
+
+    def acting(backend: Backend) -> object:
+        if backend.sim.now > 1 and not backend.sim.stopped:
+            action()
+        return request(backend)
+
+    return mock.patch.object(Backend, "request", acting)
+
+
 def test_ctrl_c_exits_with_130_and_keeps_the_recording(path: Path, tmp_path: Path) -> None:
-    # The model itself sends the signal at a virtual time, which avoids a race with the wall clock.
-    program = (
-        "import signal\n"
-        "from foundation_lab.services import Backend\n"
-        "request = Backend.request\n"
-        "def interrupted(self):\n"
-        "    if self.sim.now > 5 and not self.sim.stopped:\n"
-        "        signal.raise_signal(signal.SIGINT)\n"
-        "    return request(self)\n"
-        "Backend.request = interrupted\n"
-    )
-    done = process("run", path, "--until", 1e7, "--out", "r", folder=tmp_path, prepared=program)
+    with after_a_second(press_ctrl_c):
+        done = command_line("run", path, "--until", 1e7, "--out", "r", folder=tmp_path)
     assert done.returncode == 130
     assert done.stderr == "interrupted: the recording holds the events so far\n"
     recorded = Recording.load(tmp_path / "r")
     assert recorded.facts.status == "interrupted"
-    assert 5 < recorded.facts.until < 6
+    assert 1 < recorded.facts.until < 2
     assert (tmp_path / "r" / "report.html").is_file()
     again = command_line("reproduce", "r", folder=tmp_path)
     assert (again.returncode, again.stdout.split(":")[0]) == (0, "identical")
@@ -466,22 +477,13 @@ def test_missed_objective_of_a_run_with_aggregates_exits_with_1(path: Path, tmp_
 
 
 def test_failed_or_interrupted_run_saves_its_aggregates(path: Path, tmp_path: Path) -> None:
-    program = (
-        "import signal\n"
-        "from foundation_lab.services import Backend\n"
-        "request = Backend.request\n"
-        "def interrupted(self):\n"
-        "    if self.sim.now > 5 and not self.sim.stopped:\n"
-        "        {}\n"
-        "    return request(self)\n"
-        "Backend.request = interrupted\n"
-    )
     options = ("run", path, "--until", 1e7, "--keep", "aggregates", "-q", "--out")
-    broken = process(*options, "b.json", folder=tmp_path, prepared=program.format("1 / 0"))
+    with after_a_second(lambda: 1 / 0):
+        broken = command_line(*options, "b.json", folder=tmp_path)
     assert broken.returncode == 3
     assert Aggregates.load(tmp_path / "b.json").facts.status == "failed"
-    ctrl_c = program.format("signal.raise_signal(signal.SIGINT)")
-    done = process(*options, "i.json", folder=tmp_path, prepared=ctrl_c)
+    with after_a_second(press_ctrl_c):
+        done = command_line(*options, "i.json", folder=tmp_path)
     assert done.returncode == 130
     assert done.stderr == "interrupted: the aggregates hold the events so far\n"
     assert Aggregates.load(tmp_path / "i.json").facts.status == "interrupted"
@@ -570,7 +572,9 @@ def test_run_accepts_a_variant(varied: Path, tmp_path: Path) -> None:
     wrong = command_line("run", varied, "--variant", "mor", folder=tmp_path)
     assert wrong.returncode == 2
     assert "did you mean 'more'?" in wrong.stderr
-    done = command_line("run", varied, "--variant", "more", "--until", 5, "-q", folder=tmp_path)
+    done = command_line(
+        "run", varied, "--variant", "more", "--until", 1, "--no-report", folder=tmp_path
+    )
     assert done.returncode == 0
     (folder,) = (tmp_path / "runs").iterdir()
     scenario = Recording.load(folder).facts.scenario
@@ -756,7 +760,8 @@ def test_validate_reports_every_file(path: Path, tmp_path: Path) -> None:
 
 
 def test_fault_after_the_horizon_is_valid_with_a_note(tmp_path: Path) -> None:
-    quiet_shop(tmp_path, ("start: 40", "when: {kind: periodic, every: 60}"), ("at: 50", "at: 59.9"))
+    late = ("start: 40", "when: {kind: periodic, every: 60}"), ("at: 50", "at: 59.9")
+    shop(tmp_path, ("rate: 40}", "rate: 1}"), *late)
     note = (
         "note: faults.2: the error_rate never happens: it would begin at 60 s, and horizon=60 ends "
         "the run\n"

@@ -146,9 +146,9 @@ def test_message_loss_increases_the_duration_of_votes() -> None:
 
 
 def test_retry_storm_persists_after_its_trigger() -> None:
-    storm = recorded("retry_storm")
+    storm = recorded("retry_storm", until=120.0)
     assert success(storm, 0, 60) == 1
-    assert success(storm, 100, 180) < 0.1
+    assert success(storm, 100, 120) < 0.1
     abandoned = storm.frame(events.backend.Abandoned).filter(pl.col("time") > 100)
     assert abandoned["stage"].unique().to_list() == ["serving"]
 

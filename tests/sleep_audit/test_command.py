@@ -130,7 +130,7 @@ def here(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("here")
-def test_measure_runs_the_tests_and_sums_their_sleeps(tmp_path: Path) -> None:
+def test_measure_sums_the_sleeps_and_runs_the_tests_again_in_virtual_time(tmp_path: Path) -> None:
     suite(
         tmp_path,
         test_it="""
@@ -153,7 +153,9 @@ def test_measure_runs_the_tests_and_sums_their_sleeps(tmp_path: Path) -> None:
     assert found.tests == 3
     assert [test for test, _ in found.by_test] == ["test_it.py::test_a", "test_it.py::test_b"]
     assert 0.04 <= found.slept < found.seconds
-    assert found.note is None
+    assert (found.note, found.changed) == (None, ())
+    assert found.virtual_seconds is not None
+    assert found.saved == pytest.approx(found.seconds - found.virtual_seconds, abs=0.002)
 
 
 @pytest.mark.usefixtures("here")
@@ -170,18 +172,6 @@ def test_measurement_is_printed_as_table_or_json(folder: Path) -> None:
     assert "test_it.py::test_it" in table.stdout
     document = command_line("audit-sleeps", ".", "--measure", "--json", folder=folder)
     assert json.loads(document.stdout)["tests"] == 1
-
-
-@pytest.mark.usefixtures("here")
-def test_suite_runs_again_in_virtual_time(tmp_path: Path) -> None:
-    suite(
-        tmp_path,
-        test_it="import time\n\ndef test_it():\n    time.sleep(0.01)\n",
-    )
-    found = measure(["test_it.py"], tmp_path)
-    assert (found.note, found.changed) == (None, ())
-    assert found.virtual_seconds is not None
-    assert found.saved == pytest.approx(found.seconds - found.virtual_seconds, abs=0.002)
 
 
 def test_differences_lists_tests_with_changed_outcomes() -> None:

@@ -27,10 +27,25 @@ pytest.importorskip("greenlet")
 pytest_plugins = ["pytester"]
 pytestmark = pytest.mark.skipif(not hasattr(signal, "pthread_kill"), reason="needs signals")
 
+EXTRA_TIME = """
+from foundation_lab.testing import watchdog
+
+USUAL = watchdog.REPORT
+
+def waive_extra_time():
+    watchdog.REPORT = 0
+
+def pytest_runtest_logreport():
+    watchdog.REPORT = USUAL
+"""
+"""A conftest.py. A part that is about to hang waives the seconds that it would get beyond the
+limit; the other parts keep them, because the machine may be busy."""
+
 START = """
 import _socket, asyncio, multiprocessing, select, socket, threading, time, unittest
 from concurrent.futures import ThreadPoolExecutor
 import pytest
+from conftest import waive_extra_time
 
 def start(work, **options):
     thread = threading.Thread(target=work, name="worker", **options)
@@ -65,6 +80,7 @@ def compute(seconds: float) -> None:
 
 
 def run(pytester: Pytester, code: str, limit: float) -> RunResult:
+    pytester.makeconftest(EXTRA_TIME)
     pytester.makepyfile(START + code + END)
     return run_pytest(pytester, "--lab-virtual", f"--lab-wall-limit={limit}")
 
@@ -226,6 +242,7 @@ def test_it({fixture}):
     lock = threading.Lock()
 
     def work():
+        waive_extra_time()
         while True:
             {body}
 
@@ -246,6 +263,7 @@ def test_it():
     def work():
         while True:
             time.sleep(1)
+            waive_extra_time()
 
     start(work)
 """
@@ -263,6 +281,7 @@ def test_it():
 def test_an_endlessly_polling_test_is_ended_between_steps(pytester: Pytester) -> None:
     code = """
 def test_it():
+    waive_extra_time()
     while True:
         time.sleep(1)
 """
@@ -295,7 +314,7 @@ HANGS = {
     "a future": ("call", "asyncio.run(main())", "the task 'Task-*' waits at *.py:5"),
     "a queue": ("call", "queue.Queue().get()", "queue.Queue().get()"),
     "a process": ("call", "sim.process(endless()); sim.run()", "while True: pass"),
-    "a fixture": ("setup", "while True: pass", "while True: pass"),
+    "a fixture": ("setup", "list(endless())", "while True: pass"),
     "the end of a fixture": ("teardown", "queue.Queue().get()", "queue.Queue().get()"),
 }
 
@@ -304,15 +323,17 @@ HANGS = {
 def test_a_hanging_test_with_only_sim_is_ended(
     pytester: Pytester, place: str, code: str, line: str
 ) -> None:
+    pytester.makeconftest(EXTRA_TIME)
     pytester.makepyfile(f"""
 import asyncio, queue
-import pytest
+import conftest, pytest
 
 async def main():
     await asyncio.get_running_loop().create_future()
 
 def endless():
     yield 1
+    conftest.waive_extra_time()
     while True: pass
 
 def hang(sim, place):

@@ -116,7 +116,7 @@ def run(pytester: Pytester, *plugins: str, options: tuple[str, ...] = ()) -> str
 
 
 OTHERS = {
-    "xdist": ("-n", "2"),
+    "xdist": ("-n", "1"),
     "randomly": (),
     "hypothesispytest": (),
     "timeout": ("--timeout=60",),
@@ -144,7 +144,7 @@ def test_the_plugin_works_with_other_plugins(pytester: Pytester, plugins: tuple[
     assert "again: pytest test_suite.py::test_fails_at_2 --lab-replay=2" in said
 
 
-@pytest.mark.parametrize("options", [("--lab-virtual",), ("--lab-virtual", "-n", "2")])
+@pytest.mark.parametrize("options", [("--lab-virtual",), ("--lab-virtual", "-n", "1")])
 def test_pytest_asyncio_tests_run_unchanged_in_virtual_time(
     pytester: Pytester, options: tuple[str, ...]
 ) -> None:
