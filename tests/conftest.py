@@ -13,7 +13,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from tests import bytecode, downloads, sizes
-from tests.plugins import WITHOUT_SLOW_PLUGINS
+from tests.plugins import RARE_COLLECTIONS, WITHOUT_SLOW_PLUGINS
 
 # nbformat imports jsonschema, which spends seconds on this package's parsers if it is installed.
 # They check the format "iri", which notebooks do not have.
@@ -98,15 +98,19 @@ def one_worker_process(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LOKY_MAX_CPU_COUNT", "1")
 
 
+@pytest.fixture
+def without_forks(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Search for races as on Windows. Only the search of first use needs forks, which are slow."""
+    descriptors = "foundation_lab.testing.plugin.search_rounds.snapshots._DESCRIPTORS"
+    monkeypatch.setattr(descriptors, Path(__file__).with_name("missing"))
+
+
 NEEDS = ("browser", "server", "download", "trials")
 """The marks that keep a test out of the default run. Each of them also gives it `special`."""
 
 FORKING = ("tests/testing/plugin/", "tests/testing/searching/")
-"""The tests that run first. Each search for races forks this process, at a cost that is proportional
-to its memory, and that grows severalfold during the other tests."""
-
-RARE_COLLECTIONS = 100_000
-"""The garbage collector's threshold, as in the command line; most objects end without it."""
+"""The tests that run first. Each search for races forks this process, and a fork costs more after
+the other tests have filled the memory."""
 
 
 def runs_default_tests(config: pytest.Config) -> bool:
@@ -125,7 +129,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # Hypothesis looks for the owner of its generator, which `pytest_collection` may have hidden.
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed")
     sizes.quick = runs_default_tests(config) or config.option.markexpr == "not special"
-    gc.set_threshold(RARE_COLLECTIONS)
+    config.pluginmanager.import_plugin(RARE_COLLECTIONS)
     bytecode.share_among_processes(config)
     bytecode.leave_package_unchanged()
     bytecode.pause_collector_while_parsing()

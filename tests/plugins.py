@@ -1,4 +1,7 @@
-"""Options for a pytest that a test starts with all plugins that are installed."""
+"""Options for a pytest that a test starts."""
+
+RARE_COLLECTIONS = "tests.rare_collections"
+"""A plugin for each run that can import the tests."""
 
 WITHOUT_SLOW_PLUGINS = (
     "-p",

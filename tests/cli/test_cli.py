@@ -703,23 +703,21 @@ def test_events_accepts_patterns_and_reports_those_without_match(tmp_path: Path)
     assert "empty segment" in refused(command_line("events", "a..b", folder=tmp_path))
 
 
-def test_pages_replace_only_earlier_pages(saved: Path, tmp_path: Path) -> None:
+def test_pages_are_written_and_replace_only_earlier_pages(saved: Path, tmp_path: Path) -> None:
     test = tmp_path / "test_shop.py"
     test.write_text("import time\n\ndef test_it():\n    time.sleep(1)\n")
-    code = test.read_text()
+    code, printed = test.read_text(), {}
     for command in (("report", saved, "--out"), ("audit-sleeps", test, "--html")):
         for _ in range(2):
-            assert command_line(*command, f"{command[0]}.html", folder=tmp_path).returncode == 0
+            done = command_line(*command, f"{command[0]}.html", folder=tmp_path)
+            assert done.returncode == 0
+        printed[command[0]] = done.stdout
         message = refused(command_line(*command, test.name, folder=tmp_path))
         assert message.startswith("test_shop.py is not ")
         assert message.endswith(", so it will not be replaced; give another file\n")
     assert test.read_text() == code
-
-
-def test_report_writes_a_page_and_prints_its_path(saved: Path, tmp_path: Path) -> None:
-    done = command_line("report", saved, "--out", "page.html", folder=tmp_path)
-    assert (done.returncode, done.stdout) == (0, "page.html\n")
-    page = (tmp_path / "page.html").read_text(encoding="utf-8")
+    assert printed["report"] == "report.html\n"
+    page = (tmp_path / "report.html").read_text(encoding="utf-8")
     assert "shop" in page
     assert page.rstrip().endswith("</html>")
 
@@ -869,7 +867,6 @@ def test_alerts_requires_a_rule_file_if_the_recording_has_none(path: Path, tmp_p
         ("replay",),
         ("events",),
         ("events", "--json"),
-        ("schema",),
     ],
     ids=" ".join,
 )

@@ -194,18 +194,14 @@ def test_digest_depends_on_the_seed(path: Path) -> None:
 
 def test_digest_is_independent_of_the_hash_seed(path: Path, recording: Recording) -> None:
     program = "import sys\nfrom foundation_lab import lab\nprint(lab.run(sys.argv[1]).digest)\n"
-    digests = {
-        subprocess.run(
-            [sys.executable, "-c", program, str(path)],
-            cwd=ROOT,
-            env={**os.environ, "PYTHONHASHSEED": seed},
-            capture_output=True,
-            text=True,
-            check=True,
-        ).stdout
-        for seed in ("1", "2")
-    }
-    assert digests == {recording.digest + "\n"}
+    other_seed = "2" if os.environ.get("PYTHONHASHSEED") == "1" else "1"
+    printed = subprocess.check_output(
+        [sys.executable, "-c", program, str(path)],
+        cwd=ROOT,
+        env={**os.environ, "PYTHONHASHSEED": other_seed},
+        text=True,
+    )
+    assert printed == recording.digest + "\n"
 
 
 def test_progress_function_receives_the_virtual_time(busy: Path) -> None:

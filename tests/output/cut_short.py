@@ -18,6 +18,8 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
+import numpy.ma  # noqa: F401  (or each fork would import it)
+
 from foundation_lab.recording.recording import Recording
 from tests.recording.models import SEED, busy
 

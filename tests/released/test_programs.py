@@ -11,9 +11,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
-from typer.testing import CliRunner
 
-from foundation_lab.cli import app
+from tests.cli.running import command_line
 from tests.released.releases import name, parts
 
 LONGER_RUNS = {"06_from_traces": 60}
@@ -66,11 +65,10 @@ def test_released_notebook_runs(
 
 
 @pytest.mark.parametrize("path", parts("commands/*.txt"), ids=name)
-@pytest.mark.usefixtures("folder")
 @pytest.mark.grid
-def test_released_commands_succeed(path: Path) -> None:
+def test_released_commands_succeed(path: Path, folder: Path) -> None:
     for line in path.read_text(encoding="utf-8").splitlines():
         program, *arguments = shlex.split(line, comments=True) or ("",)
         if program:
-            done = CliRunner().invoke(app, arguments)
-            assert done.exit_code == 0, f"{line}\n{done.output}"
+            done = command_line(*arguments, folder=folder)
+            assert done.returncode == 0, f"{line}\n{done.stdout}{done.stderr}"

@@ -31,7 +31,7 @@ VARIANTS = [
 def run(name: str, variant: str | None = None, until: float | None = None) -> Recording:
     """Return a run whose invariants hold; the tests of a worker share it."""
     if name == "pool_exhaustion":
-        until = until or 300.0  # the database has recovered by 260 s
+        until = until or 400.0  # later, a crash would follow
     scenario = load_scenario(FOLDER / f"{name}.yaml", variant=variant, until=until)
     sim = build(scenario)
     return lab.finish(sim, scenario.horizon, before_seal=sim.check_invariants)
@@ -125,8 +125,8 @@ def test_pool_throughput_depends_on_its_size_and_not_on_the_checkout_timeout() -
     for variant in (None, "shorter_wait", "longer_wait", "bulkhead_in_front"):
         slow = run("pool_exhaustion", variant)
         assert success(slow, 205, 260) == pytest.approx(10 / 0.6 / 40, abs=0.03)
-        assert success(slow, 270, 300) > 0.99
-    assert success(run("pool_exhaustion", "larger_pool"), 0, 300) == 1
+        assert success(slow, 270, 400) > 0.99
+    assert success(run("pool_exhaustion", "larger_pool"), 0, 400) == 1
 
 
 @pytest.mark.parametrize(
@@ -239,9 +239,9 @@ def test_dropping_expired_requests_does_not_help_with_too_long_deadlines() -> No
         FOLDER / "metastable_failure.yaml",
         variant="drop_the_expired",
         overrides=["workloads.clients.deadline=2"],
-        until=80,
+        until=120,
     )
-    assert success(late, 60, 80) < 0.25  # with a deadline of 1 s, the failure has ended by 60 s
+    assert success(late, 60, 120) < 0.25  # with a deadline of 1 s, the failure has ended by 60 s
 
 
 def test_ratio_retry_budget_does_not_end_the_metastable_failure() -> None:

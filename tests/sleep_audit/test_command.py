@@ -18,6 +18,7 @@ from rich.console import Console
 from foundation_lab.sleep_audit import Changed, Measurement, SuiteFailed, measure, pages, recorder
 from foundation_lab.sleep_audit.measure import differences
 from tests.cli.running import command_line, refused
+from tests.plugins import RARE_COLLECTIONS
 from tests.sleep_audit.suites import suite
 
 if TYPE_CHECKING:
@@ -125,7 +126,7 @@ def test_fix_without_the_extra_is_refused(folder: Path, monkeypatch: pytest.Monk
 def here(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let the measured suites import this package, installed or not, and no other plugin."""
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    monkeypatch.setenv("PYTEST_PLUGINS", "foundation_lab.testing.plugin")
+    monkeypatch.setenv("PYTEST_PLUGINS", f"{RARE_COLLECTIONS},foundation_lab.testing.plugin")
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join(sys.path))
 
 

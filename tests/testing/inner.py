@@ -15,6 +15,7 @@ import foundation_lab.simulation.asyncio_loop.clocks.preparation
 import foundation_lab.simulation.engine  # noqa: F401
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.testing import plugin
+from tests.plugins import RARE_COLLECTIONS
 
 if TYPE_CHECKING:
     from pytest import Pytester, RunResult  # noqa: PT013  (types alone)
@@ -24,7 +25,7 @@ for name in filter(find_spec, ("numpy", "polars", "pandas")):
 
 PLUGIN = plugin.__name__
 
-OPTIONS = ("-p", "no:cacheprovider", "--strict-markers", "-W", "error")
+OPTIONS = ("-p", "no:cacheprovider", "-p", RARE_COLLECTIONS, "--strict-markers", "-W", "error")
 
 
 def run_pytest(pytester: Pytester, *options: str, inside: bool = True, **more: bool) -> RunResult:

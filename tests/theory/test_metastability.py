@@ -80,4 +80,4 @@ def test_codel_recovers_from_the_outage_within_a_minute() -> None:
 
 def test_dropping_only_expired_requests_does_not_end_the_failure() -> None:
     """Requests are served so shortly before their deadline that they finish after it."""
-    assert share_served({"discipline": DeadlineAware(needs=0.0)}) < 0.1
+    assert share_served({"discipline": DeadlineAware(needs=0.0)}, standstill=2, until=24) < 0.1

@@ -52,6 +52,7 @@ def test_a_marker_excludes_a_test_or_a_kind(pytester, marker):
     ("marker", "message"),
     [("search=-1", "give a number of runs"), ("without=['stal']", "give some of expire, stall")],
 )
+@pytest.mark.usefixtures("without_forks")
 def test_an_invalid_marker_is_refused(pytester, marker, message):
     result = run(pytester, POOL, f"pytestmark = pytest.mark.lab({marker})", RUN_POOL)
 
@@ -74,6 +75,7 @@ def test_an_invalid_option_is_refused(pytester, options, message):
     assert message in result.stderr.str()
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_a_path_after_the_option_is_not_a_number_of_runs(pytester):
     pytester.makepyfile(test_other="def test_other(): pass")
 
@@ -92,6 +94,7 @@ def test_a_replay_that_misses_its_point_does_not_pass(pytester):
     mended.assert_outcomes(passed=1)
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_the_search_can_continue_and_groups_the_failures(pytester):
     tests = """
 def test_it():
@@ -133,6 +136,7 @@ def test_it(stock):
     assert "+hold." in replay_of(result)
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_a_known_race_can_be_expected(pytester):
     marker = "pytestmark = pytest.mark.xfail(strict=True)"
 

@@ -13,6 +13,7 @@ import pytest
 
 from foundation_lab.errors import MissingExtra
 from foundation_lab.testing import lab_schedules
+from tests.plugins import RARE_COLLECTIONS
 from tests.systems import not_under_wine
 from tests.testing.inner import PLUGIN
 
@@ -99,7 +100,7 @@ ANYIO = """
 
 def run(pytester: Pytester, *plugins: str, options: tuple[str, ...] = ()) -> str:
     """Run pytest in another process with selected plugins only, and return its output."""
-    named = [word for plugin in (PLUGIN, *plugins) for word in ("-p", plugin)]
+    named = [word for plugin in (RARE_COLLECTIONS, PLUGIN, *plugins) for word in ("-p", plugin)]
     done = subprocess.run(
         [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *named, *options],
         cwd=pytester.path,

@@ -119,6 +119,7 @@ def test_a_warning_has_its_command_and_no_filter_makes_it_an_error(pytester):
 
 
 @pytest.mark.parametrize("tests", [SLEEPS_FOR_A_THREAD, SLEEPS_BY_A_LIMIT], ids=["thread", "limit"])
+@pytest.mark.usefixtures("without_forks")
 def test_an_assumption_of_speed_fails_only_on_request(pytester, tests):
     lenient = run(pytester, STOCK, tests, options=["--lab-search=20"])
     strict = run(pytester, STOCK, tests, options=["--lab-search=20", "--lab-search-strict"])
@@ -132,18 +133,21 @@ def test_an_assumption_of_speed_fails_only_on_request(pytester, tests):
     [NAPS_AFTER_ITS_CHECK, TIMER_CRASHES_THE_CODE, TIMER_LOSES_A_WAKE_UP, CANCELLATION_LEAKS],
     ids=["nap", "crash", "hang", "leak"],
 )
+@pytest.mark.usefixtures("without_forks")
 def test_a_race_that_needs_time_still_fails(pytester, tests):
     result = run(pytester, STOCK, tests, options=["--lab-search=40"])
 
     result.assert_outcomes(failed=1, warnings=0)
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_the_search_continues_after_a_warning(pytester):
     tests = "def test_it():\n    asyncio.run(in_time())\n    asyncio.run(clients(Pool()))"
 
     run(pytester, POOL, HASTY, tests).assert_outcomes(failed=1, warnings=1)
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_an_assertion_of_the_code_is_a_crash(pytester):
     pytester.makepyfile(library=HASTY)
     pytester.syspathinsert()
@@ -152,6 +156,7 @@ def test_an_assertion_of_the_code_is_a_crash(pytester):
     run(pytester, tests, options=["--lab-search=10"]).assert_outcomes(failed=1)
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_work_that_misses_the_limit_of_a_helper_is_a_warning(pytester):
     pytester.makepyfile(
         helpers="""
@@ -197,6 +202,7 @@ def test_it():
     result.stdout.no_fnmatch_line("*starts late*")
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_a_wake_up_that_a_late_thread_misses_is_no_matter_of_speed(pytester):
     tests = """
 def test_it():

@@ -137,9 +137,8 @@ def write(database):
     run(pytester, RATES, fixture, ASK, options=[replay_of(found)]).assert_outcomes(failed=1)
 
 
-def test_without_fork_the_summary_names_the_lines(pytester, monkeypatch):
-    monkeypatch.setattr(snapshots, "_DESCRIPTORS", pytester.path / "missing")  # as on Windows
-
+@pytest.mark.usefixtures("without_forks")
+def test_without_fork_the_summary_names_the_lines(pytester):
     result = run(pytester, RATES, ASK)
 
     result.assert_outcomes(passed=1)

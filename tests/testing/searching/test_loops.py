@@ -82,6 +82,7 @@ async def test_next({"anyio_backend" if "anyio" in plugin else ""}):
         "await asyncio.gather(asyncio.wait_for(use(pool), 5), return_exceptions=True)",
     ],
 )
+@pytest.mark.usefixtures("without_forks")
 def test_other_limits_expire_too(pytester, limit):
     client = f"""
 import anyio
@@ -122,6 +123,7 @@ def test_it():
     result.stdout.fnmatch_lines(["1 test searched in * runs: 0 with a finding, 1 with no comb*"])
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_a_hang_is_not_excused_by_another_limit_of_the_same_function(pytester):
     tests = """
 import asyncio, contextlib
@@ -173,6 +175,7 @@ def test_it():
 """
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_a_find_that_needs_only_a_stall_says_so_and_a_marker_turns_it_off(pytester):
     result = run(pytester, TIMES, options=["--lab-search=100", "--lab-search-strict"])
 
@@ -182,6 +185,7 @@ def test_a_find_that_needs_only_a_stall_says_so_and_a_marker_turns_it_off(pytest
     run(pytester, TIMES, marker).assert_outcomes(passed=1)
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_a_test_that_relies_on_its_limit_says_so(pytester):
     tests = """
 import asyncio
@@ -199,6 +203,7 @@ def test_it():
     result.stdout.fnmatch_lines([f"*may depend only on {SPEED}: the limit at test_it.py:4 *"])
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_a_run_that_polls_forever_is_a_hang(pytester, monkeypatch):
     monkeypatch.setattr(rounds, "ENDLESS_STEPS", 0)
     polling = """
@@ -263,6 +268,7 @@ def test_it():
 """
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_a_retry_after_a_reset_is_found_to_order_twice(pytester):
     result = run(pytester, ORDERS, "ATTEMPTS = 5")
 
@@ -310,6 +316,7 @@ def test_code_that_gives_up_after_its_last_attempt_passes(pytester):
     run(pytester, RETRIES.format(last_resort="raise LookupError")).assert_outcomes(passed=1)
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_a_failure_after_the_last_attempt_says_that_it_may_need_a_slow_machine(pytester):
     result = run(pytester, RETRIES.format(last_resort="return None"))
 
@@ -324,6 +331,7 @@ def test_faults_of_the_connection_at_every_attempt_are_not_a_finding(pytester):
 
 
 @pytest.mark.skipif(sys.version_info >= (3, 13), reason="asyncio passes the notification on")
+@pytest.mark.usefixtures("without_forks")
 def test_a_notification_that_asyncio_drops_is_named(pytester):
     pool = """
 class Pool:
@@ -357,6 +365,7 @@ async def once(pool):
 
 
 @pytest.mark.parametrize("work", ["with_a_fallback()", "asyncio.wait_for(asyncio.sleep(1, 1), 5)"])
+@pytest.mark.usefixtures("without_forks")
 def test_tasks_whose_results_rely_on_their_limits_say_so(pytester, work):
     tests = f"""
 import asyncio, contextlib

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import re
 from importlib.util import find_spec
 from itertools import pairwise
@@ -42,6 +43,12 @@ def clock(monkeypatch):
     return pace.now
 
 
+@pytest.fixture(autouse=True)
+def frozen_objects_are_not_counted(monkeypatch):
+    """A budget only asks whether there are any, and `conftest.py` has frozen millions."""
+    monkeypatch.setattr(gc, "get_freeze_count", lambda: 1)
+
+
 def within(budget, pytester, tests, *options, is_mended=True):
     options = [f"--lab-search-budget={budget}", *options]
     return run(pytester, POOL, TIMED, tests, options=options, is_mended=is_mended)
@@ -77,6 +84,7 @@ def test_late(): busy("late", seconds=2)
     result.stdout.fnmatch_lines([short, "10 tests with nothing to disturb*"])
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_every_test_runs_once_although_the_budget_is_spent(pytester, clock):
     tests = 'def test_one(): busy("one", 9)\ndef test_two(): busy("two", 9)'
 
@@ -125,6 +133,7 @@ def test_last(): pass
     assert clock.runs[-1] == "end of session"
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_the_error_of_a_session_fixture_is_reported(pytester, clock):
     tests = """
 @pytest.fixture(scope="session")
@@ -137,6 +146,7 @@ def test_it(database): busy("it")
     within(5, pytester, tests).assert_outcomes(passed=1, errors=1)
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_the_first_find_ends_pytest_with_x(pytester, clock):
     tests = 'def test_one(): busy("one", 0)\ndef test_two(): busy("two")'
 
@@ -150,6 +160,7 @@ def test_the_first_find_ends_pytest_with_x(pytester, clock):
     ("seconds", "failed", "words"),
     [(7, 1, "*ended before it could show what happened*"), (14, 0, "*run was confirmed*+hold.*")],
 )
+@pytest.mark.usefixtures("without_forks")
 def test_a_failure_is_examined_only_in_time(pytester, clock, seconds, failed, words):
     tests = f"""
 def test_it():
@@ -167,6 +178,7 @@ def test_it():
 
 
 @not_on_windows("there is no watchdog")
+@pytest.mark.usefixtures("without_forks")
 def test_a_run_that_never_ends_leaves_the_budget_to_the_others(pytester, clock, monkeypatch):
     monkeypatch.setattr(watchdog, "_now", clock)
     monkeypatch.setattr(watchdog, "LIMIT", 4.0)  # so that it looks more often
@@ -191,6 +203,7 @@ def test_other(): busy("other")
     assert runs_of(result)["other"] > 3
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_a_find_with_a_note_is_told_although_the_budget_ends_its_search(pytester, clock):
     tests = """
 def test_it():
@@ -241,6 +254,7 @@ def test_a_number_of_runs_still_limits_each_test(pytester, clock):
     assert runs_of(result) == {"it": 4}
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_the_setting_starts_the_search_unless_an_option_says_otherwise(pytester, clock):
     pytester.makeini("[pytest]\nlab_search_budget = 10s")
     parts = POOL, TIMED, 'def test_it(): busy("it")'
@@ -267,6 +281,7 @@ def test_an_invalid_budget_is_refused(pytester, options, message):
     assert message in result.stderr.str()
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_a_log_gets_a_few_lines_of_progress(pytester, clock):
     result = within("10m", pytester, 'def test_it(): busy("it", 10)')
 
@@ -278,6 +293,7 @@ def test_a_log_gets_a_few_lines_of_progress(pytester, clock):
     assert max(later - earlier for earlier, later in pairwise(times)) <= 60
 
 
+@pytest.mark.usefixtures("without_forks")
 def test_a_terminal_gets_one_line_that_is_removed(pytester, clock):
     pytester.makeconftest("""
         def pytest_sessionstart(session):
