@@ -7,6 +7,7 @@ import io
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from functools import lru_cache
 from itertools import islice
 from typing import NamedTuple
 
@@ -45,6 +46,7 @@ class Record(NamedTuple):
     values: list[str]
 
 
+@lru_cache(maxsize=2048)  # each file is searched for the same hundreds of known headings
 def plain(heading: str) -> str:
     """Return a heading in lower case, without surrounding spaces, repeated spaces and marks.
 

@@ -129,6 +129,7 @@ _AWS = (
     r" [^ ]+ (?<target>[^ ]+) (?<before>[-0-9.]+) (?<upstream>[-0-9.]+) (?<after>[-0-9.]+) "
     r'(?<status>[-0-9]+) [^ ]+ [-0-9]+ [-0-9]+ "(?<method>[^ ]+) (?<url>[^ ]+) [^"]*"'
 )
+_TIMES_OF_AWS = " [-0-9.]+ [-0-9.]+ [-0-9.]+ "
 _ENVOY_BEGINNINGS = [
     f'[%START_TIME%] "{REQUEST_OF_ENVOY}" %RESPONSE_CODE% %RESPONSE_FLAGS% {details}'
     "%BYTES_RECEIVED% %BYTES_SENT% %DURATION% %RESP(X-ENVOY-UPSTREAM-SERVICE-TIME)%"
@@ -172,6 +173,7 @@ GATLING: Final = LineFormat(
     ),
     _finish_gatling,
     r"^(?:[^\t]*\t){0,2}(?:RUN|USER|GROUP|ASSERTION)\t",
+    prefilter="REQUEST\t",
 )
 
 FORMATS: Final = (
@@ -181,14 +183,14 @@ FORMATS: Final = (
         detailed=[beginning + end for end, beginning in product(_ENVOY_ENDS, _ENVOY_BEGINNINGS)],
         shortest=[f"{beginning}..." for beginning in _ENVOY_BEGINNINGS],
         kept="user_agent upstream_host",
-    ),
+    )._replace(prefilter=r'Z\] "'),
     _compile_variants(
         HAPROXY,
         "log of HAProxy",
         detailed=[f'{client}{_HAPROXY_HTTP}..."%r...' for client in ("%ci:%cp ", "...")],
         shortest=[f"...{_HAPROXY_HTTP}...", f"...{_HAPROXY_TCP}..."],
         kept="server",
-    ),
+    )._replace(prefilter="/[-+]?[0-9]+/"),
     LineFormat(
         Dialect(
             "access log of an Application Load Balancer",
@@ -206,6 +208,7 @@ FORMATS: Final = (
             rf"^(?<type>[a-z0-9]+) (?<time>{ISO}) (?<elb>[^ ]+){_AWS}",
         ),
         _finish_load_balancer,
+        prefilter=_TIMES_OF_AWS,
     ),
     LineFormat(
         Dialect(
@@ -216,6 +219,7 @@ FORMATS: Final = (
         ),
         (rf"^(?<time>[-0-9]{{10}}T[0-9:.]+Z) (?<elb>[^ ]+){_AWS}",),
         _finish_load_balancer,
+        prefilter=_TIMES_OF_AWS,
     ),
     LineFormat(
         Dialect(
@@ -228,6 +232,7 @@ FORMATS: Final = (
                 r"(?<error>[^ ]+) [^ ]+ [^ ]+ (?<total_time>[0-9]+|-)"
             ),
         ),
+        prefilter=r"\] [^ ]+ [^ ]+ [^ ]+ [A-Z0-9]+\.",
     ),
     LineFormat(
         Dialect("log of uWSGI", columns="start=time duration=duration", unit="ms", parts="unit"),
@@ -240,6 +245,7 @@ FORMATS: Final = (
             ),
         ),
         _finish_uwsgi,
+        prefilter=" => generated ",
     ),
     LineFormat(
         Dialect("log of Gin", columns="time=time duration=duration", parts="day"),
@@ -251,6 +257,7 @@ FORMATS: Final = (
         ),
         lambda rows: rows.with_columns(time=pl.col("day") + " " + pl.col("time")),
         others=r"^#|\[GIN-debug\]",
+        prefilter=r"\[GIN\]",
     ),
     LineFormat(
         Dialect("access log of Nginx Proxy Manager", columns="time=time service=host"),
@@ -258,6 +265,7 @@ FORMATS: Final = (
             rf'\[(?<time>{LOCAL})\] (?:[^"]* )?(?<status>[0-9]{{3}}) - (?<method>[^ ]+) https? '
             r'(?<host>[^ ]+) "(?<url>[^"]*)" \[Client '
         ),
+        prefilter=r"\[Client ",
     ),
     LineFormat(
         Dialect(
@@ -271,6 +279,7 @@ FORMATS: Final = (
             r"^(?<labels>status:[0-9]{3}(?:\t[\w.-]+:[^\t]*)+)$",
         ),
         _split_labels,
+        prefilter="status:",
     ),
     GATLING,
     COMMON,
@@ -282,6 +291,7 @@ FORMATS: Final = (
             r"(?<url>[^ ]+)"
         ),
         _finish_squid,
+        prefilter="/[0-9]{3} [0-9]",
     ),
     LineFormat(
         Dialect(
@@ -298,6 +308,7 @@ FORMATS: Final = (
         ),
         lambda rows: rows.with_columns(_unquote("error", "url")),
         is_csv=True,
+        prefilter=",[0-9]+,",
     ),
     LineFormat(
         JMETER,
@@ -310,6 +321,7 @@ FORMATS: Final = (
         ),
         lambda rows: rows.with_columns(_unquote("label", "responseCode", "responseMessage")),
         is_csv=True,
+        prefilter=",[0-9]+,",
     ),
     LineFormat(
         Dialect("results of siege", columns="duration=duration", unit="s", side="client"),
@@ -320,6 +332,7 @@ FORMATS: Final = (
             ),
         ),
         others=r"^(?:#|\*\* |The server is now|Lifting the|[A-Z][a-z ]+:\s+[0-9])",
+        prefilter="HTTP/[0-9.]+,",
     ),
 )
 """The formats, in any order: a line matches at most one of them, apart from `COMMON`."""

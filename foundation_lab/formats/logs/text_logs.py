@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 from pathlib import Path
@@ -64,13 +65,15 @@ def recognise_format(lines: pl.Series, least: int = 1) -> LineFormat | None:
 
 @lru_cache(maxsize=1)  # the first lines of a file are asked about twice
 def _recognise_format(texts: tuple[str | None, ...], least: int) -> LineFormat | None:
-    """Polars compiles the patterns of all formats for each call, which takes 20 ms."""
+    """Polars keeps few compiled patterns, and compiling those of all formats takes 20 ms."""
+    whole = "\n".join(filter(None, texts))
+    possible = [each for each in FORMATS if re.search(each.prefilter, whole)]
     lines = pl.Series(texts, dtype=pl.String)
-    for each in FORMATS:
+    for each in possible:
         if each.is_csv and each.matches(lines.head(1)).any():
             return each
     counts = {
-        each: int(each.matches(lines).sum())
+        each: int(each.matches(lines).sum()) if each in possible else 0
         for each in FORMATS
         if not each.is_csv and each is not COMMON
     }

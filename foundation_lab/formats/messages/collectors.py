@@ -59,6 +59,9 @@ _COLLECTORS: Final = (
     ),
 )
 
+_ANY_PREFIX: Final = re.sub(r"\(\?<\w+>", "(?:", "|".join(each.prefix for each in _COLLECTORS))
+"""One search with this shows that a log has no collector, as most have none."""
+
 PRIORITIES: Final = ("FATAL", "FATAL", "FATAL", "ERROR", "WARN", "INFO", "INFO", "DEBUG")
 """The levels of syslog's severities 0 to 7."""
 
@@ -71,6 +74,8 @@ _POD_FILES: Final = (
 
 def collector_of(lines: pl.Series) -> Collector | None:
     """Return the collector whose prefix most lines have, if any."""
+    if not lines.str.contains(f"^(?:{_ANY_PREFIX})").any():
+        return None
     for collector in _COLLECTORS:
         if 2 * lines.str.contains(f"^{collector.prefix}").sum() <= len(lines):
             continue

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
 from typing import Final
 
 from foundation_lab.formats.options import NO_COLUMN
@@ -79,6 +80,7 @@ TIMES: Final = ("start", "time", "duration")
 """The roles of which two are read."""
 
 
+@lru_cache(maxsize=2048)  # each file is searched for the same hundreds of known headings
 def letters(heading: str) -> str:
     """Return a heading without case and separators.
 

@@ -93,6 +93,15 @@ LAYOUTS: Final = {
 """The patterns of headers in the order in which they are tried. A pattern cannot use the name of a
 group twice, so ``level_2`` is another place for ``level``."""
 
+_PREFILTERS: Final = {
+    "PostgreSQL": b":  ",
+    "nginx": b"#",
+    "Spring Boot": b" --- ",
+    "Ruby": b" -- ",
+    **dict.fromkeys(("klog", "Flask", "Celery", "Monolog", "env_logger"), b"]"),
+}
+"""A text that each header of a layout has. If no line has it, the pattern is not compiled."""
+
 _FIELDS: Final = ("time", "level", "logger", "service")
 _REDIS_LEVELS: Final = {".": "DEBUG", "-": "VERBOSE", "*": "NOTICE", "#": "WARNING"}
 
@@ -113,6 +122,9 @@ def headers_of(lines: pl.Series) -> pl.DataFrame:
     for layout, pattern in LAYOUTS.items():
         if left.is_empty():  # each pattern takes milliseconds to compile
             break
+        needed = _PREFILTERS.get(layout)
+        if needed and not left["line"].cast(pl.Binary).bin.contains(needed).any():
+            continue
         matches = left["line"].str.contains(f"^{pattern}")
         if matches.any():
             found.append(_fields(left.filter(matches), pattern).with_columns(layout=pl.lit(layout)))

@@ -79,11 +79,12 @@ def column_without_secrets(texts: pl.Series) -> pl.Series:
     """Return a column of texts, each as `without_secrets` returns it."""
     if texts.dtype != pl.String or texts.is_empty():
         return texts
-    is_constant = texts.eq_missing(texts[0]).all()  # as the service of most logs is
+    is_constant = len(texts) > 1 and texts.eq_missing(texts[0]).all()  # as most logs' service is
     searched = texts.head(1) if is_constant else texts
-    affected = searched.filter(may_have_secrets(searched)).unique(maintain_order=True)
-    if affected.is_empty():
+    is_affected = may_have_secrets(searched)
+    if not is_affected.any():
         return texts
+    affected = searched.filter(is_affected).unique(maintain_order=True)
     cleaned = affected
     for stage in _STAGES:
         if cleaned.str.contains("|".join(stage)).any():

@@ -70,6 +70,8 @@ class LineFormat(NamedTuple):
         borrows_time: Whether the time is that before the message, or that of a collector.
         has_free_times: Whether the times may lack a year or a date, as those of applications do.
         height: The number of lines that the server writes for a call.
+        prefilter: A short pattern for `re` that occurs in every line that `patterns` match. If a
+            text lacks it, recognition need not compile them.
     """
 
     dialect: Dialect
@@ -85,6 +87,7 @@ class LineFormat(NamedTuple):
     borrows_time: bool = False
     has_free_times: bool = False
     height: int = 1
+    prefilter: str = ""
 
     @property
     def is_searched(self) -> bool:
