@@ -522,7 +522,8 @@ def durations_fit(calls: pl.DataFrame) -> bool:
         lengths = end.cast(pl.Float64) - start.cast(pl.Float64)
     else:
         return False
-    return not ((lengths - duration.cast(pl.Float64)).fill_nan(0).abs() > _ROUNDING).any()
+    errors = (lengths - duration.cast(pl.Float64)).to_numpy()
+    return not (abs(errors) > _ROUNDING).any()
 
 
 def time_name(frame: pl.DataFrame, time: str = "time") -> str:

@@ -29,6 +29,9 @@ _TRIED_RATIOS: Final = 20_001
 """The ratios that are tried for an interval. Neighbours differ by 0.14 %, and the odd number puts
 the ratio 1 among them."""
 
+_COARSE_STEP: Final = 100
+"""A first search tries one in so many of them. This changes only the speed."""
+
 
 class Test(NamedTuple):
     """The test of each slice.
@@ -103,6 +106,22 @@ def interval_of_shares(sums: np.ndarray, limit: float) -> tuple[float, float]:
     """Return the ratios of one slice's shares whose profile deviance is within a limit."""
     trials, events = sums[:2, 0].sum(axis=-1)
     ratios = np.geomspace(1 / _LARGEST_RATIO, _LARGEST_RATIO, _TRIED_RATIOS)
+    # The deviance has one minimum, so a coarse search shows where the two ends are.
+    coarse = _COARSE_STEP * _find_likely(ratios[::_COARSE_STEP], events, trials, limit)
+    around_ends = np.add.outer(coarse[[0, -1]], np.arange(-_COARSE_STEP, _COARSE_STEP + 1))
+    near = ratios.take(around_ends.ravel(), mode="clip")
+    within = near[_find_likely(near, events, trials, limit)]
+    low, high = float(within.min()), float(within.max())
+    return 0.0 if low == ratios[0] else low, math.inf if high == ratios[-1] else high
+
+
+# -- Private ---------------------------------------------------------------------------------------
+
+
+def _find_likely(
+    ratios: np.ndarray, events: np.ndarray, trials: np.ndarray, limit: float
+) -> np.ndarray:
+    """Return the indices of the ratios whose profile deviance is within a limit, or the least."""
     # For each ratio, the most likely earlier share is the smaller root of a quadratic equation
     # (Miettinen and Nurminen, "Comparative analysis of two rates", 1985).
     a = ratios * trials.sum()
@@ -110,12 +129,7 @@ def interval_of_shares(sums: np.ndarray, limit: float) -> tuple[float, float]:
     earlier = 2 * events.sum() / (b + np.sqrt(np.maximum(b**2 - 4 * a * events.sum(), 0)))
     shares = np.minimum(np.stack([earlier, ratios * earlier], axis=1), 1)
     deviance = _deviance(events, trials, shares).sum(axis=1)
-    within = ratios[deviance <= max(limit, deviance.min())]
-    low, high = float(within[0]), float(within[-1])
-    return 0.0 if low == ratios[0] else low, math.inf if high == ratios[-1] else high
-
-
-# -- Private ---------------------------------------------------------------------------------------
+    return np.flatnonzero(deviance <= max(limit, deviance.min()))
 
 
 def _deviance(events: np.ndarray, trials: np.ndarray, share: np.ndarray) -> np.ndarray:

@@ -21,7 +21,9 @@ from foundation_lab.analytics.series.change_significance import Split
 _SIDE: Final = 4  # values on each side of a jump
 _CERTAIN: Final = 10  # deviations of the noise from which a jump is a change in any series
 _BY_CHANCE: Final = 1.5  # standard errors up to which an autocorrelation is ignored
-_BLOCK: Final = 16  # the most ends of parts that the search examines at once
+_BLOCK: Final = 32  # the most ends of parts that the search examines at once
+_LEAST_BLOCK: Final = 5  # with fewer, the work for each block outweighs that for its ends
+_CELLS: Final = 40_000  # the pairs of a beginning and an end that fit in a cache of the CPU
 _PRECISION: Final = 1e-5  # share of the deviation of a series that its running sums can resolve
 
 _SHORT_SPIKE: Final = 3
@@ -33,9 +35,6 @@ For normal noise, that is about 3.5 standard deviations, so ordinary values stay
 
 _LONG_SPIKE_LIMIT: Final = 9
 """The same for a longer spike, which is more likely to be a real level, and so is cut less."""
-
-_PRUNING_INTERVAL: Final = 4
-"""The search prunes its candidates after this many blocks, because pruning has a cost, too."""
 
 _QUIETER: Final = 4
 """A part is searched again if its noise is this many times lower than that of the whole. With
@@ -131,26 +130,44 @@ def noise(values: Numbers) -> float:
 
 def best_division(values: Numbers, least: int, penalty: float) -> list[int]:
     """Return the changes with the least sum of squared deviations and penalties (PELT)."""
-    count, block = len(values), min(least, _BLOCK)
+    count = len(values)
     sums = np.append(0.0, np.cumsum(values - (values.mean() if count else 0)))
     best = np.full(count + 1, np.inf)  # without the squares of the values, which all have
     best[0] = 0.0
     previous = np.zeros(count + 1, dtype=np.int64)
-    is_too_short = np.triu(np.full((block, block), np.inf), 1)
+    is_too_short = np.triu(np.full((_BLOCK, _BLOCK), np.inf), 1)
 
-    def costs(begins: Numbers, ends: Numbers | int) -> Numbers:
-        return np.asarray(best[begins] - (sums[ends] - sums[begins]) ** 2 / (ends - begins))
+    def gains(begins: Numbers, ends: Numbers) -> Numbers:
+        """Return by how much the mean of each part lowers its squares, with a row for each end."""
+        lengths = np.subtract.outer(ends.astype(float), begins.astype(float))
+        np.maximum(lengths[:, -len(ends) :], 1, out=lengths[:, -len(ends) :])
+        found: Numbers = np.subtract.outer(sums[ends], sums[begins])
+        found *= found
+        found /= lengths
+        return found
 
-    # The parts that end in one block begin before it, so a block is computed at once.
-    begins = np.arange(0)
-    for number, first in enumerate(range(least, count + 1, block)):
-        ends = np.arange(first, min(first + block, count + 1))
-        if number % _PRUNING_INTERVAL == 0:
-            begins = begins[costs(begins, first - least) <= best[first - least]]
-        begins = np.concatenate([begins, ends - least])
-        found = costs(begins, ends[:, None])
-        found[:, -len(ends) :] += is_too_short[: len(ends), : len(ends)]
-        best[ends], previous[ends] = found.min(1) + penalty, begins[found.argmin(1)]
+    begins, first = np.arange(0), least
+    while first <= count:
+        fitting = max(_CELLS // (len(begins) + 1), _LEAST_BLOCK)
+        size = min(fitting, _BLOCK, count + 1 - first)
+        ends = np.arange(first, first + size)
+        latest = ends - least
+        if first % _BLOCK < size:  # pruning has a cost, too
+            begins = begins[best[begins] - gains(begins, latest[:1])[0] <= best[latest[0]]]
+        begins = np.concatenate([begins, latest])
+        gained = gains(begins, ends)
+        of_latest = gained[:, -size:] - is_too_short[:size, :size]
+        costs = np.subtract(best[begins], gained, out=gained)
+        best[ends] = costs[:, :-size].min(1, initial=np.inf) + penalty
+        # A part may also begin within the block. Each round allows one more change there.
+        while True:
+            costs[:, -size:] = best[latest] - of_latest
+            improved = costs[:, -size:].min(1) + penalty
+            if not (improved < best[ends]).any():
+                break
+            best[ends] = np.minimum(best[ends], improved)
+        previous[ends] = begins[costs.argmin(1)]
+        first += size
     changes = []
     end = int(previous[count]) if count >= least else 0
     while end > 0:
