@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from typing import Any, NoReturn, TypeAlias
 
 from ruamel.yaml.error import MarkedYAMLError, StreamMark, YAMLError
@@ -149,6 +150,30 @@ _HARMLESS_TAGS = ("!!str", "!!int", "!!float", "!!bool", "!!null", "!!seq", "!!m
 _SECRET_KEY = re.compile(r"pass|secret|token|credential|_key$|^url$|^headers$", re.IGNORECASE)
 
 _ValueEvent: TypeAlias = AliasEvent | ScalarEvent | SequenceStartEvent | MappingStartEvent
+
+
+_LONGEST_CACHED = 20_000
+"""The length of the longest text whose events are kept; they take far more memory than the text."""
+
+
+def _events_of(text: str) -> Iterator[Any]:
+    """Yield the parser events of a text. The parser is slow, and each run loads its file again."""
+    if len(text) > _LONGEST_CACHED:
+        yield from parser_of(text).parse(text)
+    elif cached := _cached_events(text):
+        yield from cached
+    else:
+        events = []
+        for event in parser_of(text).parse(text):
+            events.append(event)
+            yield event
+        cached[:] = events
+
+
+@lru_cache(maxsize=32)
+def _cached_events(_text: str) -> list[Any]:
+    """Return the list for the events of a text; it is empty until all have been parsed."""
+    return []
 
 
 class _NodeBuilder:
@@ -301,7 +326,7 @@ class _NodeBuilder:
 
     def _parsed(self) -> Iterator[Any]:
         try:
-            for event in parser_of(self._text).parse(self._text):
+            for event in _events_of(self._text):
                 self._latest = self._at_mark(event.start_mark)
                 yield event
         except ReaderError as error:
