@@ -197,9 +197,14 @@ def test_every_listed_function_takes_rows():
     assert [each for each in LISTED if not takes_rows(each)] == []
 
 
+@cache
+def calls_in(form):
+    return form(calls())
+
+
 def run(name, form):
     if name in OF_CALLS:
-        return OF_CALLS[name](PUBLIC[name], form(calls()))
+        return OF_CALLS[name](PUBLIC[name], calls_in(form))
     return OF_OTHER_FRAMES[name](PUBLIC[name], form)
 
 

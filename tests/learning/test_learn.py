@@ -17,7 +17,13 @@ WORK = {"work": {"kind": "gamma", "mean": 0.1, "shape": 2}}
 
 
 @pytest.fixture(autouse=True)
-def shorter_fits(monkeypatch):
+def fits_of_one_run(monkeypatch):
+    monkeypatch.setattr("foundation_lab.learning.model._LEAST_REQUESTS", 0)
+
+
+@pytest.fixture
+def precise_fits(monkeypatch):
+    """Give the readable form several runs, for the tests that look at its fit."""
     monkeypatch.setattr("foundation_lab.learning.model._LEAST_REQUESTS", 20_000)
 
 
@@ -45,6 +51,7 @@ def random_run():
 
 
 @pytest.mark.parametrize("form", ["exact", "readable"])
+@pytest.mark.usefixtures("precise_fits")
 def test_model_of_a_random_system_has_its_workers_and_latencies(form, random_run):
     truth, recording = random_run
     model = lab.learn(recording, form=form)
@@ -123,6 +130,7 @@ def exported_retries(tmp_path_factory):
 
 
 @pytest.mark.parametrize("form", ["exact", "readable"])
+@pytest.mark.usefixtures("precise_fits")
 def test_retries_and_time_limits_are_learned_from_exported_traces(form, exported_retries):
     model = lab.learn(exported_retries, form=form)
     services = model.scenario().services
@@ -185,6 +193,7 @@ def test_workers_are_found_with_a_clock_of_milliseconds():
     )
 
 
+@pytest.mark.usefixtures("precise_fits")
 def test_readable_form_keeps_the_tail_that_decides_a_fan_out():
     recording = run(horizon=50, api=server({"call": "db", "fan_out": 20}), db=server(WORK))
     fit = lab.learn(recording, form="readable").fit
@@ -250,6 +259,7 @@ def test_sampled_traces_give_the_full_load():
     assert len(lab.run(model).frame("request.finished")) == pytest.approx(3000, rel=0.15)
 
 
+@pytest.mark.usefixtures("precise_fits")
 def test_readable_form_keeps_that_slow_requests_are_slow_throughout():
     times = {"kind": "quantiles", "p50": 0.01, "p99": 0.2}
     alike = {"work": times, "correlation": 0.95}
@@ -260,12 +270,16 @@ def test_readable_form_keeps_that_slow_requests_are_slow_throughout():
     assert entry["p95_model"] == pytest.approx(entry["p95"], rel=0.08)
 
 
-@pytest.mark.parametrize("kinds", [20_000, 3, 1])
-def test_correlation_across_services_survives_a_limit_on_kinds_of_requests(kinds):
+@pytest.fixture(scope="module")
+def correlated_run():
     alike = {"work": {"kind": "quantiles", "p50": 0.01, "p99": 0.2}, "correlation": 0.9}
     api = server(alike, "a", alike, "b", *({"call": name, "chance": 0.5} for name in "cdef"))
-    recording = run(api=api, a=server(alike), **dict.fromkeys("bcdef", server(0.001)))
-    _, own = System(traces_of(recording).requests, Quality()).readable(kinds)
+    return run(api=api, a=server(alike), **dict.fromkeys("bcdef", server(0.001)))
+
+
+@pytest.mark.parametrize("kinds", [20_000, 3, 1])
+def test_correlation_across_services_survives_a_limit_on_kinds_of_requests(kinds, correlated_run):
+    _, own = System(traces_of(correlated_run).requests, Quality()).readable(kinds)
     assert find_correlations(own, np.ones(2)) == pytest.approx([0.9] * 3, abs=0.15)
 
 

@@ -2,6 +2,7 @@
 
 import io
 import json
+import re
 import zipfile
 
 import pytest
@@ -97,7 +98,7 @@ def text_of(path):
 
 
 def leaks(text):
-    return {text[max(n - 40, 0) : n + 30] for n in range(len(text)) if text.startswith(MARK, n)}
+    return {text[max(each.start() - 40, 0) : each.end() + 30] for each in re.finditer(MARK, text)}
 
 
 def test_report_of_traces_has_labels_and_no_secrets(incident, tmp_path):

@@ -38,21 +38,22 @@ def shop() -> Recording:
 
 
 @pytest.fixture(scope="module")
-def page(shop: Recording) -> Page:
-    return Page(render(shop))
+def html(shop: Recording) -> str:
+    return render(shop)
 
 
-def test_saved_recording_gives_the_same_page(shop: Recording, tmp_path: Path) -> None:
+@pytest.fixture(scope="module")
+def page(html: str) -> Page:
+    return Page(html)
+
+
+def test_saved_recording_gives_the_same_page(shop: Recording, html: str, tmp_path: Path) -> None:
     shop.save(tmp_path / "run")
-    one = write_report(shop, tmp_path / "one.html")
-    two = write_report(Recording.load(tmp_path / "run"), tmp_path / "deep" / "two.html")
-    assert one.read_bytes() == two.read_bytes()
-    assert one.stat().st_size < 1.6 * MEGABYTE
-    assert sorted(path.name for path in tmp_path.iterdir()) == [
-        "deep",
-        "one.html",
-        "run",
-    ]
+    written = write_report(Recording.load(tmp_path / "run"), tmp_path / "deep" / "report.html")
+    assert written.read_bytes() == html.encode()
+    assert written.stat().st_size < 1.6 * MEGABYTE
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["deep", "run"]
+    assert list(written.parent.iterdir()) == [written]
 
 
 def test_page_shows_the_run_and_its_key_figures(shop: Recording, page: Page) -> None:
@@ -70,8 +71,10 @@ def test_page_shows_the_run_and_its_key_figures(shop: Recording, page: Page) -> 
     assert "80.8 %" in page.text
 
 
-def test_first_screen_has_the_answer_the_key_figures_and_one_picture(shop: Recording) -> None:
-    page = BeautifulSoup(render(shop), "html.parser")
+def test_first_screen_has_the_answer_the_key_figures_and_one_picture(
+    shop: Recording, html: str
+) -> None:
+    page = BeautifulSoup(html, "html.parser")
     first = [each.get("id") or each["class"][0] for each in page.select("main > *")[:3]]
     assert first == ["answer", "cards", "overview"]
     ended = shop.requests
@@ -83,8 +86,10 @@ def test_first_screen_has_the_answer_the_key_figures_and_one_picture(shop: Recor
     ]
 
 
-def test_page_draws_latency_once_and_folds_what_only_a_programmer_needs(shop: Recording) -> None:
-    page = BeautifulSoup(render(shop), "html.parser")
+def test_page_draws_latency_once_and_folds_what_only_a_programmer_needs(
+    shop: Recording, html: str
+) -> None:
+    page = BeautifulSoup(html, "html.parser")
     assert len([each for each in page.select(".legend") if "p99" in each.text]) == 1
     appendix = page.select_one("details.appendix").extract()
     assert not appendix.has_attr("open")

@@ -2,6 +2,7 @@
 
 import json
 import random
+from functools import cache
 
 import pytest
 
@@ -78,9 +79,15 @@ def pipeline(folder, style, fault=None, seed=1):
     return traces.read(folder)
 
 
+@pytest.fixture(scope="module")
+def stalled(tmp_path_factory):
+    """A function that returns the recording of a stalled consumer in a style."""
+    return cache(lambda style: pipeline(tmp_path_factory.mktemp(style), style, "stall"))
+
+
 @pytest.mark.parametrize("style", ["child", "batch", "receive"])
-def test_a_stalled_consumer_is_named(tmp_path, style):
-    found = analytics.investigate(pipeline(tmp_path, style, "stall"))
+def test_a_stalled_consumer_is_named(stalled, style):
+    found = analytics.investigate(stalled(style))
     assert (found.service, found.evidence, len(found.incidents)) == ("loader", "strong", 1)
     assert (found.start, found.end) == pytest.approx((60, 82), abs=3)
     assert "messages for loader were late" in found.sentences[0]
@@ -115,15 +122,15 @@ def test_a_consumer_that_never_keeps_up_is_named(tmp_path):
     assert "messages for loader" in found.sentences[0]
 
 
-def test_a_given_period_has_only_its_own_backlog(tmp_path):
-    recording = pipeline(tmp_path, "batch", "stall")
+def test_a_given_period_has_only_its_own_backlog(stalled):
+    recording = stalled("batch")
     assert analytics.investigate(recording, at=70).service == "loader"
     assert analytics.investigate(recording, start=10, end=40).backlog is None
 
 
 @pytest.mark.parametrize("style", ["child", "batch", "receive"])
-def test_requests_and_messages_are_counted_apart(tmp_path, style):
-    recording = pipeline(tmp_path, style, "stall")
+def test_requests_and_messages_are_counted_apart(stalled, style):
+    recording = stalled(style)
     sent = recording.calls.filter(kind="producer")
     messages = recording.work("messages")
     assert sorted(messages["start"]) == sorted(sent["time"])
@@ -150,8 +157,8 @@ def test_links_that_carry_no_message_are_ignored(tmp_path):
     assert traces.read(tmp_path).work("messages").is_empty()
 
 
-def test_the_report_of_a_stalled_consumer_draws_its_messages(tmp_path):
-    page = render(pipeline(tmp_path, "batch", "stall"))
+def test_the_report_of_a_stalled_consumer_draws_its_messages(stalled):
+    page = render(stalled("batch"))
     assert "Messages over time" in page
     assert "Requests over time" not in page
 

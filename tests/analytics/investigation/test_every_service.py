@@ -156,7 +156,8 @@ def test_service_is_not_named_for_a_fault_behind_it(kind, fault):
 @pytest.mark.grid
 @pytest.mark.parametrize("kind", [*AROUND_DB, *AT_THE_END])
 @pytest.mark.parametrize("form", ["exact", "readable"])
-def test_model_that_is_learned_from_a_run_has_its_requests(kind, form):
+def test_model_that_is_learned_from_a_run_has_its_requests(kind, form, monkeypatch):
+    monkeypatch.setattr("foundation_lab.learning.model._LEAST_REQUESTS", 0)
     recorded = run(*with_kind(kind))
     modelled = lab.run(lab.learn(recorded, form=form))
     before, after = (analytics.requests(each.calls) for each in (recorded, modelled))

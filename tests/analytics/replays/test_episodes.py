@@ -88,12 +88,19 @@ def test_two_failures_of_a_sparse_client_are_lasting_harm_to_that_client():
     assert (harm.pair.group, harm.recovery) == ("small", (None, True))
 
 
+@pytest.fixture(scope="module")
+def unharmed():
+    return {seed: noisy_ledger(seed) for seed in range(1000, 1080, 2)}
+
+
 @pytest.mark.parametrize("harm", [{"factor": 1.6}, {"failing": 0.2}, {"missing": 0.5}], ids=str)
 @pytest.mark.parametrize(("until", "share_recovered"), [(170, 1), (UNTIL, 0)])
-def test_harm_that_is_barely_above_the_noise_recovers_only_if_it_ends(harm, until, share_recovered):
+def test_harm_that_is_barely_above_the_noise_recovers_only_if_it_ends(
+    harm, until, share_recovered, unharmed
+):
     found = []
-    for seed in range(1000, 1080, 2):
-        runs = noisy_ledger(seed), noisy_ledger(seed + 1, until=until, **harm)
+    for seed, usual in unharmed.items():
+        runs = usual, noisy_ledger(seed + 1, until=until, **harm)
         found += episodes_of(compare(*runs), [fault(50, 60)])
     recovered = [each.recovered is not None for each in found if each.harms]
     assert sum(recovered) / len(recovered) == pytest.approx(share_recovered, abs=0.1)

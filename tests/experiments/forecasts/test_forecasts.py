@@ -60,7 +60,9 @@ def test_a_model_that_missed_its_traces_says_so_and_has_a_wide_range(model):
     row = results.summary("mean").row(0, named=True)
     assert (row["range_low"], row["range_high"]) == pytest.approx((0.95 / 1.5, 1.1 * 1.5))
     assert results.cautions[0] == "Caution: It misses."
-    assert "from 37 % faster to 65 % slower" in " ".join(command("compare", path).split())
+    assert "from 37 % faster to 65 % slower" in " ".join(
+        command("compare", path, "--seeds", 2).split()
+    )
 
 
 @pytest.mark.parametrize("run", [lab.run, lab.aggregate])

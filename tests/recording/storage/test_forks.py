@@ -28,7 +28,7 @@ def start_threads():
 
 if __name__ == "__main__":
     PREPARED
-    with ProcessPoolExecutor(2, mp_context=multiprocessing.get_context("METHOD")) as pool:
+    with ProcessPoolExecutor(1, mp_context=multiprocessing.get_context("METHOD")) as pool:
         print(list(pool.map(events, [1, 2])))
         for compute, argument in ((rows, 1), (traffic, "traffic.csv")):
             try:

@@ -1,6 +1,7 @@
 """The first sentence of a report on imported traces."""
 
 import re
+from copy import copy
 from dataclasses import replace
 
 import pytest
@@ -20,8 +21,26 @@ def sentence(recording):
     return answer(Evidence(recording), summarise(recording)).sentence
 
 
-def test_answer_says_when_what_and_which_service():
-    assert re.fullmatch(OUTAGE, sentence(imported_incident()))
+@pytest.fixture(scope="module")
+def summary():
+    return summarise(imported_incident())
+
+
+@pytest.fixture(scope="module")
+def investigated():
+    known = Evidence(imported_incident())
+    assert known.found.service == "db"
+    return known
+
+
+@pytest.fixture
+def known(investigated):
+    """The evidence on the incident; a test may replace its findings."""
+    return copy(investigated)
+
+
+def test_answer_says_when_what_and_which_service(known, summary):
+    assert re.fullmatch(OUTAGE, answer(known, summary).sentence)
 
 
 @pytest.mark.parametrize("until", [240, 400])  # before and after the new replicas had usual times
@@ -38,30 +57,27 @@ def test_one_slow_replica_is_named_itself():
     assert lab.investigate(sim.recording).service == "app-2"
 
 
-def test_evidence_names_the_errors_and_says_if_there_was_no_recovery():
+def test_evidence_names_the_errors_and_says_if_there_was_no_recovery(known, summary):
     stuck = imported(lab.run("supervisor_gives_up", until=90))
-    over, lasting = (dict(reasons(Evidence(r), summarise(r))) for r in (imported_incident(), stuck))
+    over, lasting = dict(reasons(known, summary)), dict(reasons(Evidence(stuck), summarise(stuck)))
     assert re.fullmatch(r"CircuitOpen \(\d+\), \w+ \(\d+\)\.", over["Errors"])
     assert "Recovery" not in over
     assert lasting["Recovery"] == "The system did not recover before the end of the recording."
 
 
-def test_route_of_the_only_service_ends_the_answer_with_its_figures():
-    known, summary = Evidence(imported_incident()), summarise(imported_incident())
+def test_route_of_the_only_service_ends_the_answer_with_its_figures(known, summary):
     only, affected = known.found.services.head(1), ("only route = a: latency ×3",)
     known.found = replace(known.found, services=only, affected=affected)
     assert answer(known, summary).sentence.endswith("; only route = a: latency ×3.")
 
 
-def test_only_service_has_no_runner_up():
-    known, summary = Evidence(imported_incident()), summarise(imported_incident())
+def test_only_service_has_no_runner_up(known, summary):
     assert "Runner-up" in dict(reasons(known, summary))
     known.found = replace(known.found, services=known.found.services.head(1))
     assert "Runner-up" not in dict(reasons(known, summary))
 
 
-def test_weak_evidence_names_no_service():
-    known, summary = Evidence(imported_incident()), summarise(imported_incident())
+def test_weak_evidence_names_no_service(known, summary):
     known.found = replace(known.found, evidence="weak")
     assert answer(known, summary).sentence.endswith("; the cause is unclear.")
     assert dict(reasons(known, summary))["Evidence"] == "No service stands out enough to be named."
@@ -74,8 +90,7 @@ def test_weak_evidence_names_no_service():
         ("weak", "; only route = a: b: latency ×3; the cause is unclear.", False),
     ],
 )
-def test_figures_of_a_route_stand_once(evidence, ending, clue):
-    known, summary = Evidence(imported_incident()), summarise(imported_incident())
+def test_figures_of_a_route_stand_once(evidence, ending, clue, known, summary):
     affected = ("only route = a: b: latency ×3",)
     known.found = replace(known.found, evidence=evidence, affected=affected)
     assert answer(known, summary).sentence.endswith(ending)
