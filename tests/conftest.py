@@ -1,11 +1,15 @@
 import gc
 import os
+import re
 import shutil
 import signal
 import sys
 import warnings
 from collections import defaultdict
 from collections.abc import Generator, Iterator
+from contextlib import suppress
+from functools import cache
+from itertools import count
 from pathlib import Path
 from zlib import crc32
 
@@ -74,6 +78,18 @@ def clocks_start_at_the_present() -> None:
     """Forget the times that earlier tests have shown, so that no test depends on their order."""
     if start_times := sys.modules.get("foundation_lab.simulation.asyncio_loop.clocks.start_times"):
         start_times.HISTORY.shown = start_times.Times()
+
+
+FOLDER_NUMBERS: defaultdict[str, Iterator[int]] = defaultdict(count)
+
+
+@pytest.fixture
+def tmp_path(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The same folder as pytest's, which lists thousands of earlier ones to choose its number."""
+    name = re.sub(r"\W", "_", request.node.name)[:30]
+    while True:
+        with suppress(FileExistsError):
+            return tmp_path_factory.mktemp(f"{name}{next(FOLDER_NUMBERS[name])}", numbered=False)
 
 
 @pytest.fixture(scope="session")
@@ -154,6 +170,13 @@ def pytest_collection(session: pytest.Session) -> Generator[None, object, object
     finally:
         gc.freeze()
         gc.enable()
+
+
+def pytest_collection_finish() -> None:
+    """Keep Typer's `CliRunner`, if a test uses it, from building all commands in each call."""
+    runners = sys.modules.get("typer.testing")
+    if hasattr(runners, "_get_command"):
+        runners._get_command = cache(runners._get_command)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -218,24 +218,29 @@ def test_counts_with_invalid_starts_are_rejected(tmp_path: Path) -> None:
 # JSON Schema for editors
 
 
-def test_schema_file_is_up_to_date() -> None:
+@pytest.fixture(scope="module")
+def generated() -> dict:
+    return schema(Scenario)
+
+
+def test_schema_file_is_up_to_date(generated: dict) -> None:
     kept = (ROOT / "scenarios" / "scenario.schema.json").read_text(encoding="utf-8")
-    assert json.loads(kept) == schema(Scenario), "make schema"
+    assert json.loads(kept) == generated, "make schema"
 
 
-def test_every_key_in_the_schema_has_a_description() -> None:
+def test_every_key_in_the_schema_has_a_description(generated: dict) -> None:
     undescribed = [
         f"{name}.{key}"
-        for name, part in {"Scenario": schema(Scenario), **schema(Scenario)["$defs"]}.items()
+        for name, part in {"Scenario": generated, **generated["$defs"]}.items()
         for key, about in part.get("properties", {}).items()
         if key != "kind" and not about.get("description")
     ]
     assert undescribed == []
 
 
-def test_shipped_scenarios_conform_to_the_schema() -> None:
+def test_shipped_scenarios_conform_to_the_schema(generated: dict) -> None:
     jsonschema = pytest.importorskip("jsonschema")
-    validator = jsonschema.Draft202012Validator(schema(Scenario))
+    validator = jsonschema.Draft202012Validator(generated)
     for path in sorted((ROOT / "scenarios").glob("*.yaml")):
         data: dict[str, Any] = read_yaml(path).data
         assert [error.message for error in validator.iter_errors(data)] == []
