@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
+from traceback import walk_stack
 from types import FrameType
 from typing import Any, Final
 
@@ -274,7 +275,7 @@ class Watchdog:
     def _handle_signal(self, _number: int, frame: FrameType | None) -> None:
         """Handle the signal of the watching thread: end the part, or yield."""
         part = self._part
-        if part is None or not part.may_end:
+        if part is None or not part.may_end or _is_in_tracer_of_coverage(frame):
             return
         if part.verdict:
             self._interrupt(part, frame)
@@ -364,6 +365,13 @@ class _Part:
     def reset_progress(self, now: float, computed: float, virtual: float) -> None:
         """Store the state at which progress was last seen."""
         self.since, self.computed, self.virtual = now, computed, virtual
+
+
+def _is_in_tracer_of_coverage(frame: FrameType | None) -> bool:
+    """Return whether an exception could leave the lock held that coverage takes in each call."""
+    return frame is not None and any(
+        caller.f_globals.get("__name__") == "coverage.collector" for caller, _ in walk_stack(frame)
+    )
 
 
 def _is_interruptible(frame: FrameType | None) -> bool:
