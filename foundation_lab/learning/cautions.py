@@ -20,8 +20,8 @@ from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.learning.groups import column, number_labels
 from foundation_lab.learning.limits.ceilings import Numbers, count_peak, is_closed_loop, quickest
 from foundation_lab.learning.limits.slots import Slots
-from foundation_lab.learning.limits.workers import network_time
-from foundation_lab.learning.load.users import come_from_users, estimate_users, find_changing_rate
+from foundation_lab.learning.limits.workers import come_from_users, network_time
+from foundation_lab.learning.load.users import estimate_users, find_changing_rate
 from foundation_lab.learning.system import USERS, System
 from foundation_lab.recording.traces.requests import NANO, Request
 

@@ -22,12 +22,12 @@ from foundation_lab.learning.limits.sampling import estimate_queueing
 from foundation_lab.learning.limits.slots import find_slots
 from foundation_lab.learning.limits.workers import (
     Queueing,
+    come_from_users,
     find_queueing,
     find_queueing_behind_callers,
     has_workers,
     unknown_queueing,
 )
-from foundation_lab.learning.load.users import come_from_users
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

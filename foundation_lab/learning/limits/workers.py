@@ -112,6 +112,11 @@ def has_workers(requests: list[Request]) -> bool:
     return 2 * count > len(requests)
 
 
+def come_from_users(requests: list[Request]) -> bool:
+    """Return whether all requests come from outside, and none is a message."""
+    return all(each.is_root and not each.is_detached for each in requests)
+
+
 def network_time(call: Request) -> int:
     """Return by how much the client's span of a call is longer than that of its server."""
     waited = call.received - call.sent

@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     import polars as pl
 
     from foundation_lab.learning.limits.ceilings import Numbers
-    from foundation_lab.recording.traces.requests import Request
 
 _SHORTEST_THINK_TIME: Final = 1e-4
 """The least think time in seconds. Without any, a request that fails at once would be repeated
@@ -85,11 +84,6 @@ class Users(NamedTuple):
         """Return the keys of a server whose endpoint `visit` chooses among the targets."""
         choices = [{"weight": share, "steps": target} for target, share in self.shares.items()]
         return {"kind": "server", "workers": None, "endpoints": {"visit": [{"choose": choices}]}}
-
-
-def come_from_users(requests: list[Request]) -> bool:
-    """Return whether all requests come from outside, and none is a message."""
-    return all(each.is_root and not each.is_detached for each in requests)
 
 
 def fit_users(number: int, requests: pl.DataFrame, seconds: float) -> Users:
