@@ -23,7 +23,6 @@ from foundation_lab.services import (
     fixed_backoff,
 )
 from foundation_lab.simulation.engine import Simulation
-from tests.sizes import scaled
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -554,7 +553,7 @@ def test_calls_in_flight_at_the_end_of_a_run_are_not_reported(
     assert caplog.messages == []
 
 
-@settings(max_examples=scaled(200), deadline=None)
+@settings(max_examples=200, deadline=None)
 @given(
     calls=st.lists(
         st.tuples(

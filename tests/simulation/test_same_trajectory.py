@@ -19,7 +19,6 @@ from tests.simulation.model_things import (
 )
 from tests.simulation.random_models import Model, models
 from tests.simulation.trajectory import Log, on_a_simulation, on_simpy
-from tests.sizes import scaled
 
 FURTHER = os.environ.get("SAME_TRAJECTORY_EXAMPLES")
 
@@ -34,7 +33,7 @@ WAYS = {
 
 
 @pytest.mark.timeout(0 if FURTHER else 120)
-@settings(max_examples=int(FURTHER or scaled(300)), derandomize=not FURTHER)
+@settings(max_examples=int(FURTHER or 300), derandomize=not FURTHER)
 @given(models)
 def test_random_models_behave_as_on_simpy(model: Model) -> None:
     expected = on_simpy(model)

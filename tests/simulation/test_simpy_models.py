@@ -10,7 +10,6 @@ import simpy
 from hypothesis import example, given, settings, strategies as st
 
 from foundation_lab.simulation.engine import Simulation
-from tests.sizes import scaled
 
 SEED = 31
 Log = list[tuple[Any, ...]]
@@ -229,7 +228,7 @@ def test_a_failure_that_nobody_handles_is_part_of_the_course() -> None:
 
 
 @example(UNHANDLED_FAILURE)
-@settings(max_examples=scaled(150), deadline=None, derandomize=True)
+@settings(max_examples=150, deadline=None, derandomize=True)
 @given(st.lists(ACTIONS, min_size=1, max_size=4))
 def test_any_model_takes_the_same_course_as_on_simpy(scripts: list[list[tuple[str, int]]]) -> None:
     model = random_model(scripts)

@@ -24,7 +24,6 @@ from tests.scenario.documents.plans import (
     problem,
     refusal,
 )
-from tests.sizes import scaled
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -142,7 +141,7 @@ SMALL = "services: {db: {kind: backend, concurrency: 4}}\nfaults: [{start: 1}]\n
 
 @given(st.sampled_from([VALID, SMALL]), st.lists(EDIT, min_size=1, max_size=5))
 @settings(
-    max_examples=scaled(300),
+    max_examples=300,
     deadline=None,
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )

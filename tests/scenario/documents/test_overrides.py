@@ -23,7 +23,6 @@ from tests.scenario.documents.plans import (
     problem,
     problems,
 )
-from tests.sizes import scaled
 
 if TYPE_CHECKING:
     from tests.scenario.documents.plans import Write
@@ -118,7 +117,7 @@ def valid(write: Write) -> Path:
 
 @given(st.lists(PIECES, max_size=12).map("".join))
 @settings(
-    max_examples=scaled(200),
+    max_examples=200,
     deadline=None,
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )

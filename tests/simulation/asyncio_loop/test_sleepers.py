@@ -11,7 +11,6 @@ from hypothesis import given, settings, strategies as st
 
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.testing.exploring.exploration import Exploration
-from tests.sizes import scaled
 
 SEED = 8
 
@@ -57,7 +56,7 @@ def story(sim: Simulation, tasks: list[list[tuple[str, int]]]) -> list[tuple[flo
 
 
 @given(st.lists(st.lists(STEPS, max_size=5), max_size=6))
-@settings(max_examples=scaled(200), deadline=None, derandomize=True)
+@settings(max_examples=200, deadline=None, derandomize=True)
 def test_grouped_sleeps_keep_the_order_of_separate_entries(
     tasks: list[list[tuple[str, int]]],
 ) -> None:
