@@ -81,7 +81,7 @@ def test_aggregates_have_the_same_means_despite_overload_and_a_crash(kind):
         sim.call_in(20, victim.kill)
         sim.call_in(25, victim.restart)
         sim.run(until=50)
-    names = ("requests", "utilisation", "mean_queue", "mean_wait", "granted_share")
+    names = ("capacity", "requests", "utilisation", "mean_queue", "mean_wait", "granted_share")
     totals = rows_of_totals(sims[1].aggregates)[-1]
     assert [totals[name] for name in names] == pytest.approx(figures(sims[0].recording, *names))
     assert not any(each.spans for each in sims[1].aggregates.facts.resources)
