@@ -15,6 +15,9 @@ FOLDER = Path(__file__).parents[2] / "notebooks"
 NOTEBOOKS = sorted(FOLDER.glob("*.ipynb"))
 FIGURE = "application/vnd.plotly.v1+json"
 
+WITHOUT_SLOW_IMPORT = "__import__('sys').modules['rfc3987_syntax'] = None"
+"""Plotly imports nbformat in the kernel; see `tests/conftest.py` for what that costs."""
+
 
 def executed(path: Path) -> nbformat.NotebookNode:
     """Run a notebook in the current folder; retry once if its kernel died or timed out."""
@@ -25,6 +28,7 @@ def executed(path: Path) -> nbformat.NotebookNode:
             timeout=120,
             startup_timeout=120,
             kernel_name="python3",
+            extra_arguments=[f"--IPKernelApp.exec_lines={WITHOUT_SLOW_IMPORT}"],
         )
         try:
             return client.execute()
