@@ -83,6 +83,7 @@ def many_services(count):
         pytest.param(render, many_services, marks=pytest.mark.trials),
     ],
 )
+@pytest.mark.usefixtures("no_garbage_collection")
 def test_work_is_proportional_to_the_spans(step, shape):
     def calls(count):
         recording = as_recording(shape(count))
@@ -90,7 +91,7 @@ def test_work_is_proportional_to_the_spans(step, shape):
             step(recording)
         return sum(entry.callcount for entry in profile.getstats())
 
-    calls(20)  # the first run in a process also imports
+    calls(250)  # the first run in a process also imports modules and fills caches
     small, middle, large = map(calls, (250, 500, 750))
     # Quadratic work would add five thirds of the first difference.
     assert large - middle < 1.2 * (middle - small) + 0.05 * small
