@@ -280,20 +280,37 @@ def test_requests_that_wait_for_a_token_keep_their_route():
     assert [(each.measure, each.slice) for each in found.findings] == [("latency", "all requests")]
 
 
-def test_a_fault_that_diverts_requests_to_a_slow_route_is_a_regression():
-    def diverted(*faults):
-        sim = fl.Simulation(1)
-        db = fl.Backend(sim, "db", concurrency=50, service_time=fl.exponential(0.05))
-        archive = fl.Server(sim, "archive", workers=50)
-        archive.endpoint(partial(work_for, 3), "search")
-        fallback = fl.Fallback(sim, "fallback", call=partial(archive.request, "search"))
-        fl.Workload(sim, "web", fl.poisson(5), partial(fallback.call, db.request))
-        for fault in faults:
-            fl.inject(sim, db, fault)
-        sim.run(until=200)
-        return sim.recording
+def diverted(*faults, error_rate=0, by_hand=False):
+    sim = fl.Simulation(1)
+    db = fl.Backend(
+        sim, "db", concurrency=50, service_time=fl.exponential(0.05), error_rate=error_rate
+    )
+    search = fl.Server(sim, "archive", workers=50).endpoint(partial(work_for, 3), "search")
+    fallback = fl.Fallback(sim, "fallback", call=search)
 
-    healthy, faulty = diverted(), diverted(fl.Outage(start=40, duration=80))
+    def own_fallback():
+        try:
+            yield from db.request()
+        except fl.ServiceError:
+            yield from search()
+
+    call = own_fallback if by_hand else partial(fallback.call, db.request)
+    fl.Workload(sim, "web", fl.poisson(5), call)
+    for fault in faults:
+        fl.inject(sim, db, fault)
+    sim.run(until=200)
+    return sim.recording
+
+
+def test_a_setting_that_diverts_requests_to_a_slow_fallback_is_a_regression():
+    found = analytics.what_changed(diverted(), diverted(error_rate=0.4))
+    assert "latency" in [each.measure for each in found.regressions]
+
+
+@pytest.mark.parametrize("by_hand", [False, True])
+def test_a_fault_that_diverts_requests_to_a_slow_route_is_a_regression(by_hand):
+    healthy = diverted(by_hand=by_hand)
+    faulty = diverted(fl.Outage(start=40, duration=80), by_hand=by_hand)
     harm, cure = analytics.what_changed(healthy, faulty), analytics.what_changed(faulty, healthy)
     assert "latency" in [each.measure for each in harm.regressions]
     assert "latency" in [each.measure for each in cure.findings if not each.is_regression]
