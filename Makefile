@@ -31,9 +31,6 @@ SIMULATED_PART_TESTS = tests/test_argument_forms.py tests/test_event_coverage.py
 
 ACTIONLINT = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/foundation_lab/actionlint
 
-# The workers of the two longest jobs of CI.
-WORKERS ?= auto
-
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types pyright contracts sleeps test test-special \
         test-manual test-downloads test-newer test-internals test-windows test-windows-short workflows \
@@ -102,7 +99,7 @@ test:  ## the tests, without those that need a browser, a server, a download or 
 	$(BIN)pytest -n auto
 
 test-special:  ## those other tests, but not those of the manual and downloads
-	$(BIN)pytest -q -n $(WORKERS) -m 'special and not download' $(WITHOUT_MANUAL)
+	$(BIN)pytest -q -n auto -m 'special and not download' $(WITHOUT_MANUAL)
 
 test-manual:  ## the examples and commands of README.md, the manual and --help, from the installed wheel
 	CI=true .ci/manual $(BIN)python -n auto $(MANUAL_TESTS)
@@ -111,7 +108,7 @@ test-downloads:  ## the tests that download public packages
 	CI=true $(BIN)pytest -q -n auto -m download $(WITHOUT_MANUAL) $$(grep -rl --include='test_*.py' mark.download tests)
 
 test-newer:  ## the tests of `make test`, and all notebooks, on the newest Python for which all dependencies have wheels
-	.ci/pythons all 3.14 -n $(WORKERS)
+	.ci/pythons all 3.14
 
 test-internals:  ## the tests of virtual time and of the compiled core on the newest Python
 	.ci/pythons internals 3.15
