@@ -24,6 +24,7 @@ from foundation_lab.analytics.calls.model_calls import model_usage
 from foundation_lab.analytics.calls.workers import worker_pools
 from foundation_lab.analytics.changes.comparison import what_changed
 from foundation_lab.analytics.changes.result import Changes
+from foundation_lab.analytics.display import Conclusion, conclusion
 from foundation_lab.analytics.investigation import Investigation, investigate
 from foundation_lab.analytics.queues.finite_queues import (
     BoundedQueue,
@@ -81,6 +82,7 @@ __all__ = [
     "BoundedQueue",
     "Changes",
     "ClosedQueue",
+    "Conclusion",
     "ConfidenceInterval",
     "ImpatientQueue",
     "Investigation",
@@ -102,6 +104,7 @@ __all__ = [
     "change_points",
     "compare",
     "compare_samples",
+    "conclusion",
     "confidence_interval",
     "correlate",
     "correlations",

@@ -7,15 +7,17 @@ its library shows it.
 
 from __future__ import annotations
 
+import functools
 import re
 import weakref
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 import polars as pl
 
 from foundation_lab._suggestions import unknown_attribute
+from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.recording import dataframes, overview
 
 Result = TypeVar("Result")
@@ -73,6 +75,9 @@ class About:
         in_model_time: Whether its times are those of a SimPy model, which states no unit.
         lead: What a reader most likely wants to know, if the result itself shows something else.
         notes: What else a reader must know, such as where the data are if the result is empty.
+        outcome: Whether the analysis found what it looks for; ``None`` if it tests nothing.
+        cautions: Why the figures alone would mislead. Unlike notes, they are also printed and
+            drawn. A plot has room only for the words before a semicolon, so advice follows one.
     """
 
     analysis: str = ""
@@ -91,6 +96,8 @@ class About:
     in_model_time: bool = False
     lead: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    outcome: Outcome | None = None
+    cautions: tuple[str, ...] = ()
 
     @property
     def period(self) -> Period:
@@ -101,14 +108,56 @@ class About:
 
     @property
     def caption(self) -> str:
-        """The lead, the title, the rows and the notes as sentences.
+        """The lead, the title, the rows, the cautions and the notes as sentences.
 
         >>> About("cdf", "Distribution of duration", "5 requests", notes=("one is late",)).caption
         'Distribution of duration: 5 requests. One is late.'
         """
-        parts = [*self.lead, ": ".join(filter(None, [self.title, self.rows])), *self.notes]
+        heading = ": ".join(filter(None, [self.title, self.rows]))
+        parts = [*self.lead, heading, *self.cautions, *self.notes]
         parts += ["times are in the model's own unit"] * self.in_model_time
-        return " ".join(f"{each[0].upper()}{each[1:]}." for each in parts if each)
+        return " ".join(_sentence(part) for part in parts if part)
+
+
+def _sentence(clause: str) -> str:
+    return f"{clause[0].upper()}{clause[1:]}."
+
+
+class Conclusion(NamedTuple):
+    """Result of `conclusion`.
+
+    Attributes:
+        outcome: ``"found"``, ``"not found"`` or ``"undecided"``; ``None`` if nothing was tested.
+            An effect is undecided if it is large, but the data cannot tell it from chance.
+        cautions: The sentences that say why the figures alone would mislead.
+        caption: All that a notebook says above the figures.
+    """
+
+    outcome: str | None
+    cautions: tuple[str, ...]
+    caption: str
+
+
+def conclusion(result: object) -> Conclusion:
+    """Return what a notebook says about the result of an analysis, for use in a script or a test.
+
+    Raises:
+        ValueError: It is not the result of an analysis, or it was filtered or changed since.
+
+    Examples:
+        >>> import polars as pl
+        >>> from foundation_lab import analytics
+        >>> conclusion(analytics.cdf(pl.DataFrame({"duration": [1.0, 2.0]}))).cautions
+        ()
+    """
+    about = about_of(result)
+    if about is None:
+        raise ValueError(
+            f"this {type(result).__name__} has no conclusion; give the result of an analysis such "
+            "as analytics.anomalies, before it is filtered, changed or saved"
+        )
+    outcome = None if about.outcome is None else about.outcome.value
+    return Conclusion(outcome, tuple(map(_sentence, about.cautions)), about.caption)
 
 
 class Redirecting:
@@ -128,6 +177,9 @@ class Described(Redirecting):
     """The base of results that are not frames. Their `About` is not compared, nor pickled."""
 
     __slots__ = ("_about",)
+
+    def __str__(self) -> str:
+        return with_cautions(repr(self), self)
 
 
 def described(result: Result, about: About) -> Result:
@@ -160,7 +212,31 @@ def described(result: Result, about: About) -> Result:
     # Unlike a subclass, an attribute changes neither the type nor what is pickled or derived.
     object.__setattr__(frame, "_about", if_unchanged)
     object.__setattr__(frame, "_repr_html_", as_html)
+    if about.cautions:
+        _print_cautions_of(type(frame))
     return result
+
+
+def with_cautions(text: str, result: object) -> str:
+    """Return the text of a result, followed by a line for each of its cautions."""
+    about = about_of(result)
+    return text if about is None else "\n".join([text, *map(_sentence, about.cautions)])
+
+
+@functools.cache
+def _print_cautions_of(frame_class: type) -> None:
+    """Make `print` show the cautions of the results of a class; other frames print as before.
+
+    Python looks for `__str__` only in the class. A column cannot carry the caution of a result
+    without rows, and a subclass would fail comparisons with plain frames.
+    """
+    plain: Callable[[Any], str] = frame_class.__str__
+
+    @functools.wraps(plain)
+    def as_text(frame: object) -> str:
+        return with_cautions(plain(frame), frame)
+
+    frame_class.__str__ = as_text  # type: ignore[method-assign, assignment]
 
 
 def as_sentence(sentence: str, about: About | None = None) -> str:

@@ -16,6 +16,7 @@ import polars as pl
 
 from foundation_lab.analytics.display import About, about_of, described
 from foundation_lab.analytics.frames import Frame, Rows
+from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.subjects import for_several_runs
 from foundation_lab.errors import warn
 from foundation_lab.formatting import count_text
@@ -184,6 +185,8 @@ def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
             _attributed({name: about.lead for name, about in abouts.items()}, _MOST_DESCRIBED)
         ),
         notes=tuple(notes),
+        outcome=Outcome.of_all(about.outcome for about in every),
+        cautions=tuple(_attributed({name: about.cautions for name, about in abouts.items()})),
         is_seconds=all(each.is_seconds for each in every),
         seconds=[name for name in first.seconds if all(name in each.seconds for each in every)],
         groups=(RUN, *first.groups),

@@ -163,10 +163,12 @@ def plot(
         remedy = "call its method plot()" if hasattr(result, "plot") else "show it as it is"
         raise TypeError(f"{type(result).__name__} is not a frame, and has no figure; {remedy}")
     sample = text_of_sample_rate(dataframes.sample_rate_of(result))
+    # The subtitle is one line, which may be cut off at its end, so cautions come first.
+    cautions = [caution.partition(";")[0] for caution in about.cautions]
     if RUN in about.groups:  # the list of the runs must not push the other notes out of sight
         notes = [sample, *chart.notes, shorten(about.rows, _LONGEST_LIST, placeholder=" …")]
-        return replace(chart, notes=tuple(filter(None, notes)))
-    return replace(chart, notes=(*filter(None, [sample, about.rows]), *chart.notes))
+        return replace(chart, notes=(*cautions, *filter(None, notes)))
+    return replace(chart, notes=(*cautions, *filter(None, [sample, about.rows]), *chart.notes))
 
 
 def _of_runs(

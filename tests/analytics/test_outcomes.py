@@ -1,0 +1,77 @@
+"""The three outcomes, and the ways in which a caution reaches a reader."""
+
+import pickle
+
+import pandas as pd
+import polars as pl
+import pytest
+
+from foundation_lab import analytics, lab
+from foundation_lab.analytics import outcomes
+from foundation_lab.analytics.display import About, described
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.runs import stacked
+
+CAUTION = outcomes.undecided("the median rose from 22 ms to 4 s", None)
+SAID = "ndecided: the median rose from 22 ms to 4 s, but that may be chance"
+
+
+def result_of(library, outcome=Outcome.UNDECIDED, cautions=(CAUTION,)):
+    about = About("align", "Windows", "2 rows", outcome=outcome, cautions=cautions)
+    return described(library.DataFrame({"time": [0.0, 1.0], "value": [1.0, 2.0]}), about)
+
+
+@pytest.mark.parametrize(
+    ("is_significant", "is_large", "expected"),
+    [
+        (True, True, "found"),
+        (True, False, "found"),
+        (False, True, "undecided"),
+        (False, False, "not found"),
+    ],
+)
+def test_only_a_small_effect_can_be_denied(is_significant, is_large, expected):
+    assert Outcome.of(is_significant=is_significant, is_large=is_large) == expected
+
+
+def test_what_counts_as_large():
+    pairs = [(1, 2), (2, 1), (0, 1), (-1, 1), (1, 1.9), (-1.9, -1), (0, 0)]
+    assert [outcomes.is_large_change(*pair) for pair in pairs] == [True] * 4 + [False] * 3
+    shares = [(0.01, 0.1), (0.001, 0.01), (0.4, 0.5)]
+    assert [outcomes.is_large_change_of_share(*pair) for pair in shares] == [True, False, False]
+    assert list(map(outcomes.is_large_correlation, [-0.9, 0.5])) == [True, False]
+
+
+def test_only_a_simulation_is_sent_to_other_seeds(tmp_path):
+    (tmp_path / "calls.csv").write_text("time,service,duration_ms\n1,db,20\n2,db,30\n")
+    assert outcomes.next_step(lab.read(tmp_path / "calls.csv")) == "give data of a longer period"
+    simulated = outcomes.next_step(lab.run("first_run", until=0.1))
+    assert simulated == "give the results of lab.sweep(model, seeds=10)"
+
+
+@pytest.mark.parametrize("library", [pl, pd])
+def test_a_caution_is_printed_shown_and_drawn(library):
+    result = result_of(library)
+    assert type(result) is library.DataFrame
+    assert str(result).count(SAID) == 1
+    assert SAID in result._repr_html_()
+    assert SAID in lab.plot(result).layout.title.subtitle.text
+    said = analytics.conclusion(result)
+    assert said.outcome == "undecided"
+    assert [SAID in caution for caution in said.cautions] == [True]
+
+
+@pytest.mark.parametrize("library", [pl, pd])
+def test_other_frames_print_as_their_library_prints_them(library):
+    result = result_of(library)
+    for other in (result.head(1), pickle.loads(pickle.dumps(result))):
+        assert SAID not in str(other)
+        with pytest.raises(ValueError, match="has no conclusion; give the result of an analysis"):
+            analytics.conclusion(other)
+
+
+def test_stacked_results_say_which_run_is_undecided():
+    runs = {"calm": result_of(pl, Outcome.NOT_FOUND, ()), "busy": result_of(pl)}
+    said = analytics.conclusion(stacked(runs))
+    assert said.outcome == "undecided"
+    assert [caution[:21] for caution in said.cautions] == ["Run 'busy': undecided"]
