@@ -10,6 +10,7 @@ from typing import Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.autocorrelation import BATCHES
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.result import Change, Changes
@@ -17,7 +18,6 @@ from foundation_lab.analytics.changes.search import LEAST_MOVE, LEAST_RATIO
 from foundation_lab.analytics.changes.settings import is_same_model
 from foundation_lab.analytics.replays.comparison import Measure, Pair, compare
 from foundation_lab.analytics.replays.ledger import Pieces, ledger_of
-from foundation_lab.analytics.replays.noise import BATCHES
 from foundation_lab.analytics.replays.reactions import is_clearly_more
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.events import cache, fallback, fault, request

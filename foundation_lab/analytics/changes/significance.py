@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
+from foundation_lab.analytics.autocorrelation import variance_of_steps
 from foundation_lab.analytics.changes.cells import FEWEST
 from foundation_lab.analytics.changes.populations import AFTER, BEFORE
 
@@ -154,7 +155,7 @@ def _spread(residuals: np.ndarray, counts: np.ndarray, least: float | np.ndarray
     """
     residuals = np.nan_to_num(residuals)
     earlier = (residuals[:, BEFORE] ** 2).sum(axis=1)
-    later = (np.diff(residuals[:, AFTER]) ** 2).sum(axis=1) / 2
+    later = variance_of_steps(residuals[:, AFTER]) * (residuals.shape[-1] - 1)
     freedom = _freedom(counts)
     spread = np.maximum(np.stack([earlier, later], axis=1) / np.maximum(freedom, 1), least)
     known: np.ndarray = np.where(freedom > 0, spread, spread[:, ::-1])

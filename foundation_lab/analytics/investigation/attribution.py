@@ -16,17 +16,16 @@ from typing import Any, Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.autocorrelation import QUEUEING, rank_autocorrelation
 from foundation_lab.analytics.investigation.load import IS_DURING, NOTICEABLE, Load
 from foundation_lab.analytics.investigation.period import FAILURE
 from foundation_lab.analytics.investigation.result import NO_SLOWER_ON_AVERAGE, SERVICES
 from foundation_lab.analytics.investigation.shapes import list_steps, shape_changes
 from foundation_lab.analytics.investigation.traces import IS_ENTRY, IS_WAIT, annotate_calls
 from foundation_lab.analytics.investigation.z_scores import (
-    QUEUEING,
     STANDARD_ERRORS,
     certain_increase,
     least_score,
-    rank_autocorrelation,
     score_of_means,
     score_of_shares,
 )

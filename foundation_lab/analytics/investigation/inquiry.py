@@ -9,6 +9,7 @@ from typing import Final
 
 import polars as pl
 
+from foundation_lab.analytics.autocorrelation import QUEUEING, rank_autocorrelation
 from foundation_lab.analytics.calls.call_trees import requests as requests_of
 from foundation_lab.analytics.investigation.attribution import (
     FEWEST_REQUESTS,
@@ -31,7 +32,6 @@ from foundation_lab.analytics.investigation.sources.metrics import Metrics
 from foundation_lab.analytics.investigation.sources.requests import Slices, find_rise_of_traffic
 from foundation_lab.analytics.investigation.traces import annotate_calls
 from foundation_lab.analytics.investigation.verdict import Verdict, reach_verdict
-from foundation_lab.analytics.investigation.z_scores import QUEUEING, rank_autocorrelation
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.traces.attributes import with_routes

@@ -9,17 +9,11 @@ import math
 from statistics import NormalDist
 from typing import Final
 
-import polars as pl
-
 _FALSE_ALARMS: Final = 0.01
 """The aim is 5 %, but successive calls are not independent, as the tests assume."""
 
 STANDARD_ERRORS: Final = 2
 """Only the part of a rise beyond so many counts as a cost: the lower end of its 95 % interval."""
-
-QUEUEING: Final = 0.5
-"""The `rank_autocorrelation` of durations from which calls are taken to wait in one queue. It was
-at least 0.56 in queues at loads of 70 % and 90 %, and at most 0.44 in 58 access logs and traces."""
 
 
 def least_score(tests: int) -> float:
@@ -65,14 +59,6 @@ def certain_increase(hits: float, count: float, hits_before: float, count_before
     pooled = (hits + hits_before) / (count + count_before)
     error = math.sqrt(pooled * (1 - pooled) * (1 / count + 1 / count_before))
     return max(hits / count - hits_before / count_before - STANDARD_ERRORS * error, 0.0)
-
-
-def rank_autocorrelation(values: pl.Expr, starts: pl.Expr) -> pl.Expr:
-    """Return the `autocorrelation` of the ranks of successive calls; 0 if they do not vary."""
-    ranks = values.sort_by(starts, maintain_order=True).rank()
-    # The mean squared step is twice the variance times one minus the correlation.
-    correlation = 1 - (ranks.diff() ** 2).mean() / (2 * ranks.var())
-    return correlation.fill_nan(0).fill_null(0).alias("autocorrelation")
 
 
 def _likelihood(hits: float, count: float) -> float:

@@ -15,7 +15,7 @@ from foundation_lab.analytics.arguments import (
     require_count,
     require_positive,
 )
-from foundation_lab.analytics.autocorrelation import correlation_time
+from foundation_lab.analytics.autocorrelation import correlation_time, inflation_of_mean
 from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.floats import RELATIVE_ROUNDING, magnitude
 from foundation_lab.analytics.frames import (
@@ -392,6 +392,6 @@ def _is_transient(first: NDArray[np.float64], rest: NDArray[np.float64]) -> bool
         return True
     ranks = ranked(np.concatenate([first, rest]))
     before, after = ranks[: len(first)], ranks[len(first) :]
-    alike = max(correlation_time(after), 1.0)
+    alike = inflation_of_mean(after)
     error = ranks.std() * math.sqrt(alike * (1 / len(first) + 1 / len(rest)))
     return bool(abs(before.mean() - after.mean()) > _STANDARD_ERRORS * error)

@@ -8,7 +8,11 @@ from typing import Final, NamedTuple
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
-from foundation_lab.analytics.autocorrelation import autocorrelations, neighbour_correlation
+from foundation_lab.analytics.autocorrelation import (
+    inflations_of_correlations,
+    innovations,
+    neighbour_correlation,
+)
 from foundation_lab.analytics.floats import RELATIVE_ROUNDING, Numbers, magnitude, without_mean
 from foundation_lab.analytics.permutations import evidence_by_row, is_about_normal
 from foundation_lab.analytics.ranks import ranked
@@ -89,21 +93,14 @@ def deviations(values: Numbers) -> Numbers:
 def _innovations(values: Numbers) -> Numbers:
     """Return the residuals of a first-order autoregression."""
     centred = deviations(values)
-    residuals = centred[1:] - neighbour_correlation(centred) * centred[:-1]
+    residuals = innovations(centred, neighbour_correlation(centred))
     return np.where(np.isfinite(values), np.append(np.nan, residuals), np.nan)
 
 
 def _effective_shares(values: Numbers, pairs: Pairs) -> Numbers:
-    """Return the effective sample size of each pair, as a share of its length.
-
-    This is Bartlett's formula for the variance of a correlation. Autocorrelations count up to a
-    quarter of the length, beyond which their estimates are conventionally thought too noisy.
-    """
-    length = values.shape[1]
-    lags = np.arange(1, length // 4 + 1)
-    known = autocorrelations(np.array([deviations(row) for row in values]))[:, lags]
-    total = 1 + 2 * (known * (1 - lags / length)) @ known.T
-    return np.asarray(1 / np.maximum(total[pairs.first, pairs.second], 1.0))
+    """Return the effective sample size of each pair, as a share of its length."""
+    inflations = inflations_of_correlations(np.array([deviations(row) for row in values]))
+    return np.asarray(1 / inflations[pairs.first, pairs.second])
 
 
 def _permuted(values: Numbers, pairs: Pairs, tried: int) -> Numbers:

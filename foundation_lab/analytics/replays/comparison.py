@@ -16,6 +16,7 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
+from foundation_lab.analytics.autocorrelation import BATCHES
 from foundation_lab.analytics.replays import noise
 from foundation_lab.analytics.replays.ledger import ROUNDING, Ledger, Pieces
 from foundation_lab.recording.work.kinds import Kind
@@ -219,5 +220,5 @@ def _paired_dispersion(
     _, own, other = np.intersect1d(starts, other_starts, return_indices=True)
     changes = values[own] - others[other]
     changes = changes[np.abs(changes) > ROUNDING]  # equal work would dilute the noise of the rest
-    is_paired = len(own) > max(len(starts), len(other_starts)) / 2 and len(changes) >= noise.BATCHES
+    is_paired = len(own) > max(len(starts), len(other_starts)) / 2 and len(changes) >= BATCHES
     return noise.dispersion(changes) / 2 if is_paired else np.inf

@@ -10,8 +10,12 @@ from typing import Final
 
 import numpy as np
 
-BATCHES: Final = 15
-"""Few batches keep each one long, and so nearly independent of the next; 10 to 30 are usual."""
+from foundation_lab.analytics.autocorrelation import (
+    BATCHES,
+    batches_of,
+    dispersion_of_batches,
+    variance_of_steps,
+)
 
 _INCIDENT: Final = 10
 """A batch this many median absolute deviations from the median is an incident, and not noise. That
@@ -26,18 +30,18 @@ _PSEUDOCOUNT: Final = 0.5
 
 def dispersion(values: np.ndarray) -> float:
     """Return the dispersion of successive values; it is at least their variance."""
-    return _of_batches(_batches(values)) if len(values) > 1 else 0.0
+    return dispersion_of_batches(batches_of(values)) if len(values) > 1 else 0.0
 
 
 def usual_dispersion(values: np.ndarray) -> float:
     """Return the dispersion without incidents, so that an outage is not its own excuse."""
     if len(values) < 2 * BATCHES:  # single values cannot tell an incident from a long tail
         return dispersion(values)
-    batches = _batches(values)
+    batches = batches_of(values)
     means = np.array([each.mean() for each in batches])
     distances = np.abs(means - np.median(means))
     is_usual = distances <= _INCIDENT * np.median(distances)
-    return _of_batches([batches[place] for place in np.flatnonzero(is_usual)])
+    return dispersion_of_batches([batches[place] for place in np.flatnonzero(is_usual)])
 
 
 def dispersion_of_failures(is_failed: np.ndarray) -> float:
@@ -45,7 +49,7 @@ def dispersion_of_failures(is_failed: np.ndarray) -> float:
 
     An outage or a collapse makes only one or two large steps, even if it fills half of the run.
     """
-    batches, share = _batches(is_failed), is_failed.mean()
+    batches, share = batches_of(is_failed), is_failed.mean()
     steps = np.diff([each.mean() for each in batches])
     of_means = np.median(steps**2) / 2 / _MEDIAN_SQUARE if len(steps) else 0.0
     independent = max(share * (1 - share), _PSEUDOCOUNT / len(is_failed))
@@ -57,15 +61,4 @@ def dispersion_of_arrivals(starts: np.ndarray, horizon: tuple[float, float]) -> 
     if not len(starts):
         return 0.0
     counts = np.histogram(starts, BATCHES, horizon)[0]
-    steps = np.diff(counts)  # a load that rises or falls is no noise
-    return float(np.mean(steps**2) / 2 / counts.mean())
-
-
-def _batches(values: np.ndarray) -> list[np.ndarray]:
-    return np.array_split(values, min(BATCHES, len(values)))
-
-
-def _of_batches(batches: list[np.ndarray]) -> float:
-    values = np.concatenate(batches)
-    of_means = np.var([each.mean() for each in batches], ddof=1)
-    return float(max(of_means * len(values) / len(batches), values.var(ddof=1)))
+    return float(variance_of_steps(counts) / counts.mean())  # a load that rises is no noise

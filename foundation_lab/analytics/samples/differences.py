@@ -10,7 +10,7 @@ import numpy as np
 
 from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_confidence
-from foundation_lab.analytics.autocorrelation import correlation_time
+from foundation_lab.analytics.autocorrelation import inflation_of_mean, inflation_of_share
 from foundation_lab.analytics.display import About, Described, about_of, as_sentence, described
 from foundation_lab.analytics.floats import Numbers, magnitude
 from foundation_lab.analytics.frames import (
@@ -211,7 +211,7 @@ def difference_interval(
 def _welch_radius(before: Numbers, after: Numbers, confidence: float, *, is_series: bool) -> float:
     from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
 
-    sides = [mean_error(v, correlation_time(v) if is_series else 1.0) for v in (before, after)]
+    sides = [mean_error(v, inflation_of_mean(v) if is_series else 1.0) for v in (before, after)]
     total = math.hypot(*(error for error, _ in sides))
     if total == 0:
         return 0.0
@@ -239,7 +239,7 @@ def _margins(
     unit = magnitude(near)
     variance = float(weights @ ((near - weights @ near) / unit) ** 2)
     if is_series:
-        variance *= max(correlation_time((values > ordered[rank - 1]).astype(np.float64)), 1.0)
+        variance *= inflation_of_share(values > ordered[rank - 1])
     room = float(ndtri((1 + confidence) / 2)) * unit * math.sqrt(variance)
     return room, room
 

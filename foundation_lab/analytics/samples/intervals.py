@@ -5,9 +5,11 @@ from __future__ import annotations
 import math
 from typing import Final
 
-import numpy as np
-
-from foundation_lab.analytics.autocorrelation import INDEPENDENT, correlation_time
+from foundation_lab.analytics.autocorrelation import (
+    INDEPENDENT,
+    inflation_of_mean,
+    inflation_of_share,
+)
 from foundation_lab.analytics.floats import Numbers, magnitude
 
 FEWEST_INDEPENDENT: Final = 28
@@ -61,7 +63,7 @@ def mean_interval(values: Numbers, confidence: float) -> tuple[float, float]:
     """
     from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
 
-    mean, inflation = float(values.mean()), max(correlation_time(values), 1.0)
+    mean, inflation = float(values.mean()), inflation_of_mean(values)
     corrected = inflation * (1 + _UNDERSTATED * (inflation - 1) / len(values))
     error, degrees = mean_error(values, corrected)
     if error == 0:
@@ -77,7 +79,7 @@ def is_too_short(values: Numbers) -> bool:
 
     The mean is about normal from 28 + 25 skewness² independent values on (Cochran's rule).
     """
-    inflation = correlation_time(values)
+    inflation = inflation_of_mean(values)
     if inflation <= _CLEARLY_CORRELATED:
         return False
     needed = FEWEST_INDEPENDENT + 25 * _skewness(values) ** 2
@@ -149,7 +151,7 @@ def _cluster_sizes(values: Numbers, ordered: Numbers, share: float) -> list[floa
     while True:
         limit = _quantile(ordered, 1 - share)
         is_beyond = values > limit if ordered[-1] > limit else values == limit
-        sizes.append(max(correlation_time(is_beyond.astype(np.float64)), 1.0))
+        sizes.append(inflation_of_share(is_beyond))
         if share >= 0.5 or share * len(values) >= _FEW_CLUSTERS * max(sizes):
             return sizes
         share = min(_WIDER * share, 0.5)

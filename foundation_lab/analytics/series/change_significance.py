@@ -15,6 +15,8 @@ from foundation_lab.analytics.autocorrelation import (
     INDEPENDENT,
     correlation_time,
     correlation_within,
+    first_order_inflation,
+    innovations,
 )
 from foundation_lab.analytics.floats import Numbers, magnitude
 from foundation_lab.analytics.permutations import evidence, is_about_normal
@@ -88,7 +90,7 @@ class Split:
         ]
         residuals = np.concatenate(scaled)
         correlation = max(least, correlation_within(residuals, 2))
-        inflation = (1 + correlation) / (1 - correlation)  # of the variance of a mean
+        inflation = first_order_inflation(correlation)
         if self._welch() > inflation:
             inflation = max(inflation, correlation_time(residuals))
         welch_margin = _WELCH_MARGIN + _WELCH_MARGIN_IF_SHORT * inflation / self._count
@@ -126,5 +128,5 @@ class Split:
 
 def _innovations(values: Numbers, correlation: float) -> Numbers:
     """Return what the previous value does not predict, with the mean 0."""
-    rest = values[1:] - correlation * values[:-1]
+    rest = innovations(values, correlation)
     return np.asarray(rest - rest.sum() / len(rest))

@@ -21,7 +21,12 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.autocorrelation import INDEPENDENT, correlation_time
+from foundation_lab.analytics.autocorrelation import (
+    INDEPENDENT,
+    correlation_time,
+    inflation_of_mean,
+    variance_of_steps,
+)
 from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.series.segmentation import best_division, explained
 
@@ -161,7 +166,7 @@ def _join_across_streaks(
 
 def _find_candidates(blocks: Numbers, scale: Scale) -> list[slice]:
     """Return the stretches above the usual level, the strongest first."""
-    variance = max(np.mean(np.diff(blocks) ** 2) / 2, scale.least_noise**2)
+    variance = max(float(variance_of_steps(blocks)), scale.least_noise**2)
     changes = best_division(blocks, least=2, penalty=3 * variance * math.log(len(blocks)))
     bounds = np.array([0, *changes, len(blocks)])
     lengths = np.diff(bounds)
@@ -205,7 +210,7 @@ def _score(candidate: Numbers, blocks: Numbers, is_usual: Numbers, scale: Scale)
         is_plateau = _is_plateau(candidate) or _is_plateau(blocks[~is_usual])
         if not is_plateau and rise <= _MARGIN_OF_QUEUE * highest_of_rest:
             return 0.0
-        alike = max(correlation_time(residuals), 1.0)
+        alike = inflation_of_mean(residuals)
     variance = max(residuals.var(), scale.least_noise**2)
     of_candidate = variance * min(alike / len(candidate), 1.0)
     of_rest = variance * alike / len(rest)

@@ -12,7 +12,7 @@ from typing import Final
 
 import numpy as np
 
-from foundation_lab.analytics.autocorrelation import correlation_within
+from foundation_lab.analytics.autocorrelation import correlation_within, first_order_inflation
 from foundation_lab.analytics.floats import Numbers, magnitude
 from foundation_lab.analytics.series.segmentation import noise
 
@@ -61,7 +61,7 @@ def _step_score(values: Numbers, step: int, least_noise: float) -> float:
     residuals = np.concatenate([part - part.mean() for part in np.split(values, [step])])
     variance = max(float(residuals.var()), least_variance, _ROUNDING * float(values.var()))
     correlation = max(correlation_within(residuals, parts=2), 0.0)
-    long_run_variance = variance * (1 + correlation) / (1 - correlation)
+    long_run_variance = variance * first_order_inflation(correlation)
     gain = _around_curve(values, degree=2) - float(residuals @ residuals)
     return gain / long_run_variance
 

@@ -14,11 +14,11 @@ from foundation_lab.analytics.arguments import (
     group_columns,
     require_confidence,
 )
-from foundation_lab.analytics.autocorrelation import autocorrelations, summed
+from foundation_lab.analytics.autocorrelation import inflation_of_tau
 from foundation_lab.analytics.display import About, Described, about_of, as_sentence, described
-from foundation_lab.analytics.floats import DURATION_DIGITS, Numbers
+from foundation_lab.analytics.floats import DURATION_DIGITS
 from foundation_lab.analytics.frames import Frame, Rows, Timed, finite_rows, parts
-from foundation_lab.analytics.ranks import kendall_test, median_slope, ranked
+from foundation_lab.analytics.ranks import kendall_test, median_slope
 from foundation_lab.analytics.runs import Runs, for_each_run
 from foundation_lab.analytics.subjects import messages_instead, require_calls, unmixed
 from foundation_lab.formatting import value_text
@@ -29,15 +29,6 @@ _MAX_PAIRED = 3_000  # Theil-Sen holds all pairs in memory: 36 MB for 3 000 poin
 _MAX_SCORE = 8
 """The widest interval of a significant slope, in standard deviations. The latencies of a growing
 queue are so alike that the correction would otherwise admit almost any slope."""
-
-_SIGNIFICANT_SCORE = 1.96
-"""The usual limit for an autocorrelation, in standard errors; below it, none is assumed."""
-
-_MAX_CORRELATION = 0.9999
-"""The correction of the bias can lift an autocorrelation above 1, where its powers would grow."""
-
-_ROUNDING = 1e-9
-"""The squares of n ranks add up to about n³ / 12, so this share of n³ is only rounding."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -261,7 +252,7 @@ def _tested(points: pl.DataFrame, confidence: float, about: About) -> Trend:
     if levels.min() == levels.max():
         return Trend("none", 1.0, 0.0, 0.0, 0.0, 0.0, count)
     tau, p_value, z_score = kendall_test(times, levels)
-    inflation = _inflation(levels)
+    inflation = inflation_of_tau(levels)
     if inflation > 1:
         one_sided = p_value / 2  # it is exact in short series, and may underflow in long ones
         score = (float(ndtri(one_sided)) if one_sided else -z_score) / np.sqrt(inflation)
@@ -273,7 +264,7 @@ def _tested(points: pl.DataFrame, confidence: float, about: About) -> Trend:
         starts = np.arange(0, count, block)
         sizes = np.diff(np.append(starts, count))
         times, values = (np.add.reduceat(each, starts) / sizes for each in (times, values))
-        inflation = _inflation(values)
+        inflation = inflation_of_tau(values)
     limit = _critical_score(len(values), inflation, confidence)
     if is_significant:
         slope, low, high = median_slope(times, values, min(limit, _MAX_SCORE))
@@ -306,27 +297,3 @@ def _critical_score(count: int, inflation: float, confidence: float) -> float:
 def _degrees_of_freedom(count: int, inflation: float) -> float:
     """Return the effective number of independent values, less the two parameters of a line."""
     return max(count / inflation - 2, 1)
-
-
-def _inflation(values: Numbers) -> float:
-    """Return by how much autocorrelation increases the variance of tau; 1 if there is none.
-
-    The ranks lose their linear trend first, which lowers their autocorrelation r by about
-    (2 + 4 r) / n. The factor before `arcsin` turns correlations of normal values into those of
-    their ranks.
-    """
-    count = len(values)
-    places = np.arange(count) - (count - 1) / 2
-    ranks = ranked(values) - (count + 1) / 2
-    ranks -= places * (places @ ranks) / (places @ places)
-    if float(ranks @ ranks) <= _ROUNDING * count**3:  # a straight line
-        return 1.0
-    known = autocorrelations(ranks)
-    if known[1] < _SIGNIFICANT_SCORE / np.sqrt(count):
-        return 1.0
-    neighbours = min((float(known[1]) * count + 2) / (count - 4), _MAX_CORRELATION)
-    lags = np.arange(count)
-    weights = np.prod([np.maximum(1 - lags / (count - less), 0) for less in range(3)], axis=0)
-    weights[0] = 1
-    modelled = 6 / np.pi * np.arcsin(neighbours**lags / 2)
-    return max(2 * float(weights @ modelled) - 1, summed(known * weights), 1.0)

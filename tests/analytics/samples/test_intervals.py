@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from scipy import stats
 
-from foundation_lab.analytics.samples import intervals
+from foundation_lab.analytics import autocorrelation
 from foundation_lab.analytics.samples.intervals import (
     clustered_interval,
     is_too_short,
@@ -18,7 +18,9 @@ from foundation_lab.analytics.samples.intervals import (
 @pytest.fixture
 def correlated(monkeypatch):
     """Return a function that sets the correlation time, which is otherwise only estimated."""
-    return lambda time: monkeypatch.setattr(intervals, "correlation_time", lambda _values: time)
+    return lambda time: monkeypatch.setattr(
+        autocorrelation, "correlation_time", lambda _values: time
+    )
 
 
 def test_error_of_independent_values_is_students():
@@ -101,7 +103,7 @@ def test_few_clusters_continue_the_tail_exponentially(correlated, q, time, beyon
 def test_larger_clusters_of_a_wider_share_lower_the_inner_end_only_up_to_three_times(monkeypatch):
     def low(later):
         times = iter([2])
-        monkeypatch.setattr(intervals, "correlation_time", lambda _values: next(times, later))
+        monkeypatch.setattr(autocorrelation, "correlation_time", lambda _values: next(times, later))
         return clustered_interval(EVEN, EVEN, 0.99, 0.95)[0]
 
     assert low(2) > low(5) > low(6) == low(20)
