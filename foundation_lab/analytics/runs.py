@@ -2,6 +2,9 @@
 
 Each run of a dict is analysed on its own, so its rows are those that the analysis gives for that
 run alone. The results are stacked, with the keys of the dict in a first column `run`.
+
+The runs of a sweep differ only by their seeds and settings, so they are combined instead. That
+needs the sweep's workers, which lie in a higher layer; `Sweep` is the way there.
 """
 
 from __future__ import annotations
@@ -10,7 +13,7 @@ import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from numbers import Real
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, Protocol, TypeAlias, runtime_checkable
 
 import polars as pl
 
@@ -34,15 +37,30 @@ _MOST_DESCRIBED: Final = 6
 """A caption describes at most this many runs. With more, it would be longer than the table."""
 
 
+@runtime_checkable
+class Sweep(Protocol):
+    """The results of `lab.sweep`, which this package cannot import."""
+
+    def _analysed(self, analysis: Callable[..., object], *arguments: Any, **keywords: Any) -> Any:
+        """Return what an analysis finds across the seeds, given its arguments after the first."""
+
+
 def for_each_run(
-    analysis: Callable[..., object], runs: Mapping[Any, object], *arguments: Any, **keywords: Any
+    analysis: Callable[..., object],
+    runs: Mapping[Any, object] | Sweep,
+    *arguments: Any,
+    **keywords: Any,
 ) -> object:
     """Return the stacked results of an analysis. Its errors and warnings name their run.
+
+    Of a sweep, return what the analysis finds across its seeds.
 
     Raises:
         ValueError: There is no run, or the results do not fit into one frame.
         TypeError: A run is neither a recording nor a frame.
     """
+    if isinstance(runs, Sweep):
+        return runs._analysed(analysis, *arguments, **keywords)
     _require_runs(runs)
     if "by" in keywords:
         keywords = keywords | {"by": _without_run(keywords["by"])}

@@ -24,7 +24,7 @@ from foundation_lab.analytics.relations.correlation_significance import (
     deviations,
     p_values,
 )
-from foundation_lab.analytics.runs import Runs, for_each_run
+from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.series.windows import (
     align,
     every_window,
@@ -69,7 +69,7 @@ _SCHEMA = {
 
 @explains_keywords
 def correlations(
-    frame: Rows[Frame] | Runs[Frame],
+    frame: Rows[Frame] | Runs[Frame] | Sweep,
     column: str | Sequence[str] | None = None,
     by: str | Sequence[str] | None = None,
     window: float | str | None = None,
@@ -125,7 +125,7 @@ def correlations(
         >>> correlations(load, max_lag=5).select("first", "second", "lag", "pairs").rows()
         [('web', 'db', 2.0, 62)]
     """
-    if isinstance(frame, Mapping):
+    if isinstance(frame, Mapping | Sweep):
         of_runs = for_each_run(correlations, frame, column, by, window, max_lag=max_lag, time=time)
         return cast("Frame", of_runs)
     require_calls(frame)

@@ -21,7 +21,7 @@ from foundation_lab.analytics.frames import (
     sorted_by_time,
     values_of,
 )
-from foundation_lab.analytics.runs import Runs, for_each_run
+from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.samples.intervals import clustered_interval, is_too_short
 from foundation_lab.analytics.subjects import messages_instead, mixes_requests
 from foundation_lab.formatting import count_text, duration_text
@@ -30,7 +30,7 @@ from foundation_lab.recording.recording import Recording
 
 @explains_keywords
 def percentiles(
-    frame: Rows[Frame] | Runs[Frame],
+    frame: Rows[Frame] | Runs[Frame] | Sweep,
     column: str = "duration",
     by: str | Sequence[str] = (),
     q: float | Sequence[float] = (0.5, 0.9, 0.95, 0.99),
@@ -77,7 +77,7 @@ def percentiles(
         >>> percentiles(calls, by="service", q=(0.5, 0.9)).row(0)
         ('db', 5, 3.0, 1.0, 5.0, 3.0, 4.6)
     """
-    if isinstance(frame, Mapping):
+    if isinstance(frame, Mapping | Sweep):
         of_runs = for_each_run(percentiles, frame, column, by=by, q=q, confidence=confidence)
         return cast("Frame", of_runs)
     frame = messages_instead(frame, by, column)

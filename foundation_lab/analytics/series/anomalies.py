@@ -21,7 +21,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.floats import Numbers, tick_count, ticks
 from foundation_lab.analytics.frames import Frame, Rows, Timed
-from foundation_lab.analytics.runs import Runs, for_each_run
+from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.series.anomaly_scores import may_be_anomalies
 from foundation_lab.analytics.series.unusual_periods import (
     NORMAL_MAD,
@@ -37,7 +37,7 @@ _TICK, _ROW = "__tick", "__row"
 
 @explains_keywords
 def anomalies(
-    frame: Rows[Frame] | Runs[Frame],
+    frame: Rows[Frame] | Runs[Frame] | Sweep,
     column: str | None = None,
     window: float | str | None = None,
     *,
@@ -135,7 +135,7 @@ def anomalies(
         >>> found.select("time", "queue", "baseline", pl.col("score").round(3), "is_start").rows()
         [(5.0, 20, 10.0, 6.745, True)]
     """
-    if isinstance(frame, Mapping):
+    if isinstance(frame, Mapping | Sweep):
         of_runs = for_each_run(
             anomalies,
             frame,

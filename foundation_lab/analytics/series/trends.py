@@ -19,7 +19,7 @@ from foundation_lab.analytics.display import About, Described, about_of, as_sent
 from foundation_lab.analytics.floats import DURATION_DIGITS
 from foundation_lab.analytics.frames import Frame, Rows, Timed, finite_rows, parts
 from foundation_lab.analytics.ranks import kendall_test, median_slope
-from foundation_lab.analytics.runs import Runs, for_each_run
+from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.subjects import messages_instead, require_calls, unmixed
 from foundation_lab.formatting import value_text
 
@@ -66,7 +66,11 @@ def trend(
 
 @overload
 def trend(
-    frame: Runs[Frame], column: str = "value", confidence: float = 0.95, *, time: str = "time"
+    frame: Runs[Frame] | Sweep,
+    column: str = "value",
+    confidence: float = 0.95,
+    *,
+    time: str = "time",
 ) -> Frame: ...
 
 
@@ -112,7 +116,7 @@ def trend(
         >>> leak.direction, round(leak.tau, 12), leak.slope_per_second
         ('increasing', 1.0, 0.2)
     """
-    if isinstance(frame, Mapping):
+    if isinstance(frame, Mapping | Sweep):
         return trends(frame, column, confidence=confidence, time=time)
     confidence = require_confidence(confidence)
     require_calls(frame)
@@ -126,7 +130,7 @@ def trend(
 
 @explains_keywords
 def trends(
-    frame: Rows[Frame] | Runs[Frame],
+    frame: Rows[Frame] | Runs[Frame] | Sweep,
     column: str = "value",
     by: str | Sequence[str] = (),
     *,
@@ -164,7 +168,7 @@ def trends(
         >>> trends(memory, "mib", by="host").select("host", "direction", "slope_per_second").rows()
         [('a', 'increasing', 1.0), ('b', 'none', 0.0)]
     """
-    if isinstance(frame, Mapping):
+    if isinstance(frame, Mapping | Sweep):
         of_runs = for_each_run(trends, frame, column, by=by, confidence=confidence, time=time)
         return cast("Frame", of_runs)
     confidence = require_confidence(confidence)
