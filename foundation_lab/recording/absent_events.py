@@ -8,7 +8,8 @@ from typing import Any
 import polars as pl
 
 from foundation_lab.errors import warn
-from foundation_lab.recording.schema import SPINE, STAMPS
+from foundation_lab.recording.schema import STAMPS
+from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.telemetry.near_names import why_misnamed
 
 

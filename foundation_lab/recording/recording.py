@@ -27,11 +27,12 @@ from foundation_lab.recording.calls import (
 )
 from foundation_lab.recording.dates import dated, indexed
 from foundation_lab.recording.excerpt import between
-from foundation_lab.recording.schema import KINDS, SPINE, STAMPS, Facts, TableFacts
+from foundation_lab.recording.schema import STAMPS, Facts, TableFacts
 from foundation_lab.recording.sessions.table import are_sessions, ended_sessions, open_sessions
 from foundation_lab.recording.storage.batches import ROWS, batches_of
 from foundation_lab.recording.storage.columns import kind_of
 from foundation_lab.recording.storage.digest import digest_of
+from foundation_lab.recording.storage.dtypes import KINDS, SPINE
 from foundation_lab.recording.storage.parquet_folder import (
     Integrity,
     open_folder,

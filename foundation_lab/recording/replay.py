@@ -96,7 +96,10 @@ def _of(
     if rows.is_empty():
         return
     fields = [column for column in rows.columns if column not in STAMPS]
-    make = _event_factory(recording, name, fields)
+    facts, cls = recording.tables[name], catalogue.get(name)
+    if cls is not None:
+        _require_fields(recording, cls, fields)
+    make = event_factory(name, cls, fields, as_json=facts.json, numbers=facts.units)
     for row in rows.select(*STAMPS, *fields).iter_rows():
         sequence, time, node, process, correlation_id, cause, *values = row
         yield Record(sequence, time, name, make(values), node, process, correlation_id, cause)
@@ -109,17 +112,23 @@ def _between(frame: pl.DataFrame, since: int, before: int | None, most: int | No
     return rows if most is None else rows.tail(most)
 
 
-def _event_factory(
-    recording: Recording, name: str, fields: list[str]
+def event_factory(
+    name: str,
+    cls: type[Event] | None,
+    fields: list[str],
+    *,
+    as_json: Collection[str],
+    numbers: Collection[str],
 ) -> Callable[[list[Any]], Event | AdHoc]:
-    facts = recording.tables[name]
-    is_json = [field in facts.json for field in fields]
-    cls = catalogue.get(name)
+    """Return a function that makes an event from the recorded values of its fields.
+
+    `as_json` are the fields that are stored as JSON text, and `numbers` are the measurements.
+    """
+    is_json = [field in as_json for field in fields]
     if cls is None:
         return lambda values: _ad_hoc(
-            name, facts.units, zip(fields, _read(is_json, values), strict=True)
+            name, numbers, zip(fields, _read(is_json, values), strict=True)
         )
-    _require_fields(recording, cls, fields)
     known = {field.name: field.attribute for field in fields_of(cls)}
     attributes = [known.get(field) for field in fields]
     return lambda values: _typed(cls, zip(attributes, _read(is_json, values), strict=True))

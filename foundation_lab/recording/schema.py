@@ -8,7 +8,6 @@ from copy import deepcopy
 from typing import Any, Final
 
 import msgspec
-import polars as pl
 
 from foundation_lab.telemetry.call_parts import CallPart
 from foundation_lab.telemetry.resource_facts import ResourceFacts
@@ -16,34 +15,11 @@ from foundation_lab.telemetry.resource_facts import ResourceFacts
 FORMAT_VERSION = 1
 """Incremented when an older version of the package could misread a new recording."""
 
-SPINE: dict[str, pl.DataType] = {
-    "sequence": pl.Int64(),
-    "time": pl.Float64(),
-    "event": pl.String(),
-    "service": pl.String(),
-    "node": pl.String(),
-    "process": pl.String(),
-    "correlation_id": pl.String(),
-    "cause": pl.Int64(),
-    "duration": pl.Float64(),
-}
-"""The columns of `Recording.events`."""
-
 STAMPS = ("sequence", "time", "node", "process", "correlation_id", "cause")
 """The spine columns at the start of each typed frame, before the event's own fields."""
 
 SAMPLE: Final = "metric.sample"
 """The name of the events that hold the samples of imported metrics."""
-
-KINDS: dict[str, pl.DataType] = {
-    "float": pl.Float64(),
-    "int": pl.Int64(),
-    "bool": pl.Boolean(),
-    "str": pl.String(),
-    "list": pl.List(pl.String()),
-    "json": pl.String(),
-}
-"""The type of a frame's column for each kind of recorded column."""
 
 
 class SentNotification(msgspec.Struct, frozen=True):
@@ -272,3 +248,12 @@ class Manifest(msgspec.Struct, frozen=True):
     tables: dict[str, TableFacts]
     versions: dict[str, str]
     files: dict[str, str] = {}
+
+
+def __getattr__(name: str) -> Any:
+    """Return the types of columns from `storage.dtypes`; this module works without polars."""
+    if name not in {"KINDS", "SPINE"}:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    from foundation_lab.recording.storage import dtypes  # noqa: PLC0415  (polars is heavy)
+
+    return getattr(dtypes, name)

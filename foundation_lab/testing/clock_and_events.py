@@ -12,6 +12,7 @@ from foundation_lab.testing.expecting.failure_message import (
     describe_ending,
     describe_simulation,
 )
+from foundation_lab.testing.expecting.history import plain_rows
 from foundation_lab.testing.expecting.run_until import (
     require_outside,
     require_seconds,
@@ -145,11 +146,11 @@ class Events:
 
     @property
     def counts(self) -> dict[str, int]:
-        """Number of events by name, in order of first occurrence."""
-        return self._sim.recording.counts
+        """Number of events by name, sorted by name."""
+        return (plain_rows(self._sim) or self._sim.recording).counts
 
     def __len__(self) -> int:
-        return len(self._sim.recording)
+        return sum(self.counts.values())
 
     def __repr__(self) -> str:
         return f"<{len(self):,} events of {self._sim.name!r}>"

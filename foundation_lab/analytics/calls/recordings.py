@@ -17,7 +17,8 @@ from foundation_lab.quantities import date_of
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import OUTCOMES, SCHEMA
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import SPINE, Facts, TableFacts
+from foundation_lab.recording.schema import Facts, TableFacts
+from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.parts import FramePart
 from foundation_lab.recording.traces.routes import OPERATIONS
 

@@ -23,7 +23,8 @@ from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE
 from foundation_lab.formats.selection import TimesAreDates
 from foundation_lab.recording.clock_outliers import clock_outliers_of
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import DOES_NOT_FIT, SPINE, Facts, TableFacts
+from foundation_lab.recording.schema import DOES_NOT_FIT, Facts, TableFacts
+from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.parts import FramePart, Part
 
 _OF_CALLS = (

@@ -19,7 +19,8 @@ from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.samples.joining import joined
 from foundation_lab.formats.schema import SAMPLE
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import SPINE, STAMPS, TableFacts
+from foundation_lab.recording.schema import STAMPS, TableFacts
+from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.parts import stamped
 
 _FIELDS: Final = ("metric", "labels", "value", "alias", "stale", "stale_after")

@@ -10,8 +10,8 @@ import polars as pl
 
 from foundation_lab.recording.aggregates.tally import FLAGS, Texts, values_of
 from foundation_lab.recording.metrics.rows import Rows, Wanted
-from foundation_lab.recording.schema import KINDS
 from foundation_lab.recording.storage.columns import NO_INT, NULLS
+from foundation_lab.recording.storage.dtypes import KINDS
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray

@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.schema import KINDS, SPINE, STAMPS
+from foundation_lab.recording.schema import STAMPS
 from foundation_lab.recording.storage.columns import NO_CODE, NO_FLAG, NO_INT
 from foundation_lab.recording.storage.digest import Plain, digest_of
+from foundation_lab.recording.storage.dtypes import KINDS, SPINE
 from foundation_lab.recording.storage.forks import require_threads
 from foundation_lab.recording.storage.tables import RANDOM_ID
 

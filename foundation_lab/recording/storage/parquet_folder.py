@@ -27,8 +27,9 @@ import polars as pl
 from foundation_lab.errors import InvalidRecording, too_deep
 from foundation_lab.output.ownership import MANIFEST, is_experiment
 from foundation_lab.output.scratch import remove_abandoned
-from foundation_lab.recording.schema import FORMAT_VERSION, SPINE, Manifest
+from foundation_lab.recording.schema import FORMAT_VERSION, Manifest
 from foundation_lab.recording.storage.batches import written
+from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.forks import require_threads
 from foundation_lab.recording.storage.parts import FolderPart, scan, spine_path, table_path
 

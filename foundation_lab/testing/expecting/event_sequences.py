@@ -114,9 +114,7 @@ class SequenceExpectation(Expectation):
             return None
         wanted, furthest = self._steps[place].wanted, self._search.furthest
         taken = {each.sequence for each in furthest.records}
-        past = past_records(
-            self._sim.recording, wanted.matches_name, since=self.since, before=last.sequence
-        )
+        past = past_records(self._sim, wanted.matches_name, since=self.since, before=last.sequence)
         for record in reversed(past):
             if record.sequence not in taken and not wanted.difference(record, furthest.bound):
                 return record

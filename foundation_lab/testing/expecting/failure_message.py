@@ -13,7 +13,7 @@ from foundation_lab.errors import nearest
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.testing.configuration import current
 from foundation_lab.testing.expecting.expected_event import ABSENT
-from foundation_lab.testing.expecting.history import latest_records, past_records
+from foundation_lab.testing.expecting.history import counts_since, latest_records, past_records
 from foundation_lab.testing.formatting import (
     describe_got,
     describe_record,
@@ -106,14 +106,14 @@ def near_misses(
     candidates = [
         record
         for record in past_records(
-            sim.recording, wanted.matches_name, since=since, most=LOOKED_AT + len(taken)
+            sim, wanted.matches_name, since=since, most=LOOKED_AT + len(taken)
         )
         if record.sequence not in taken
     ]
     if not candidates:
         if any(record.sequence >= since and wanted.matches_name(record.name) for record in but):
             return []
-        return _other_names(sim, wanted, since, taken, when)
+        return _other_names(sim, wanted, since, but, when)
     differences = [(wanted.difference(record, bound), record) for record in candidates]
     differences.sort(key=lambda pair: (len(pair[0]), -pair[1].sequence))
     lines = [f"nearest of {len(candidates)} with this name:"]
@@ -131,7 +131,7 @@ def earlier(sim: Simulation, wanted: Wanted, since: int, mark: str) -> list[str]
     """
     if sim.keep != "events":
         return []
-    before = past_records(sim.recording, wanted.matches_name, before=since, most=LOOKED_AT)
+    before = past_records(sim, wanted.matches_name, before=since, most=LOOKED_AT)
     fitting = [record for record in before if not wanted.difference(record)]
     if not fitting:
         return []
@@ -181,7 +181,7 @@ def excerpt(sim: Simulation, most: int | None = None) -> list[str]:
         return ["no event happened at all"]
     if sim.keep != "events":
         return [f"{total} events so far; {NOTHING_KEPT}"]
-    last = latest_records(sim.recording, most)
+    last = latest_records(sim, most)
     return [f"last {min(most, total)} of {total} events:", *record_lines(last)]
 
 
@@ -198,13 +198,12 @@ def _differing(difference: dict[str, tuple[Any, Any]], record: Record) -> list[s
 
 
 def _other_names(
-    sim: Simulation, wanted: Wanted, since: int, taken: set[int], when: str
+    sim: Simulation, wanted: Wanted, since: int, taken: Sequence[Record], when: str
 ) -> list[str]:
-    events = sim.recording.events
-    sequence = events["sequence"]
-    names = Counter(events["event"].filter((sequence >= since) & ~sequence.is_in(list(taken))))
+    matched = {record.sequence: record.name for record in taken if record.sequence >= since}
+    names = counts_since(sim, since) - Counter(matched.values())
     if not names:
-        other = "other " if any(number >= since for number in taken) else ""
+        other = "other " if matched else ""
         return [f"no {other}event happened {when}"]
     alike = nearest(wanted.pattern, names)
     common = [name for name, _ in names.most_common() if name not in alike]

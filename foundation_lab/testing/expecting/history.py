@@ -2,23 +2,24 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING
 
 import msgspec
 
 from foundation_lab.quantities import plain
 from foundation_lab.recording.replay import records
+from foundation_lab.recording.storage.plain_rows import PlainRows
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.record import Record
 
 
 def past_records(
-    recording: Recording,
+    sim: Simulation,
     matches_name: Callable[[str], bool],
     *,
     since: int = 0,
@@ -26,16 +27,31 @@ def past_records(
     most: int | None = None,
 ) -> list[Record]:
     """Return the recorded events whose names match; other arguments are those of `records`."""
-    names = filter(matches_name, recording.counts)
-    return list(records(recording, names, since=since, before=before, most=most))
+    if rows := plain_rows(sim):
+        return rows.records(filter(matches_name, rows.counts), since, before, most)
+    names = filter(matches_name, sim.recording.counts)
+    return list(records(sim.recording, names, since=since, before=before, most=most))
 
 
-def latest_records(recording: Recording, most: int) -> list[Record]:
-    """Return the last `most` events of a recording."""
-    spine = recording.lazy().tail(most).collect()
-    if spine.is_empty():
-        return []
-    return list(records(recording, set(spine["event"]), since=spine["sequence"][0]))
+def latest_records(sim: Simulation, most: int) -> list[Record]:
+    """Return the last `most` events of a simulation."""
+    since = max(0, sim.recorder.rows - most)
+    return past_records(sim, counts_since(sim, since).__contains__, since=since)
+
+
+def counts_since(sim: Simulation, since: int) -> Counter[str]:
+    """Return the number of events by name from a sequence number on, in order of appearance."""
+    if rows := plain_rows(sim):
+        return rows.counts_since(since)
+    return Counter(sim.recording.lazy().slice(since).select("event").collect()["event"])
+
+
+def plain_rows(sim: Simulation) -> PlainRows | None:
+    """Return the events of a simulation if all are in memory, where they need no dataframe."""
+    if sim.keep != "events":
+        return None
+    sim.recorder.flush()  # may write rows to disk
+    return None if sim.recorder.parts else PlainRows(sim.recorder)
 
 
 # -- Marks -----------------------------------------------------------------------------------------

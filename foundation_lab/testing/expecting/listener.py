@@ -188,7 +188,7 @@ class Listener:
         def is_heard(name: str) -> bool:
             return self.listens_to_all or any(each.matches_name(name) for each in self._wanted)
 
-        for record in past_records(self._sim.recording, is_heard, since=mark, before=self.since):
+        for record in past_records(self._sim, is_heard, since=mark, before=self.since):
             self._handle(record)
         self.since = mark
 

@@ -187,7 +187,7 @@ class _Expected:
             is_name = self._name in _OF_AGENTS
         else:  # a fault may strike a link between agents, which is no component
             is_name = self._name in _OF_SERVICES and not (family == "fault" and subject.addresses)
-        if not is_name or value in subject.addresses or subject.recording is None:
+        if not is_name or value in subject.addresses or not subject.keeps_events:
             return None
         namesakes = [part for part in subject.parts if part.name == value]
         is_emitter = self._name in {"service_id", "pool_id", "client"}
@@ -217,7 +217,7 @@ class _Expected:
 
     def _misspelt_field(self, emitted: list[str]) -> str | None:
         known = [field.name for event in self._declared for field in fields_of(catalogue[event])]
-        known += [column for frame in self._subject.frames(emitted) for column in frame.columns]
+        known += self._subject.fields(emitted)
         alike = next((each for each in known if is_misspelt(self._name, each)), None)
         if alike is None or alike == self._name:
             return None

@@ -10,13 +10,13 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import Event
 from foundation_lab.telemetry.near_names import family_of
+from foundation_lab.testing.expecting.history import plain_rows
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    import polars as pl
-
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.storage.plain_rows import PlainRows
 
 T = TypeVar("T")
 
@@ -66,19 +66,17 @@ class Subject:
     def __init__(self, run: Simulation | Recording) -> None:
         self._run = run
 
-    @cached_property
-    def recording(self) -> Recording | None:
-        """The events so far, if they are kept."""
-        if not isinstance(self._run, Simulation):
-            return self._run
-        return self._run.recording if self._run.keep == "events" else None
+    @property
+    def keeps_events(self) -> bool:
+        """Whether the events so far can be read."""
+        return not isinstance(self._run, Simulation) or self._run.keep == "events"
 
     @cached_property
     def event_names(self) -> list[str]:
         """The names of the events so far."""
-        if self.recording is None and isinstance(self._run, Simulation):
+        if not self.keeps_events and isinstance(self._run, Simulation):
             return list(self._run.aggregates.counts)
-        return list(self.recording.counts) if self.recording is not None else []
+        return list((self._rows or self._recording).counts)
 
     @cached_property
     def is_imported(self) -> bool:
@@ -130,16 +128,29 @@ class Subject:
         ids = (getattr(each, "forgotten_session", None) for each in coordinators)
         return next(filter(None, ids), None)
 
-    def frames(self, names: list[str]) -> list[pl.DataFrame]:
-        """Return the recorded events of each name."""
-        if self.recording is None:
+    def fields(self, names: list[str]) -> list[str]:
+        """Return the fields of the recorded events with these names, also those of the bus."""
+        if not self.keeps_events:
             return []
-        return [self.recording.frame(name) for name in names]
+        if self._rows:
+            return [field for name in names for field in self._rows.fields(name)]
+        return [field for name in names for field in self._recording.frame(name).columns]
 
     def values(self, names: list[str], field: str) -> list[Any]:
         """Return the distinct values that a field had in the events with these names."""
-        columns = [frame[field] for frame in self.frames(names) if field in frame.columns]
+        having = [name for name in names if field in self.fields([name])]
+        if self._rows:
+            return [value for name in having for value in self._rows.distinct(name, field)]
+        columns = [self._recording.frame(name)[field] for name in having]
         return [value for each in columns for value in each.unique(maintain_order=True).to_list()]
+
+    @cached_property
+    def _rows(self) -> PlainRows | None:
+        return plain_rows(self._run) if isinstance(self._run, Simulation) else None
+
+    @cached_property
+    def _recording(self) -> Recording:
+        return self._run.recording if isinstance(self._run, Simulation) else self._run
 
 
 @cache

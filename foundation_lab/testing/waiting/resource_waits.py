@@ -272,7 +272,7 @@ def wait_for_coordination_completion(
 
 def _others(sim: Simulation, kind: type[Event], field: str) -> list[str]:
     """Return a line on the names in other events of a kind, in case the name was misspelt."""
-    past = past_records(sim.recording, kind.event_name.__eq__)
+    past = past_records(sim, kind.event_name.__eq__)
     names = list(dict.fromkeys(record[field] for record in past))
     shown = ", ".join(map(repr, names[:5])) + (", ..." if len(names) > 5 else "")
     return [f"{field} in {kind.event_name} events: {shown or 'none'}"]

@@ -287,7 +287,7 @@ def last_health(sim: Simulation, service: Service) -> Health:
     wanted = wanted_event(
         events.service.HealthCheck, {"service": service.name, "kind": service.kind}
     )
-    checks = past_records(sim.recording, wanted.matches_name)
+    checks = past_records(sim, wanted.matches_name)
     said = [record["status"] for record in checks if wanted.matches(record)]
     return Health(said[-1]) if said else service.health()
 

@@ -212,7 +212,7 @@ class MatchingEvents:
 
     def __enter__(self) -> Self:
         names = {one.pattern for one in self._wanted}
-        past = past_records(self._sim.recording, names.__contains__, since=self._since)
+        past = past_records(self._sim, names.__contains__, since=self._since)
         self.records += [r for r in past if any(one.matches(r) for one in self._wanted)]
         telemetry = self._sim.telemetry
         self._handler = free_id(telemetry, "wait")

@@ -250,13 +250,12 @@ def test_past_records_equal_those_passed_to_handlers(sim: Simulation) -> None:
     sim.run()
     sim.telemetry.emit("shop.order.placed", {"amount": 3.0}, {"customer": "ann"})
     sim.telemetry.emit("shop.order.packed", {"weight": 0.5}, {"items": ["tea"], "box": {"w": 1}})
-    past = past_records(sim.recording, lambda _name: True)
+    past = past_records(sim, lambda _name: True)
     assert past == given
     assert [
-        record.sequence
-        for record in past_records(sim.recording, lambda _n: True, since=1, before=3)
+        record.sequence for record in past_records(sim, lambda _n: True, since=1, before=3)
     ] == [1, 2]
-    assert [r.event for r in past_records(sim.recording, "kit.ping".__eq__, most=1)] == [Ping("b")]
+    assert [r.event for r in past_records(sim, "kit.ping".__eq__, most=1)] == [Ping("b")]
 
 
 def test_a_failure_without_recorded_events_says_so() -> None:
