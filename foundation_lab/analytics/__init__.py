@@ -26,6 +26,7 @@ from foundation_lab.analytics.changes.comparison import what_changed
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.display import Conclusion, conclusion
 from foundation_lab.analytics.investigation import Investigation, investigate
+from foundation_lab.analytics.named_series.table import time_series
 from foundation_lab.analytics.queues.finite_queues import (
     BoundedQueue,
     ClosedQueue,
@@ -145,6 +146,7 @@ __all__ = [
     "self_times",
     "service_map",
     "steady_state",
+    "time_series",
     "trend",
     "trends",
     "tumbling",

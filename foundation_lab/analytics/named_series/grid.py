@@ -1,0 +1,128 @@
+"""The windows that all series of one table share, and the rows of a series on them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.floats import Numbers, tolerance
+
+STREAM: Final = "stream"
+SERVICE: Final = "service"
+METRIC: Final = "metric"
+"""The roles of series: what users see, what may explain it, and what only its name describes."""
+
+SECONDS: Final = "s"
+PER_SECOND: Final = "1/s"
+SHARE: Final = "share"
+NUMBER: Final = ""
+"""The units of series. `NUMBER` also stands for a unit that is not known."""
+
+SCHEMA: Final = {
+    "time": pl.Float64,
+    "series": pl.String,
+    "subject": pl.String,
+    "measure": pl.String,
+    "role": pl.String,
+    "unit": pl.String,
+    "value": pl.Float64,
+    "count": pl.Int64,
+}
+"""The columns of the table; `time_series` describes them."""
+
+_MOST_WINDOWS: Final = 5_000_000
+"""More windows than this come from a mistaken unit, and would fill the memory."""
+
+
+class Measured(NamedTuple):
+    """One series, with a value and a count for each window; NaN stands for no value."""
+
+    subject: str
+    measure: str
+    role: str
+    unit: str
+    values: Numbers
+    counts: Numbers
+
+
+@dataclass(frozen=True)
+class Grid:
+    """Windows of one length that cover a period.
+
+    Attributes:
+        edges: The start of each window, and the end of the last one.
+        length: The length of all windows but the last.
+    """
+
+    edges: Numbers
+    length: float
+
+    @classmethod
+    def over(cls, first: float, last: float, length: float) -> Grid:
+        """Return the windows of a period.
+
+        A rest of less than half a window joins the last one. On its own, its few values would look
+        like an outlier.
+
+        Raises:
+            ValueError: There are too many.
+
+        >>> Grid.over(0, 21, 10).edges.tolist(), Grid.over(0, 25, 10).edges.tolist()
+        ([0.0, 10.0, 21.0], [0.0, 10.0, 20.0, 25.0])
+        """
+        count = max(int((last - first) / length + 1 / 2), 1)
+        if count > _MOST_WINDOWS:
+            raise ValueError(f"a window of {length:g} gives {count:,} windows; give a longer one")
+        end = last if last > first else first + length
+        return cls(np.append(first + length * np.arange(count, dtype=float), end), length)
+
+    def __len__(self) -> int:
+        return len(self.edges) - 1
+
+    def sums(self, times: Numbers, values: Numbers | None = None) -> Numbers:
+        """Return for each window the sum of the values at its times; without any, their number."""
+        slack = tolerance(pl.Series(self.edges[[0, -1]]), self.length) * self.length
+        is_inside = (times >= self.edges[0] - slack) & (times <= self.edges[-1] + slack)
+        windows = self.edges[1:-1].searchsorted(times[is_inside] + slack, "right")
+        return np.bincount(windows, None if values is None else values[is_inside], len(self))
+
+    def means(self, times: Numbers, values: Numbers) -> tuple[Numbers, Numbers]:
+        """Return for each window the mean of its values, and their number."""
+        counts = self.sums(times)
+        return self.sums(times, values) / np.where(counts, counts, np.nan), counts
+
+    def rates(self, times: Numbers) -> tuple[Numbers, Numbers]:
+        """Return for each window the number of its times per second, and that number."""
+        counts = self.sums(times)
+        return counts / np.diff(self.edges), counts
+
+    def under_way(self, starts: Numbers, ends: Numbers) -> tuple[Numbers, Numbers]:
+        """Return for each window how many spans were open on average, and how many touch it."""
+        edges = self.edges - self.edges[0]  # sums of Unix timestamps would lose their decimals
+
+        def passed(times: Numbers) -> tuple[Numbers, Numbers]:
+            """Return for each edge the number of earlier times, and the sum of their ages."""
+            ordered = np.sort(times - self.edges[0])
+            counts = ordered.searchsorted(edges)
+            return counts, counts * edges - np.append(0, ordered.cumsum())[counts]
+
+        (begun, since_starts), (ended, since_ends) = passed(starts), passed(ends)
+        means = np.diff(since_starts - since_ends) / np.diff(edges)
+        return means.round(9).clip(0), begun[1:] - ended[:-1]
+
+    def rows(self, series: list[Measured]) -> pl.DataFrame:
+        """Return the table of some series."""
+        if not series:
+            return pl.DataFrame(schema=SCHEMA)
+        labels = pl.DataFrame(
+            [one[:4] for one in series], ["subject", "measure", "role", "unit"], orient="row"
+        ).with_columns(series=pl.format("{} of {}", "measure", "subject"))
+        rows = labels[np.arange(len(series)).repeat(len(self))].with_columns(
+            time=np.tile(self.edges[:-1], len(series)),
+            value=pl.Series(np.concatenate([one.values for one in series]), nan_to_null=True),
+            count=np.concatenate([one.counts for one in series]),
+        )
+        return rows.select(pl.col(name).cast(dtype) for name, dtype in SCHEMA.items())

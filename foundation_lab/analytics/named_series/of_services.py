@@ -1,0 +1,152 @@
+"""The series that may explain what users see: those of services and of their resources.
+
+The duration of a call is of little use here, because it repeats the durations of all calls within
+it. A service's own time leaves these out, and also the wait for a worker, which its queue shows.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.named_series.grid import (
+    NUMBER,
+    PER_SECOND,
+    SECONDS,
+    SERVICE,
+    SHARE,
+    Grid,
+    Measured,
+)
+from foundation_lab.analytics.usage.figures import in_windows
+from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.recording.call_roles import has_role
+from foundation_lab.recording.calls import incoming_among
+from foundation_lab.recording.traces.placed import working_calls
+from foundation_lab.recording.traces.times import measure_own_times
+from foundation_lab.recording.traces.trees import find_parents
+from foundation_lab.telemetry.resource_facts import HOLDING
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.analytics.usage.history import History
+    from foundation_lab.recording.recording import Recording
+
+OWN_TIME: Final = "own time"
+LOAD: Final = "load"
+ERRORS: Final = "errors"
+REFUSALS: Final = "refusals"
+UTILISATION: Final = "utilisation"
+QUEUE: Final = "queue"
+"""The measures of a service."""
+
+_ONE_REQUEST_FOR_EACH_CALL: Final = frozenset({"backend", "server", "consumers"})
+"""The kinds of resource whose requests are the calls of their service."""
+
+_ROUNDING: Final = 1e-8
+"""The seconds below which an own time is only the rounding error of a difference of times."""
+
+
+def series_of_services(recording: Recording, grid: Grid) -> list[Measured]:
+    """Return the series of all services and resources, those of one subject together."""
+    if recording.facts.files:
+        return list(_of_traces(recording, grid))
+    history = Usage.of(recording).history
+    of_resources = {one[:2]: one for one in _of_resources(history, grid)}
+    of_calls = {one[:2]: one for one in _of_simulated_calls(recording, history, grid)}
+    # A resource also knows the requests that never ended, so its load replaces that of the calls.
+    return sorted((of_calls | of_resources).values(), key=lambda one: one.subject)
+
+
+def _of_resources(history: History, grid: Grid) -> Iterator[Measured]:
+    if not history.resources:
+        return
+    figures = in_windows(history, grid.edges, np.arange(len(history.resources)))
+    requests, utilisation, queue = (
+        figures[name].reshape(-1, len(grid)) for name in ("requests", "utilisation", "mean_queue")
+    )
+    for number, resource in enumerate(history.resources):
+        name, counts = resource.name, np.nan_to_num(requests[number])
+        if resource.kind in _ONE_REQUEST_FOR_EACH_CALL and resource.is_complete:
+            yield Measured(name, LOAD, SERVICE, PER_SECOND, counts / np.diff(grid.edges), counts)
+        has_limit = np.isfinite(utilisation[number]).any()
+        if has_limit:
+            yield Measured(name, UTILISATION, SERVICE, SHARE, utilisation[number], counts)
+        if has_limit or (queue[number] > 0).any():
+            yield Measured(name, QUEUE, SERVICE, NUMBER, queue[number].round(9), counts)
+
+
+def _of_simulated_calls(recording: Recording, history: History, grid: Grid) -> Iterator[Measured]:
+    calls = recording.calls
+    if calls.is_empty():
+        return
+    parents = find_parents(calls)
+    own_times = measure_own_times(calls, parents) - _waits_for_slots(calls, history)
+    works = pl.any_horizontal(has_role(role, recording) for role in ("server", "consumer", "task"))
+    rows = calls.select(
+        "service",
+        "start",
+        "time",
+        "outcome",
+        own_time=own_times.clip(lower_bound=0),
+        works=works,
+        is_client=has_role("client", recording),
+        is_innermost=pl.Series(~np.isin(np.arange(len(calls)), parents)),
+    ).filter(~pl.col("is_client"))
+    with_queues = {resource.service for resource in history.resources}
+    for (name,), own in rows.drop_nulls("service").group_by("service", maintain_order=True):
+        working, passing = own.filter("works"), own.filter(~pl.col("works"))
+        if len(working):
+            yield from _of_server(name, working, working, grid)
+        elif name not in with_queues and (passing["own_time"] > _ROUNDING).any():
+            yield _own_time(name, passing, passing, grid)  # the delay of a network or a backoff
+        refused = passing.filter("is_innermost", pl.col("outcome").is_in(["rejected", "timeout"]))
+        if len(refused):
+            # A gate has no rows for the calls that pass at once, so a share is not known.
+            rates = grid.rates(refused["time"].to_numpy())
+            yield Measured(name, REFUSALS, SERVICE, PER_SECOND, *rates)
+
+
+def _waits_for_slots(calls: pl.DataFrame, history: History) -> pl.Series:
+    """Return for each call the time before it got its slot; 0 if it needed none."""
+    spans = history.spans
+    is_hold = (spans.phase == HOLDING) & np.isfinite(spans.length)
+    holds = pl.DataFrame({"sequence": spans.event[is_hold], "hold": spans.length[is_hold]})
+    holds = holds.cast({"sequence": pl.Int64}).unique("sequence", keep="first")
+    rows = calls.select("sequence", "duration").join(
+        holds, on="sequence", how="left", maintain_order="left"
+    )
+    return (rows["duration"] - rows["hold"]).fill_null(0)
+
+
+def _of_traces(recording: Recording, grid: Grid) -> Iterator[Measured]:
+    """Yield the series of traced services. No span shows a wait for a worker, so it is own time."""
+    if not recording.calls["parent"].count():
+        return  # in a log, the only calls are the requests
+    calls = working_calls(recording).drop_nulls("service")
+    received = incoming_among(calls).partition_by("service", as_dict=True)
+    for (name,), spans in calls.sort("service").group_by("service", maintain_order=True):
+        yield from _of_server(name, received[name,], spans, grid)
+
+
+def _of_server(
+    name: str, received: pl.DataFrame, spans: pl.DataFrame, grid: Grid
+) -> Iterator[Measured]:
+    """Yield the series of a service, from the calls that it received and from all its spans."""
+    has_failed = received["outcome"].ne_missing("ok").cast(pl.Float64).to_numpy()
+    errors = grid.means(received["time"].to_numpy(), has_failed)
+    yield _own_time(name, received, spans, grid)
+    yield Measured(name, ERRORS, SERVICE, SHARE, *errors)
+    yield Measured(name, LOAD, SERVICE, PER_SECOND, *grid.rates(received["start"].to_numpy()))
+
+
+def _own_time(name: str, received: pl.DataFrame, spans: pl.DataFrame, grid: Grid) -> Measured:
+    """Return the own time for each successful call; one that fails at once would look fast."""
+    counts = grid.sums(received.filter(outcome="ok")["time"].to_numpy())
+    spans = spans.filter(outcome="ok").drop_nulls("own_time")
+    totals = grid.sums(spans["time"].to_numpy(), spans["own_time"].to_numpy())
+    means = totals / np.where(counts, counts, np.nan)
+    return Measured(name, OWN_TIME, SERVICE, SECONDS, means.round(9), counts)

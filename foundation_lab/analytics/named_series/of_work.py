@@ -1,0 +1,42 @@
+"""The series that users see: the rate, the failures, the latency and the open work of a stream."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+
+from foundation_lab.analytics.named_series.grid import (
+    NUMBER,
+    PER_SECOND,
+    SECONDS,
+    SHARE,
+    STREAM,
+    Grid,
+    Measured,
+)
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.replays.ledger import Pieces
+
+RATE: Final = "rate"
+FAILURES: Final = "failures"
+LATENCY: Final = "latency"
+OPEN_WORK: Final = "open work"
+"""The measures of a stream."""
+
+
+def series_of_stream(name: str, pieces: Pieces, grid: Grid) -> list[Measured]:
+    """Return the series of one stream.
+
+    Failures and latencies count when the work ends, as in `red_metrics`. By their starts, the last
+    windows of an overloaded run would hold only the work that was fast enough to end.
+    """
+    ended, succeeded = pieces[~pieces.is_open], pieces[pieces.is_ok]
+    failures = grid.means(ended.end, ended.is_failed.astype(np.float64))
+    return [
+        Measured(name, RATE, STREAM, PER_SECOND, *grid.rates(pieces.start)),
+        Measured(name, FAILURES, STREAM, SHARE, *failures),
+        Measured(name, LATENCY, STREAM, SECONDS, *grid.means(succeeded.end, succeeded.wait)),
+        Measured(name, OPEN_WORK, STREAM, NUMBER, *grid.under_way(pieces.start, pieces.end)),
+    ]

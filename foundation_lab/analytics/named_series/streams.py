@@ -1,0 +1,80 @@
+"""The streams of a recording: the work of each client, queue, protocol or SimPy resource."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final
+from weakref import WeakKeyDictionary
+
+import polars as pl
+
+from foundation_lab.analytics.replays.ledger import Ledger, Pieces, ledger_of
+from foundation_lab.recording.dataframes import with_facts_of
+from foundation_lab.recording.sessions.words import noun_for
+from foundation_lab.recording.work.kinds import SESSIONS, Kind, work_named
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+_LEDGERS: Final[WeakKeyDictionary[Recording, Ledger]] = WeakKeyDictionary()
+
+
+@dataclass(frozen=True)
+class Stream:
+    """The work of one client, queue, protocol or SimPy resource.
+
+    Attributes:
+        name: Its name, which no other stream of the recording has.
+        kind: Its kind of work, with the `noun` for one piece.
+        group: Its value in the column `kind.group`. This is its name, unless two kinds share it.
+        pieces: All its work, ended or not, as arrays.
+        recording: The recording that it belongs to.
+    """
+
+    name: str
+    kind: Kind
+    group: str
+    pieces: Pieces = field(repr=False)
+    recording: Recording = field(repr=False)
+
+    @property
+    def noun(self) -> str:
+        """The word for one piece of its work, such as ``request`` or ``vote``."""
+        return self.kind.noun
+
+    @property
+    def words(self) -> str:
+        """Its work as in "3 % of the ... failed": ``requests of web``, or just ``requests``."""
+        is_unnamed = self.group in {self.kind.name, self.kind.noun, self.kind.plural}
+        return self.kind.plural if is_unnamed else f"{self.kind.plural} of {self.group}"
+
+    @property
+    def ended(self) -> pl.DataFrame:
+        """Its rows of `Recording.work`."""
+        work = work_named(self.recording, self.kind.name)
+        rows = work.ended
+        return with_facts_of(self.recording, rows.filter(work.groups_of(rows) == self.group))
+
+
+def streams_of(recording: Recording) -> list[Stream]:
+    """Return the streams of a recording: those of its main work first, and then by their names.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> [stream.words for stream in streams_of(lab.run("cache_stampede", until=5))]
+        ['requests of search', 'requests of web']
+    """
+    if recording not in _LEDGERS:
+        _LEDGERS[recording] = ledger_of(recording)
+    ledger = _LEDGERS[recording]
+    uses = Counter(group for pieces in ledger.pieces.values() for group in pieces.groups)
+    streams = []
+    for kind_name, pieces in ledger.pieces.items():
+        for group in pieces.groups:
+            kind = ledger.kinds[kind_name]
+            if kind_name == SESSIONS.name:
+                kind = kind._replace(noun=noun_for([group]))
+            name = group if uses[group] == 1 else f"{group} ({kind.plural})"
+            streams.append(Stream(name, kind, group, pieces.of_group(group), recording))
+    return streams

@@ -1,0 +1,305 @@
+"""The one step that turns a recording or a frame into named series."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final, Generic, cast
+
+import numpy as np
+import polars as pl
+
+from foundation_lab._suggestions import explains_keywords
+from foundation_lab.analytics.arguments import group_columns, positive_seconds
+from foundation_lab.analytics.display import About, about_of
+from foundation_lab.analytics.floats import usual_step
+from foundation_lab.analytics.frames import Frame, Rows, Timed, holds_seconds
+from foundation_lab.analytics.named_series import of_frames
+from foundation_lab.analytics.named_series.grid import NUMBER, PER_SECOND, SECONDS, Grid
+from foundation_lab.analytics.named_series.of_services import series_of_services
+from foundation_lab.analytics.named_series.of_work import series_of_stream
+from foundation_lab.analytics.named_series.streams import streams_of
+from foundation_lab.analytics.replays.ledger import Pieces
+from foundation_lab.analytics.runs import Runs, for_each_run
+from foundation_lab.analytics.series.windows import round_window
+from foundation_lab.analytics.subjects import (
+    are_samples,
+    measures_of,
+    refuse_several,
+    require_calls,
+    rows_text,
+)
+from foundation_lab.analytics.usage.reading import period_of
+from foundation_lab.formatting import count_text
+from foundation_lab.recording import dataframes
+from foundation_lab.recording.calls import requests_among
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.work.kinds import kind_of_rows
+from foundation_lab.telemetry.events.simpy import is_simpy_model
+
+_IN_MODEL_TIME: Final = {SECONDS: "model time", PER_SECOND: "1/model time"}
+"""The units of a SimPy model, which does not say what its unit of time is."""
+
+_MOST_NAMED: Final = 3
+"""The streams that a caption lists."""
+
+
+@explains_keywords
+def time_series(
+    source: Rows[Frame] | Runs[Frame],
+    window: float | str | None = None,
+    *,
+    column: str | Sequence[str] | None = None,
+    by: str | Sequence[str] | None = None,
+    time: str = "time",
+) -> Frame:
+    """Return a run, a file of metrics or a frame as named series, such as "latency of orders".
+
+    A *stream* is the work of one client, queue, protocol or SimPy resource. Its measures are:
+
+    - ``rate``: the work that began, per second
+    - ``failures``: the share of the work that ended in the window and did not succeed
+    - ``latency``: the mean duration of the work that succeeded in the window
+    - ``open work``: the mean amount of work that had begun and not ended
+
+    A service has those of these measures that apply to it:
+
+    - ``own time``: the mean duration of its successful calls, without the calls that it made. In a
+      simulation, the wait for a worker is left out, too.
+    - ``load``: the calls that arrived, per second
+    - ``errors``: the share of its calls that did not succeed
+    - ``refusals``: the calls that a breaker, limiter or pool did not pass on, per second
+    - ``utilisation``, ``queue``: the means of `resource_usage`
+
+    Each metric with its labels is a series, too; a counter gives its rate, and a histogram its
+    mean. A wide frame has a series for each column of numbers. A long frame has a column `value`,
+    and columns of text that name its series. Rows of `Recording.work` give their streams.
+
+    Args:
+        source: A recording, or a frame of polars or pandas, also a result of this function.
+            A dict of runs gives the result of each, with its key in a first column `run`.
+        window: Length of a window in seconds, or as text: ``"5m"``. The default is the step of
+            regular samples, or else a round length that gives at most 120 windows.
+        column: The columns of a frame to take; by default all with numbers, except identifiers.
+        by: The columns of a frame whose values name its series.
+        time: The time column of a frame: seconds, dates, durations, or dates as text.
+
+    Returns:
+        One row for each series and window, without the warm-up of a run:
+
+        - `time`: the start of the window. The last one of a run extends to its end.
+        - `series`: the name, which consists of the `measure` and the `subject`, if there is one
+        - `role`: ``stream``, ``service`` or ``metric``
+        - `unit`: ``s``, ``1/s``, ``share``, ``model time``, ``1/model time``, or empty
+        - `value`: null if the window has none, as for a latency where no work succeeded
+        - `count`: the number of requests, calls or samples on which the value rests
+
+    Raises:
+        ValueError: The source has nothing to measure, a column is unknown or not numeric, or
+            `window` is not above 0.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> table = time_series(lab.run("first_run", until=20), window=10)
+        >>> table.filter(role="stream")["series"].unique(maintain_order=True).to_list()
+        ['rate of shop', 'failures of shop', 'latency of shop', 'open work of shop']
+    """
+    if isinstance(source, Mapping):
+        of_runs = for_each_run(time_series, source, window, column=column, by=by, time=time)
+        return cast("Frame", of_runs)
+    table = series_of(source, window, column=column, by=by, time=time)
+    timed = table.used_by("time_series", f"{table.rows['series'].n_unique():,} series over time")
+    timed = replace(timed, about=replace(timed.about, column="value", groups=("series",)))
+    return timed.converted(table.rows, "time")
+
+
+@dataclass(frozen=True)
+class SeriesTable(Generic[Frame]):
+    """Named series with their times in seconds, as analyses take them.
+
+    Attributes:
+        rows: The rows of `time_series`. Each series has all windows, in the order of time.
+        window: The length of a window.
+        basis: What the series rest on, in words: "1,480 requests of web".
+        timed: The source, which converts a result back to its library and its times.
+    """
+
+    rows: pl.DataFrame
+    window: float
+    basis: str
+    timed: Timed[Frame]
+
+    def used_by(self, analysis: str, title: str) -> Timed[Frame]:
+        """Return the source as the input of an analysis; its results then know what they are."""
+        span = self.rows.select(pl.max("time") - pl.min("time")).item() or 0.0
+        rows = f"{self.basis}; windows of {self.timed.length_text(self.window)}"
+        about = replace(self.timed.about, analysis=analysis, title=title, rows=rows)
+        return replace(self.timed, about=replace(about, span=span + self.window))
+
+
+def series_of(
+    source: Rows[Frame],
+    window: float | str | None = None,
+    *,
+    column: str | Sequence[str] | None = None,
+    by: str | Sequence[str] | None = None,
+    time: str = "time",
+) -> SeriesTable[Frame]:
+    """Return the series of one source; arguments and errors are those of `time_series`."""
+    refuse_several(source)
+    length = None if window is None else positive_seconds("window", window)
+    if isinstance(source, Recording) and column is None and by is None:
+        table = _of_recording(source, length)
+    else:
+        require_calls(source)
+        table = _of_frame(source, length, column, by, time)
+    in_model_time = table.timed.about.in_model_time or _has_model_units(table.rows)
+    rows = table.rows
+    if in_model_time:
+        rows = rows.with_columns(pl.col("unit").replace(_IN_MODEL_TIME))
+    about = About(start=dataframes.start_of(source), in_model_time=in_model_time)
+    return replace(table, rows=rows, timed=replace(table.timed, about=about))
+
+
+def holds_series(source: object) -> bool:
+    """Return whether a source is a set of series rather than of calls or other work.
+
+    These are a result of `time_series`, a recording that has only metrics, and their samples.
+    """
+    if isinstance(source, Recording):
+        return SAMPLE in source.counts and not streams_of(source)
+    if not dataframes.is_frame(source):
+        return False
+    rows = dataframes.to_polars(cast("Any", source).head(0))
+    return of_frames.is_table(rows) or are_samples(rows)
+
+
+def _has_model_units(rows: pl.DataFrame) -> bool:
+    return rows["unit"].is_in(list(_IN_MODEL_TIME.values())).any()
+
+
+def _of_recording(recording: Recording, length: float | None) -> SeriesTable[Any]:
+    streams = streams_of(recording)
+    if not streams:
+        if SAMPLE not in recording.counts:
+            require_calls(recording)
+        samples = dataframes.with_facts_of(recording, recording.frame(SAMPLE))
+        return _of_frame(samples, length, None, None, "time")
+
+    first, last = period_of(recording)
+    if np.isinf(last):  # a SimPy model ran until an infinite timeout ended
+        last = max(stream.pieces.start.max() for stream in streams)
+    if length is None:
+        main = [stream.pieces for stream in streams if stream.kind.name == streams[0].kind.name]
+        length = _window_for(main, first, last)
+    grid = Grid.over(first, last, length)
+    series = [one for its in streams for one in series_of_stream(its.name, its.pieces, grid)]
+    rows = grid.rows([*series, *series_of_services(recording, grid)])
+    if SAMPLE in recording.counts:
+        values = of_frames.values_of_samples(recording.frame(SAMPLE))
+        within = values.filter(pl.col("time").is_between(first, last))
+        rows = pl.concat([rows, of_frames.averaged(within, length, first, len(grid))])
+
+    counted = [f"{len(stream.pieces):,} {stream.words}" for stream in streams[:_MOST_NAMED]]
+    if others := len(streams) - len(counted):
+        counted.append(count_text(others, "more stream"))
+    timed: Timed[Any] = Timed.of(dataframes.with_facts_of(recording, rows))
+    about = replace(timed.about, in_model_time=is_simpy_model(recording.counts))
+    return SeriesTable(rows, length, ", ".join(counted), replace(timed, about=about))
+
+
+def _window_for(streams: Sequence[Pieces], first: float, last: float) -> float:
+    """Return the `round_window` for a period in which a typical one of the streams is spread."""
+    usual = int(np.median([len(pieces) for pieces in streams]))
+    return round_window(pl.DataFrame({"time": np.linspace(first, last, max(usual, 2))}))
+
+
+def _of_frame(
+    frame: Rows[Frame],
+    length: float | None,
+    column: str | Sequence[str] | None,
+    by: str | Sequence[str] | None,
+    time: str,
+) -> SeriesTable[Frame]:
+    timed = Timed.of(frame, time).in_time_order()
+    rows = timed.rows
+    keys = None if by is None else group_columns(rows, by)
+    if column is None and {"sequence", "duration", "outcome"} <= set(rows.columns):
+        return _of_work(Timed.of(frame, time, "duration"), length, keys)
+
+    basis = rows_text(rows)
+    if of_frames.is_table(rows):
+        values = rows.with_columns(pl.col(of_frames.LABELS).cast(pl.String))
+        about = about_of(frame)
+        basis = basis if about is None else about.rows.rpartition("; ")[0]
+        if length is None:
+            length = usual_step(rows["time"])
+    elif column is None and keys is None and are_samples(rows):
+        values, basis = of_frames.values_of_samples(rows), count_text(len(rows), "sample")
+    else:
+        names = _measures(timed, frame, column, keys or [])
+        rows = timed.with_numbers(frame, "column", *names).rows
+        units = {name: SECONDS if holds_seconds(rows, frame, name) else NUMBER for name in names}
+        keys = of_frames.keys_of(rows, names) if keys is None else keys
+        values = of_frames.values_of_columns(rows, units, keys)
+
+    if length is None:
+        length = of_frames.natural_window(values)
+        start = of_frames.start_of_samples(values, length)
+    elif of_frames.is_table(rows) and timed.start_of_windows(length) is None:
+        start = cast("float | None", rows["time"].min())
+    else:
+        start = timed.start_of_windows(length)
+    return SeriesTable(of_frames.averaged(values, length, start), length, basis, timed)
+
+
+def _measures(
+    timed: Timed[Any], frame: object, column: str | Sequence[str] | None, keys: Sequence[str]
+) -> list[str]:
+    """Return the columns that are named, or else all that measure something."""
+    if column is not None:
+        labels = [column] if isinstance(column, (str, int)) else column
+        return [dataframes.column_name(label) for label in labels]
+    taken = {timed.name, *keys, *dataframes.index_columns(frame)}
+    names = [name for name in measures_of(timed.rows) if name not in taken]
+    if not names:
+        raise ValueError(
+            "the frame has no column of numbers beside its times and identifiers; name one with "
+            "column=, or count its rows with analytics.tumbling"
+        )
+    return names
+
+
+def _of_work(
+    timed: Timed[Frame], length: float | None, keys: list[str] | None
+) -> SeriesTable[Frame]:
+    """Return the streams in rows of a recording's calls or other work."""
+    rows = timed.rows.drop_nulls("duration")
+    kind = kind_of_rows(rows)
+    if keys is None and kind is None and {"parent", "kind"} <= set(rows.columns):
+        outermost = requests_among(rows)
+        rows = outermost if len(outermost) else rows
+    if keys is None:
+        keys = [name for name in ["service" if kind is None else kind.group] if name in rows]
+    names = [pl.col(name).cast(pl.String) for name in keys] or [pl.lit(None, pl.String)]
+    name = pl.concat_str(names, separator=" ", ignore_nulls=True).replace("", "requests")
+    streams = {
+        str(key): _pieces_of(own)
+        for (key,), own in rows.group_by(name.alias("__name"), maintain_order=True)
+    }
+    first = min((float(pieces.start.min()) for pieces in streams.values()), default=0.0)
+    last = max((float(pieces.end.max()) for pieces in streams.values()), default=0.0)
+    if length is None:
+        length = _window_for(list(streams.values()), first, last) if streams else 1.0
+    origin = timed.start_of_windows(length) or 0.0
+    grid = Grid.over(origin + (max(first, origin) - origin) // length * length, last, length)
+    series = [one for key, own in streams.items() for one in series_of_stream(key, own, grid)]
+    return SeriesTable(grid.rows(series), length, rows_text(rows, keys), timed)
+
+
+def _pieces_of(rows: pl.DataFrame) -> Pieces:
+    durations = rows["duration"].cast(pl.Float64).to_numpy()
+    has_failed = rows["outcome"].cast(pl.String).ne_missing("ok").to_numpy()
+    none = np.zeros(len(rows), bool)
+    return Pieces(rows["time"].to_numpy() - durations, durations, has_failed, none, none, none)
