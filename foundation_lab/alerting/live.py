@@ -151,7 +151,7 @@ class Watch:
         date = getattr(sim, "start", None)
         self._to = recipients_of(recipients, notifiers, routes, inhibit, silences, start=date)
         self._prometheus = checked_version(prometheus)
-        ending = getattr(sim, "_ending", None)  # the player of a recording has none
+        self._ending = ending = getattr(sim, "_ending", None)  # the player of a recording has none
         is_repeat = ending is not None and ending.purpose == "repeat"
         self._dispatcher = Dispatcher(self._to, is_muted=is_repeat)
         self._unsent: list[Callable[[], None]] = [] if ending is None else ending.unsent
@@ -250,6 +250,9 @@ class Watch:
 
     def _send(self) -> None:
         """Flush the notifiers, and add the outcomes to those that the simulation has."""
+        if self._ending is not None and not self._ending.may_notify:
+            self._dispatcher.discard()
+            return
         self._dispatcher.flush()
         if hasattr(self._sim, "sent"):
             new = Counter(self._dispatcher.sent()) - Counter(self._sim.sent)

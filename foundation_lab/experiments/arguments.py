@@ -10,15 +10,16 @@ import dataclasses
 import inspect
 import re
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import date, timedelta
 from decimal import Decimal
 from enum import Enum
 from fractions import Fraction
-from functools import lru_cache, partial
+from functools import cache, lru_cache, partial
 from itertools import islice
 from pathlib import PurePath
-from typing import Any, Final
+from typing import Any, Final, TypeVar, cast
+from urllib.parse import quote
 
 import msgspec
 import numpy as np
@@ -27,7 +28,15 @@ from foundation_lab.recording.schema import LONGEST_LITERAL
 from foundation_lab.recording.texts.field_names import is_credential, is_private, words_of
 from foundation_lab.recording.texts.secrets import without_secrets
 
+_T = TypeVar("_T")
+
 MASK: Final = "***"
+
+_FREE_TEXTS: Final = frozenset(
+    {"error", "text", "notes", "figures", "defects", "sent", "warnings", "outcome", "ends"}
+)
+"""The fields of facts and outcomes that have texts which a model wrote, or parts with such fields.
+Names are left alone, because programs look figures up by them."""
 
 _MOST_ITEMS: Final = 20
 _MOST_LEVELS: Final = 3
@@ -127,18 +136,57 @@ def secrets_in(name: object, value: Any) -> dict[str, str]:
     return found
 
 
-def redacted(message: str, arguments: Mapping[str, Any]) -> str:
-    """Return the message of an error without the secret arguments that it quotes."""
-    secrets = secrets_in(None, arguments)
-    for secret in sorted(secrets, key=len, reverse=True):
-        if len(secret) >= _SHORTEST_QUOTED:
-            message = message.replace(secret, secrets[secret])
-    return message
+def redacted(value: _T, arguments: Mapping[str, Any]) -> _T:
+    """Return a text, or the facts or the outcome of a run, without the secret arguments it quotes.
+
+    >>> redacted("the provider refused s3cret", {"password": "s3cret"})
+    'the provider refused ***'
+    """
+
+    @cache  # most runs have no free text, and then their arguments need not be searched
+    def replacements() -> list[tuple[str, str]]:
+        secrets = secrets_in(None, arguments)
+        spelled = {form: shown for text, shown in secrets.items() for form in _spellings(text)}
+        longest_first = sorted(spelled, key=lambda form: (-len(form), form))
+        return [(form, spelled[form]) for form in longest_first if len(form) >= _SHORTEST_QUOTED]
+
+    def cleaned(text: str) -> str:
+        for secret, shown in replacements():
+            text = text.replace(secret, shown)
+        return text
+
+    return cast("_T", _with_free_texts(value, cleaned))
 
 
 def scalar(value: Any) -> Any:
     """Convert a NumPy scalar to a Python scalar; return any other value unchanged."""
     return value.item() if isinstance(value, np.generic) else value
+
+
+# -- Free texts ------------------------------------------------------------------------------------
+
+
+def _spellings(secret: str) -> set[str]:
+    """Return a secret as it is, as `repr` and a URL escape it, and on one line as in a defect."""
+    in_url = quote(secret, safe="", errors="replace")
+    return {secret, repr(secret)[1:-1], in_url, " ".join(secret.split())}
+
+
+def _with_free_texts(value: Any, change: Callable[[str], str]) -> Any:
+    """Return a copy of a value in which each of the `_FREE_TEXTS` is changed."""
+    if isinstance(value, str):
+        return change(value)
+    if isinstance(value, dict):
+        return {name: _with_free_texts(member, change) for name, member in value.items()}
+    if type(value) is tuple:
+        return tuple(_with_free_texts(member, change) for member in value)
+    fields = _fields(value) or {}
+    changed = {name: _with_free_texts(fields[name], change) for name in _FREE_TEXTS & set(fields)}
+    if not changed:
+        return value
+    if isinstance(value, msgspec.Struct):
+        return msgspec.structs.replace(value, **changed)
+    return value._replace(**changed)
 
 
 # -- What is secret --------------------------------------------------------------------------------

@@ -18,6 +18,7 @@ import numpy as np
 
 from foundation_lab.errors import ModelDefect, warn
 from foundation_lab.experiments import saved
+from foundation_lab.experiments.arguments import redacted
 from foundation_lab.experiments.failures import UnusableModel, warn_of_failure
 from foundation_lab.experiments.forecasts.ranges import run_with_ends
 from foundation_lab.experiments.metrics import MET, Limit, metric_named
@@ -159,7 +160,8 @@ class Experiment:
                     task = Task(self._entries[runs].job, seed)
                     runs_of[task], turn_of[task] = runs, len(runs.seeds)
         self._planned += len(runs_of)
-        for task, finished in self._pool.run(sorted(runs_of, key=turn_of.__getitem__)):
+        for task, answer in self._pool.run(sorted(runs_of, key=turn_of.__getitem__)):
+            finished = _without_secrets(answer, runs_of[task])
             if finished.outcome.is_refusal:
                 raise UnusableModel(finished.outcome.error)
             self._keep(runs_of[task], task, finished)
@@ -316,8 +318,6 @@ class Experiment:
         entry = self._entries[runs]
         unchecked = [Input("unchecked", reason) for reason in entry.job.fingerprint.unchecked[:1]]
         inputs = unchecked + finished.inputs
-        if finished.outcome.error and isinstance(runs.model, FunctionModel):
-            finished.outcome.error = runs.model.source.redacted(finished.outcome.error)
         with uninterrupted():
             runs.outcomes[task.seed] = finished.outcome
             self._done += 1
@@ -354,6 +354,12 @@ def next_seeds(runs: Runs, count: int, skip: int = 0) -> list[int]:
     first = runs.model.first_seed + skip
     numbers = range(len(runs.seeds), count)
     return [_wrapped(first + number) for number in numbers]
+
+
+def _without_secrets(finished: Finished, runs: Runs) -> Finished:
+    if isinstance(runs.model, FunctionModel):
+        return runs.model.source.redacted(finished)
+    return redacted(finished, runs.secrets)
 
 
 def _wrapped(seed: int) -> int:

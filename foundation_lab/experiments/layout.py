@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -22,12 +22,14 @@ class Layout:
         replica_sets: The names of the replica sets.
         in_background: The servers and replica sets that requests call without waiting for them.
         queues: The queues that have a consumer.
+        places: The concurrency of each backend and bulkhead.
     """
 
     services: tuple[str, ...] = ()
     replica_sets: tuple[str, ...] = ()
     in_background: tuple[str, ...] = ()
     queues: tuple[str, ...] = ()
+    places: dict[str, int] = field(default_factory=dict)
 
     @classmethod
     def of(cls, scenario: Scenario) -> Layout:
@@ -35,12 +37,20 @@ class Layout:
         from foundation_lab.scenario.services.server import background_servers  # noqa: PLC0415  (slow)
 
         services = scenario.services
+        places = {}
+        for name, spec in services.items():
+            service = getattr(spec, "backend", spec)  # a replica set describes its backends
+            if service.tag() == "backend":
+                places[name] = service.concurrency
+            elif service.tag() == "bulkhead":
+                places[name] = service.max_concurrent
         queues = (each.queue for each in services.values() if each.tag() == "consumer")
         return cls(
             services=tuple(services),
             replica_sets=tuple(name for name in services if services[name].tag() == "replica_set"),
             in_background=tuple(background_servers(services)),
             queues=tuple(dict.fromkeys(queues)),
+            places=places,
         )
 
     def name_of(self, emitter: str | None) -> str:

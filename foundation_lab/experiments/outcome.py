@@ -20,9 +20,15 @@ from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.consumers import consumer_name, consumers_of, has_consumers
 from foundation_lab.experiments.failures import Line, UnusableModel, WithDefects, line_of
-from foundation_lab.experiments.load import Load, cannot_have_settled, has_not_settled, load_of
+from foundation_lab.experiments.load import (
+    Backlog,
+    Load,
+    cannot_have_settled,
+    has_not_settled,
+    load_of,
+)
 from foundation_lab.experiments.resources import resource_figures, service_figures, usage_of
-from foundation_lab.output.reservation import interrupts
+from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sketch
 from foundation_lab.recording.recording import Recording
@@ -65,6 +71,9 @@ FINAL_WINDOWS: Final = WINDOWS // 10
 
 MOST_FAULTS: Final = WINDOWS
 """The number of faults that an outcome keeps; a chart could not show more."""
+
+_MOST_LABELS: Final = 100
+"""A longer series is a sample, whose labels identify observations, such as patients."""
 
 RUN_COLUMNS: Final = ("seed", "status", "error", "digest")
 """The columns of each run in a frame; a measured value of such a name gets the prefix `RESULT`."""
@@ -162,6 +171,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         is_too_short: Whether its latencies had no time to settle.
         final_overdue: The overdue requests of each client that count in the `FINAL_WINDOWS`.
         usage: The figures of services with slots, such as ``db.utilisation``.
+        stored_backlog: The `backlog` of an outcome that version 0.4.0 stored without a `total`.
     """
 
     error: str | None = None
@@ -186,6 +196,14 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     is_too_short: bool = False
     final_overdue: dict[str, int] = {}
     usage: dict[str, float | int | None] = {}
+    stored_backlog: Backlog | None = msgspec.field(default=None, name="backlog")
+
+    @property
+    def backlog(self) -> Backlog | None:
+        """How much of the `work` had not ended."""
+        if self.work is None or self.total is None:
+            return self.stored_backlog
+        return Backlog(self.total.started, self.total.in_flight, self.total.overdue)
 
     @property
     def all_figures(self) -> dict[str, Figure]:
@@ -215,12 +233,12 @@ def run_once(
     Raises:
         KeyboardInterrupt: Ctrl-C was pressed, even if the model continued with a partial run.
     """
-    pressed = len(interrupts)
     try:
-        result = model.run(seed)
-        if warm_up is not None:
-            result = _with_warm_up(result, warm_up)
-        outcome = _outcome_of(result, model, measure)
+        with whole_or_interrupted():
+            result = model.run(seed)
+            if warm_up is not None:
+                result = _with_warm_up(result, warm_up)
+            outcome = _outcome_of(result, model, measure)
     except SimulationFailed as error:
         outcome = Outcome(str(error), line=line_of(error))
     except UnusableModel as error:
@@ -230,8 +248,6 @@ def run_once(
     except BaseException as error:  # noqa: BLE001  (isolates other runs, also from a cancellation)
         outcome = failure(error)
         outcome.line = line_of(error)
-    if len(interrupts) > pressed:
-        raise KeyboardInterrupt
     return outcome
 
 
@@ -328,9 +344,41 @@ def _add(outcome: Outcome, result: Any) -> None:
 
 
 def _by_name(result: Any) -> Mapping[Any, Any]:
-    if hasattr(result, "_asdict"):  # a named tuple
-        result = result._asdict()
-    return result if isinstance(result, Mapping) else {"value": result}
+    """Return a function's results by name; those of an inner row get names such as ``wait.icu``."""
+    named = result._asdict() if hasattr(result, "_asdict") else _row(result) or result
+    if not isinstance(named, Mapping):
+        return {"value": result}
+    found = {}
+    for name, value in named.items():
+        row = _row(value)
+        # A series of numbers is a sample as well, such as the waits of the wards of a hospital.
+        if not row or (np.ndim(value) == 1 and value.dtype.kind in "biuf"):
+            found[name] = value
+        found |= {f"{name}.{label}": figure for label, figure in row.items()}
+    return found | {name: named[name] for name in found if name in named}
+
+
+def _row(value: Any) -> dict[str, Any]:
+    """Return the values of a frame of one row, a series with labels or a NumPy record by name."""
+    if isinstance(value, pl.DataFrame):
+        return value.row(0, named=True) if len(value) == 1 else {}
+    if isinstance(value, np.void | np.ndarray) and value.dtype.names and value.size == 1:
+        return dict(zip(value.dtype.names, value.item(), strict=True))
+    if not hasattr(value, "iloc"):  # this finds the classes of pandas without its slow import
+        return {}
+    if value.ndim > 1:
+        rows = value.to_dict("records") if len(value) == 1 else [{}]
+        return {_dotted(label): figure for label, figure in rows[0].items()}
+    if len(value) > _MOST_LABELS or not value.index.is_unique:
+        return {}
+    row = value.to_dict()
+    parts = (part for label in row for part in (label if type(label) is tuple else [label]))
+    has_labels = any(isinstance(part, str) for part in parts)
+    return {_dotted(label): figure for label, figure in row.items()} if has_labels else {}
+
+
+def _dotted(label: object) -> str:
+    return ".".join(map(str, label)) if isinstance(label, tuple) else str(label)
 
 
 def _add_value(outcome: Outcome, name: str, value: Any) -> None:

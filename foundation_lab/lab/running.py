@@ -5,13 +5,17 @@ The modules of models are imported on first use because they are slow to load.
 
 from __future__ import annotations
 
+import warnings
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
 from foundation_lab._suggestions import explains_keywords
+from foundation_lab.errors import warn
+from foundation_lab.output.reservation import interrupts
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import require_events
 from foundation_lab.simulation.ending.ending import warn_of_defects
+from foundation_lab.simulation.ending.model_call import current_call, notifying
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:
@@ -23,6 +27,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.settings import Overrides
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.schema import Facts
     from foundation_lab.reporting.views.live import LiveFigure
 
 
@@ -39,7 +44,7 @@ def run(
     notifiers: Sequence[Notifier] = (),
     progress: bool | Callable[[float], object] | None = None,
     live: bool = False,
-    notify: bool = False,
+    notify: bool | None = None,
     recipients: Recipients | None = None,
     arguments: Sequence[object] = (),
     warm_up: float | None = None,
@@ -62,8 +67,9 @@ def run(
     seed 0 by default. If it runs several environments, the recording is that of the last one.
 
     The first Ctrl-C stops the run between two events and returns the recording so far, with the
-    status ``interrupted``. A learned model gives a warning if it misses its own recording, or if
-    it gets more load although its traces look like those of users who wait for responses.
+    status ``interrupted`` and a warning. A learned model gives a warning if it misses its own
+    recording, or if it gets more load although its traces look like those of users who wait for
+    responses.
 
     Args:
         scenario: A model function, or its place such as ``"model.py:shop"``; a `Simulation`; a
@@ -85,7 +91,9 @@ def run(
             once the run has taken one second. Pass ``False`` for no bar, or a function to be called
             periodically with the virtual time.
         live: Whether they also show rate, failures, latency and backlog of the requests so far.
-        notify: Whether the notifiers of the scenario send notifications after the run.
+        notify: Whether the model's own notifiers send their notifications. By default, those of a
+            scenario do not, and those of a model in Python do. Replays of a function's run keep
+            the choice.
         recipients: Replaces the scenario's routes, inhibitions and silences and, if it has
             notifiers, those of the scenario.
         arguments: The command-line arguments of a script.
@@ -109,6 +117,7 @@ def run(
         >>> lab.run(first).digest == first.digest
         True
     """
+    pressed = len(interrupts)
     if model is not None:
         from foundation_lab.experiments.models.source import with_function
 
@@ -125,10 +134,12 @@ def run(
             row_limit=row_limit,
             notifiers=notifiers or None,
             live=live or None,
-            notify=notify or None,
             recipients=recipients,
         )
-        return script_recording(scenario, seed, arguments, warm_up)
+        with notifying(is_allowed=notify is not False):
+            of_script = script_recording(scenario, seed, arguments, warm_up)
+        _warn_if_interrupted(of_script.facts, pressed)
+        return of_script
     _refuse_options("a script that ends in .py", arguments=arguments or None, warm_up=warm_up)
     if isinstance(scenario, Simulation):
         _refuse_options(
@@ -139,12 +150,12 @@ def run(
             seed=seed,
             row_limit=row_limit,
             notifiers=notifiers or None,
-            notify=notify or None,
             recipients=recipients,
         )
         if until is None:
             raise ValueError("a simulation has no horizon: say when it ends, as in until='5m'")
-        return finish(scenario, until, progress=progress, live=live)
+        with notifying(is_allowed=notify is not False):
+            return finish(scenario, until, progress=progress, live=live)
     from foundation_lab.experiments.models.source import source_of
 
     recording = source_of(scenario, overrides, until, seed=seed).run(
@@ -157,6 +168,7 @@ def run(
         notify=notify,
         row_limit=row_limit,
     )
+    _warn_if_interrupted(recording.facts, pressed)
     warn_of_defects(recording.facts.defects)
     return cast("Recording", recording)
 
@@ -172,7 +184,7 @@ def aggregate(
     notifiers: Sequence[Notifier] = (),
     progress: bool | Callable[[float], object] | None = None,
     live: bool = False,
-    notify: bool = False,
+    notify: bool | None = None,
     recipients: Recipients | None = None,
 ) -> Aggregates:
     """Run a scenario to its horizon and return its aggregates, without recording events.
@@ -189,6 +201,7 @@ def aggregate(
     """
     from foundation_lab.experiments.models.source import source_of
 
+    pressed = len(interrupts)
     aggregates = source_of(scenario, overrides, until, seed=seed).run(
         "aggregates",
         variant,
@@ -198,6 +211,7 @@ def aggregate(
         progress=progress,
         notify=notify,
     )
+    _warn_if_interrupted(aggregates.facts, pressed)
     warn_of_defects(aggregates.facts.defects)
     return cast("Aggregates", aggregates)
 
@@ -239,6 +253,7 @@ def finish(
             f"simulation {sim.name!r} was run to its end at t={sim.now:g} s, and records no more; "
             "build a new one for each run, or read sim.recording"
         )
+    pressed = len(interrupts)
     sim._ending.watch_calls()
     complete(
         sim,
@@ -247,8 +262,25 @@ def finish(
         live=_live_figure if live else None,
         before_seal=before_seal,
     )
+    recording = sim.recording
+    _warn_if_interrupted(recording.facts, pressed)
     warn_of_defects(sim._ending.defects)
-    return sim.recording
+    return recording
+
+
+def _warn_if_interrupted(facts: Facts, pressed_before: int) -> None:
+    """Warn if Ctrl-C has cut a run short. Inside a model function, that is left to its caller."""
+    if len(interrupts) == pressed_before or current_call() is not None:
+        return
+    message = (
+        f"Ctrl-C interrupted {facts.name} at t={facts.until:g}, so its figures describe only the "
+        "run up to then"
+    )
+    try:
+        warn(message)
+    except UserWarning:  # warnings are errors, but this one must not lose the recording
+        with warnings.catch_warnings(action="always"):
+            warn(message)
 
 
 def _refuse_options(owner: str, **options: object) -> None:

@@ -236,6 +236,21 @@ def at_first_interrupt(react: Callable[[], object]) -> Iterator[None]:
 
 
 @contextmanager
+def whole_or_interrupted() -> Iterator[None]:
+    """Raise `KeyboardInterrupt` at the end of the block, if Ctrl-C made anything in it end early.
+
+    A run that was cut short is of use only to the user who stopped it. Any figure that is derived
+    from it as if it were whole would be wrong.
+    """
+    pressed = len(interrupts)
+    try:
+        yield
+    finally:
+        if len(interrupts) > pressed:
+            raise KeyboardInterrupt
+
+
+@contextmanager
 def uninterrupted(react: Callable[[], object] = lambda: None) -> Iterator[None]:
     """Delay the first Ctrl-C until the end of the block; the second one interrupts it.
 

@@ -7,6 +7,7 @@ Alerting is slow to load, so functions import it only where they need it.
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, cast
 
@@ -15,6 +16,7 @@ from pydantic import ValidationError
 
 from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.instants import after
+from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.origin import made_by
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.model import Scenario
@@ -45,10 +47,12 @@ def run_scenario(
     notify: bool = False,
     recipients: Recipients | None = None,
     prepare: Callable[[Simulation], object] | None = None,
+    may_end_early: bool = False,
 ) -> Recording | Aggregates:
     """Run a scenario until a time, and return what it keeps. A recording carries its model.
 
-    `prepare` is called with the simulation before it runs; `lab.run` describes the other options.
+    `prepare` is called with the simulation before it runs. Ctrl-C raises `KeyboardInterrupt`,
+    unless the run `may_end_early`. `lab.run` describes the other options.
     """
     before = before_what_ifs(scenario := with_what_ifs(scenario))
 
@@ -65,11 +69,12 @@ def run_scenario(
         prepare(sim)
     sim.notifiers = tuple(notifier.name for notifier in notifiers)
     try:
-        if scenario.alerts:
-            with _watch(sim, scenario, notifiers, notify=notify) as alerts:
-                complete(sim, until, progress=progress, live=live, before_seal=alerts.finish)
-        else:
-            complete(sim, until, progress=progress, live=live)
+        with nullcontext() if may_end_early else whole_or_interrupted():
+            if scenario.alerts:
+                with _watch(sim, scenario, notifiers, notify=notify) as alerts:
+                    complete(sim, until, progress=progress, live=live, before_seal=alerts.finish)
+            else:
+                complete(sim, until, progress=progress, live=live)
     except SimulationFailed as error:
         if error.recording is not None:
             signed(error.recording)

@@ -62,6 +62,12 @@ class Dispatcher:
         for notifier in self._notifiers.values():
             self._succeeds(notifier, notifier.flush)
 
+    def discard(self) -> None:
+        """Drop what was kept for servers, so that no later run with the same notifiers sends it."""
+        for notifier in self._notifiers.values():
+            if isinstance(notifier, HttpNotifier):
+                notifier.pending.clear()
+
     def sent(self) -> tuple[SentNotification, ...]:
         """Return the outcome of each notification that was sent to a server during this run."""
         found = [

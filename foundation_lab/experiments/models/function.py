@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import inspect
 import math
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from copy import copy, deepcopy
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 import msgspec
 import simpy
@@ -26,13 +26,14 @@ from foundation_lab.experiments.models.edits import Definition, has_recordings
 from foundation_lab.experiments.reuse.fingerprint import package_of
 from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.instants import after, passed, reached
+from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.origin import made_by
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, FunctionCall
 from foundation_lab.simulation.completion import complete
 from foundation_lab.simulation.ending.ending import as_defects
-from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling
+from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling, notifying
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded
 
@@ -43,6 +44,8 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.settings import Overrides, Setting
     from foundation_lab.recording.retention import Keep
     from foundation_lab.simulation.completion import Live
+
+_T = TypeVar("_T")
 
 
 @dataclass(frozen=True, eq=False)
@@ -59,6 +62,7 @@ class FunctionSource:
         cut_short_at: The time at which that run failed or was interrupted.
         definition: The code and the values that the function had in that run.
         earlier_edits: What had changed already when a stored run got its function back.
+        notify: Whether its watches may send their alerts.
     """
 
     function: Callable[..., Any]
@@ -70,6 +74,7 @@ class FunctionSource:
     cut_short_at: float | None = None
     definition: Definition | None = None
     earlier_edits: tuple[str, ...] = ()
+    notify: bool = True
 
     sweep = None
 
@@ -99,9 +104,9 @@ class FunctionSource:
             default_seed=self.effective_seed if has_default_seed else None,
         )
 
-    def redacted(self, message: str) -> str:
-        """Return the message of an error without the secrets among the arguments."""
-        return redacted(message, {**parameters.defaults_of(self.function), **self.arguments})
+    def redacted(self, value: _T) -> _T:
+        """Return a text, or a result with free texts, without the secrets among the arguments."""
+        return redacted(value, {**parameters.defaults_of(self.function), **self.arguments})
 
     def changed(
         self, overrides: Overrides, until: float | None, seed: int | None, keep: Keep | None
@@ -152,6 +157,7 @@ class FunctionSource:
         *,
         progress: bool | Callable[[float], object] | None = False,
         live: Live | None = None,
+        notify: bool | None = None,
         **options: Any,
     ) -> Recording | Aggregates:
         """Make one run in this process; `lab.run` describes the options."""
@@ -159,7 +165,8 @@ class FunctionSource:
             if value:
                 message = f"{name}={value!r} is an option for a scenario; set this in {self.name}"
                 raise ValueError(message)
-        source = self.checked()._as_defined_now()
+        source = self if notify is None else replace(self, notify=notify)
+        source = source.checked()._as_defined_now()
         result, obstacle = source._result("run", source._require_seed, progress=progress, live=live)
         self._require_run(result, keep)
         if keep == "aggregates":
@@ -257,7 +264,11 @@ class FunctionSource:
         """Return the recording, aggregates or numbers of a run, and its `obstacle`."""
         model, date_readings = (self.function, self.arguments), dates.date_readings()
         try:
-            with calling(model, purpose, package_of(self.function)) as call:
+            with (
+                nullcontext() if purpose == "run" else whole_or_interrupted(),
+                notifying(is_allowed=self.notify),
+                calling(model, purpose, package_of(self.function)) as call,
+            ):
                 result, obstacle = self._run(
                     prepare, self.until if end is None else end, **watching
                 )
@@ -386,8 +397,7 @@ class FunctionSource:
         )
 
     def _with_call(self, facts: Facts) -> Facts:
-        error = facts.error and self.redacted(facts.error)
-        return msgspec.structs.replace(facts, function=self.call, error=error)
+        return msgspec.structs.replace(self.redacted(facts), function=self.call)
 
     def _with_origin(self, recording: Recording, obstacle: str | None) -> Recording:
         """Return a copy of a recording that names this call as its origin, and can be run again."""

@@ -125,7 +125,7 @@ class ScenarioSource:
         for caution in cautions_of_one_run(scenario):
             warn(caution)
         options["notifiers"] = options.get("notifiers") or self.notifiers
-        return run_scenario(scenario, scenario.horizon, keep=keep, **options)
+        return run_scenario(scenario, scenario.horizon, keep=keep, may_end_early=True, **options)
 
     @cached_property
     def baseline(self) -> Scenario:

@@ -11,7 +11,7 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from foundation_lab.errors import ModelDefect, warn
-from foundation_lab.simulation.ending.model_call import current_call
+from foundation_lab.simulation.ending.model_call import current_call, may_notify
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -52,6 +52,11 @@ class Ending:
         self._sim = sim
         self._calls: CallWatch | None = None if call is None else call.calls
         self._has_searched_code = False
+
+    @property
+    def may_notify(self) -> bool:
+        """Whether watches may send their alerts now; ``notify=False`` forbids that."""
+        return may_notify()
 
     def watch_calls(self) -> None:
         """Watch for unstarted calls in later runs, as the simulation of a model function does."""

@@ -59,6 +59,22 @@ def calling(function: object, purpose: Purpose, package: str | None) -> Iterator
             outer.defects += call.defects
 
 
+@contextmanager
+def notifying(*, is_allowed: bool) -> Iterator[None]:
+    """Keep all watches in the block from sending their alerts, unless that `is_allowed`."""
+    before = _THREAD.may_notify
+    _THREAD.may_notify = before and is_allowed
+    try:
+        yield
+    finally:
+        _THREAD.may_notify = before
+
+
+def may_notify() -> bool:
+    """Return whether this thread is outside any block of `notifying` that forbids it."""
+    return _THREAD.may_notify
+
+
 def current_call() -> ModelCall | None:
     """Return the call of the model function that this thread is in, if any."""
     return _THREAD.call
@@ -66,6 +82,7 @@ def current_call() -> ModelCall | None:
 
 class _Thread(threading.local):
     call: ModelCall | None = None
+    may_notify: bool = True
 
 
 _THREAD: Final = _Thread()

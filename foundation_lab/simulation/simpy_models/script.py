@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import runpy
+import signal
 import sys
 import traceback
 from contextlib import contextmanager
@@ -12,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from foundation_lab.errors import EventsNotKept, SimulationFailed
-from foundation_lab.output.reservation import expanded
+from foundation_lab.output.reservation import expanded, interrupts
 from foundation_lab.simulation.simpy_models.block import recorded
 from foundation_lab.simulation.streams import replaced
 
@@ -50,6 +51,7 @@ def run_script(
             if not recordings:
                 raise
             error = interrupt
+            interrupts.append(signal.SIGINT)
         except Exception as failure:  # noqa: BLE001  (any exception of a model; keep the recording)
             error = failure
 
