@@ -20,6 +20,8 @@ MOVED: Final = {
     "analytics.investigation.blame": "analytics.investigation.attribution",
     "analytics.investigation.chance": "analytics.investigation.z_scores",
     "analytics.investigation.search.reach": "analytics.investigation.search.detection_limit",
+    "analytics.series.anomalies": "analytics.detection.anomalies",
+    "analytics.series.change_points": "analytics.detection.change_points",
     "analytics.series.drift": "analytics.series.latency_drift",
     "analytics.series.drifts": "analytics.series.piecewise_trends",
     "experiments.comparison.courses": "experiments.comparison.time_series",

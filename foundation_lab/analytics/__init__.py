@@ -24,6 +24,8 @@ from foundation_lab.analytics.calls.model_calls import model_usage
 from foundation_lab.analytics.calls.workers import worker_pools
 from foundation_lab.analytics.changes.comparison import what_changed
 from foundation_lab.analytics.changes.result import Changes
+from foundation_lab.analytics.detection.anomalies import anomalies
+from foundation_lab.analytics.detection.change_points import change_points
 from foundation_lab.analytics.display import Conclusion, conclusion
 from foundation_lab.analytics.investigation import Investigation, investigate
 from foundation_lab.analytics.named_series.table import time_series
@@ -69,10 +71,8 @@ from foundation_lab.analytics.samples.differences import (
     quantile_difference,
 )
 from foundation_lab.analytics.samples.percentiles import percentiles
-from foundation_lab.analytics.series.anomalies import anomalies
 from foundation_lab.analytics.series.anomaly_scores import anomaly_scores
 from foundation_lab.analytics.series.baselines import baseline
-from foundation_lab.analytics.series.change_points import change_points
 from foundation_lab.analytics.series.histograms import cdf, heat_map, histogram
 from foundation_lab.analytics.series.moving_averages import ewma, moving_average
 from foundation_lab.analytics.series.trends import Trend, trend, trends

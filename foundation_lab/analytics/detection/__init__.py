@@ -1,0 +1,5 @@
+"""When something was unusual or changed: `anomalies` and `change_points`.
+
+These modules choose the streams or series to search, and put the findings into words. The searches
+themselves are in `series`. Start with `anomalies`.
+"""
