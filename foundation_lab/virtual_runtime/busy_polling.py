@@ -40,7 +40,11 @@ POLLS: Final = 5000
 """Number of polls at one instant after which the caller sleeps."""
 
 YIELDS: Final = 500
-"""The same for sleeps of 0 s by one thread or task, which take longer in reality."""
+"""The same for sleeps of 0 s, which take longer in reality. All threads and tasks share this
+budget, as they share the processor."""
+
+FEW_YIELDS: Final = 10
+"""A thread or task with no more sleeps of 0 s only lets others run, and is never made to pause."""
 
 PAUSE: Final = 0.01
 """Virtual seconds of that sleep."""
@@ -99,12 +103,12 @@ def polling_patches(clock: Clock) -> Iterator[Patch]:
 
 
 def _patches_of_sleeps() -> Iterator[Patch]:
-    is_due = _COUNTED.is_due
+    is_due = _COUNTED.is_due_at_a_yield
     yield_once = vars(asyncio.tasks)["__sleep0"]
     call_later, wait_for_a_lock = StandaloneLoop.call_later, VirtualLock._wait
 
     def sleep(waits: Waits, real: Any, scheduler: object, seconds: float) -> None:
-        if seconds == 0 and is_due(waits, ident_of_running(), YIELDS):
+        if seconds == 0 and is_due(waits, ident_of_running()):
             real(scheduler, _COUNTED.begin_pause(waits))
         else:
             real(scheduler, _COUNTED.length_of(seconds, waits.sim.now))
@@ -112,7 +116,7 @@ def _patches_of_sleeps() -> Iterator[Patch]:
     def yield_of_a_task() -> Any:
         waits, loop = Waits.active, asyncio._get_running_loop()
         task = loop and asyncio.current_task(loop)
-        if waits and task and waits.can_block() and is_due(waits, weakref.ref(task), YIELDS):
+        if waits and task and waits.can_block() and is_due(waits, weakref.ref(task)):
             return _sleep(_COUNTED.begin_pause(waits))
         return yield_once()
 
@@ -156,6 +160,7 @@ class _Polls:
         """Forget all polls."""
         self._instant = self._end_of_pause = self._end_of_short_sleep = -inf
         self._counts = Counter[object]()
+        self._yields = Counter[object]()  # by thread or task, since all code last waited
         self._pauses = self._short_sleeps = 0
         self._forget_work()
 
@@ -172,12 +177,19 @@ class _Polls:
             self._counts.clear()
             if passed(self._end_of_pause, now):  # all code has waited since
                 self._pauses = 0
+                self._yields.clear()
             self._follow_work(waits)
 
     def is_due(self, waits: Waits, key: object, at_first: int) -> bool:
         """Count a poll under a key, and return whether there were too many with that key."""
         allowed = self.allowed(waits, at_first)
         return self.is_late(key) or self._counts[key] > allowed
+
+    def is_due_at_a_yield(self, waits: Waits, caller: object) -> bool:
+        """Count a sleep of 0 s, and return whether its thread or task must pause."""
+        is_over_budget = self.is_due(waits, _sleep, YIELDS)
+        self._yields[caller] += 1
+        return is_over_budget and self._yields[caller] > FEW_YIELDS
 
     def is_late(self, key: object) -> bool:
         """Count a poll under a key, and return whether it is beyond those that fit into `LINES`."""

@@ -88,13 +88,13 @@ def test_only_a_thread_sleeps_after_5000_uses_of_a_lock(caller, pause):
         assert caller(spin) == [1, 1 + pause]
 
 
-def test_each_thread_may_sleep_0_seconds_500_times_at_one_instant():
+def test_threads_share_500_sleeps_of_0_seconds_at_one_instant():
     def spin(times):
         repeat(lambda: time.sleep(0), times)
         return sim.now
 
     with suite() as sim:
-        assert (spin(500), in_a_thread(spin, 500), spin(1)) == (0, 0, 0.01)
+        assert (spin(300), in_a_thread(spin, 200), spin(1)) == (0, 0, 0.01)
 
 
 def test_longer_sleep_after_500_empty_ones_keeps_its_length():
@@ -104,17 +104,48 @@ def test_longer_sleep_after_500_empty_ones_keeps_its_length():
     assert sim.now == 3
 
 
-def test_each_task_may_sleep_0_seconds_500_times_at_one_instant():
+def test_tasks_share_500_sleeps_of_0_seconds_at_one_instant():
     async def spin(times):
         for _ in range(times):
             await asyncio.sleep(0)
         return sim.now
 
     async def main():
-        return await spin(500), await asyncio.create_task(spin(500)), await spin(1)
+        return await spin(300), await asyncio.create_task(spin(200)), await spin(1)
 
     with suite() as sim:
         assert asyncio.run(main()) == (0, 0, 0.01)
+
+
+def test_many_tasks_that_yield_a_few_times_take_no_time():
+    async def step():
+        for _ in range(10):
+            await asyncio.sleep(0)
+
+    async def main():
+        await asyncio.gather(*(step() for _ in range(200)))
+
+    with suite() as sim:
+        asyncio.run(main())
+    assert sim.now == 0
+
+
+def test_a_hundred_polling_tasks_poll_no_more_per_pause_than_one():
+    polls = Counter()
+
+    async def poll():
+        while sim.now < 0.05:
+            polls[sim.now] += 1
+            await asyncio.sleep(0)
+
+    async def main():
+        await asyncio.gather(*(poll() for _ in range(100)))
+
+    with suite() as sim:
+        asyncio.run(main())
+    first, *later = polls.values()
+    assert first <= 1100
+    assert max(later) <= 600
 
 
 def test_pauses_come_up_to_ten_times_as_often_while_the_polling_continues():
