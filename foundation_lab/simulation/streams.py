@@ -306,10 +306,17 @@ _SEQUENCES: Final = [_Unseeded(random.getstate())]
 # -- The random bytes of `uuid.uuid4` --------------------------------------------------------------
 
 
+REPORTERS: Final = frozenset({
+    "allure", "allure_commons", "allure_pytest", "pytest_html", "pytest_jsonreport",
+    "pytest_reportlog", "pytest_reportportal", "reportportal_client", "pytest_sugar",
+})  # fmt: skip
+"""Packages that report on tests. They need real times, and ids that differ from test to test."""
+
+
 class _OsOfUuid:
     """The module `os` as seen by the module `uuid`, whose `urandom` is seeded during a run.
 
-    All other code, such as `secrets` and TLS, and all other threads get real random bytes.
+    All other code, such as `secrets` and TLS, all other threads and `REPORTERS` get real bytes.
     """
 
     def __init__(self) -> None:
@@ -333,7 +340,11 @@ class _OsOfUuid:
     def urandom(self, size: int) -> bytes:
         """Return random bytes."""
         stream = self._streams.get(get_ident())
-        return os.urandom(size) if stream is None else stream.randbytes(size)  # noqa: TID251  (outside of a run)
+        caller = sys._getframe(1).f_back  # of `uuid4`
+        package = str(caller and caller.f_globals.get("__name__")).partition(".")[0]
+        if stream is None or package in REPORTERS:
+            return os.urandom(size)  # noqa: TID251  (not for the run)
+        return stream.randbytes(size)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(os, name)

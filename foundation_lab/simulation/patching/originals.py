@@ -22,6 +22,8 @@ from types import BuiltinFunctionType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 from weakref import WeakKeyDictionary
 
+from foundation_lab.simulation.streams import REPORTERS
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
 
@@ -39,6 +41,7 @@ TOOLS: Final = frozenset(
         *("_pytest", "pytest", "pluggy", "xdist", "execnet", "pytest_timeout", "pytest_cov"),
         *("pytest_benchmark", "coverage", "hypothesis", "polars", "trio"),
         *("debugpy", "pydevd", "_pydevd_bundle", "_pydev_bundle", "ipykernel", "jupyter_client"),
+        *REPORTERS,
     }
 )
 """Packages that measure and wait in real time, with real threads."""

@@ -28,6 +28,7 @@ from foundation_lab.testing.plugin.fixtures import (
     sim,
     virtual_time,
 )
+from foundation_lab.testing.plugin.imports import pytest_collection_finish, pytest_resume_imports
 from foundation_lab.testing.plugin.options import (
     pytest_addoption,
     pytest_configure,
@@ -46,10 +47,12 @@ __all__ = [
     "events",
     "lab",
     "pytest_addoption",
+    "pytest_collection_finish",
     "pytest_configure",
     "pytest_hide_our_frames",
     "pytest_itemcollected",
     "pytest_load_initial_conftests",
+    "pytest_resume_imports",
     "pytest_runtest_makereport",
     "pytest_runtest_protocol",
     "pytest_runtest_setup",

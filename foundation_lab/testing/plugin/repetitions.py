@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any
 
 import pytest
 from _pytest.runner import runtestprotocol
@@ -14,7 +14,7 @@ from foundation_lab._shell import quoted
 from foundation_lab.testing.plugin.plan import plan_of, runs_unchanged
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Callable, Collection, Iterator
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.plugin.plan import Plan
@@ -31,6 +31,9 @@ _BEGAN = pytest.StashKey[int]()
 
 _FIRST = pytest.StashKey["HangWatch"]()
 """The watch of a test's first round."""
+
+_FIXTURES = pytest.StashKey[tuple[Any, Any]]()
+"""The request and the fixtures of a test's latest round, until the test is reported."""
 
 _OWN_CLOCK = pytest.StashKey[bool]()
 """Whether the later rounds of an unchanged test have simulations of their own."""
@@ -121,6 +124,10 @@ def run_on(bench: Bench, item: Any, nextitem: Any, *, is_compared: bool = True) 
 
     item.stash[BENCH] = bench
     item._report_sections.clear()  # the output of earlier rounds
+    if hasattr(item, "_request"):
+        if not item._request:
+            item._initrequest()
+        item.stash[_FIXTURES] = item._request, item.funcargs
     with ExitStack() as block:
         block.enter_context(gathering(bench.verdicts))
         if is_compared and not runs_unchanged(item):  # whose modules may have stored a time
@@ -175,23 +182,53 @@ def failure_of(item: Any, error: AssertionError) -> pytest.TestReport:
     return report
 
 
-def report_of(
-    item: Any, check: Callable[[], object], when: Literal["call", "teardown"] = "call"
-) -> pytest.TestReport:
+def report_of(item: Any, check: Callable[[], object]) -> pytest.TestReport:
     """Return the report of a check that runs after all rounds of a test."""
-    from _pytest.runner import CallInfo  # noqa: PLC0415  (as the others)
+    return _report_of_call(item, pytest.CallInfo.from_call(check, when="call"))
 
-    call = CallInfo.from_call(check, when=when)
-    report: pytest.TestReport = item.ihook.pytest_runtest_makereport(item=item, call=call)
+
+def failure_of_teardown(item: Any, nextitem: Any) -> pytest.TestReport | None:
+    """Tear down the fixtures that the next test does not need; return a report if that fails.
+
+    Other plugins have seen the teardown of the last round, and expect no second one.
+    """
+    state = item.session._setupstate
+    call = pytest.CallInfo.from_call(lambda: state.teardown_exact(nextitem), when="teardown")
+    report = None if call.excinfo is None else _report_of_call(item, call)
+    return report if report is not None and report.failed else None
+
+
+def _report_of_call(item: Any, call: pytest.CallInfo[Any]) -> pytest.TestReport:
+    with _fixtures_restored(item):
+        report: pytest.TestReport = item.ihook.pytest_runtest_makereport(item=item, call=call)
     return report
+
+
+@contextmanager
+def _fixtures_restored(item: Any) -> Iterator[None]:
+    """Give a test the fixtures of its last round: pytest removes them, but plugins expect them."""
+    if getattr(item, "_request", True):
+        yield
+        return
+    if _FIXTURES in item.stash:
+        item._request, item.funcargs = item.stash[_FIXTURES]
+    else:
+        item._initrequest()
+    try:
+        yield
+    finally:
+        item._request, item.funcargs = False, None
 
 
 def log_reports(item: Any, reports: list[pytest.TestReport]) -> None:
     """Report a test once, whatever the number of its rounds."""
     hook = item.ihook
     hook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
-    for report in reports:
-        hook.pytest_runtest_logreport(report=report)
+    with _fixtures_restored(item):
+        for report in reports:
+            hook.pytest_runtest_logreport(report=report)
+    if _FIXTURES in item.stash:
+        del item.stash[_FIXTURES]
     hook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
 
 

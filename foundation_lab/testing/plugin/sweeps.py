@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.testing.plugin.repetitions import (
     Round,
     command_of,
+    failure_of_teardown,
     log_reports,
     report_of,
     run_round,
@@ -73,10 +74,8 @@ def finish(item: Any, done: Round, nextitem: Any) -> None:
 
 def tear_down(item: Any, done: Round, nextitem: Any) -> None:
     """Tear down the fixtures that the next test does not need; their error becomes the round's."""
-    state = item.session._setupstate
-    down = report_of(item, lambda: state.teardown_exact(nextitem), "teardown")
-    if down.failed:
-        done.reports[-1:] = [down]
+    if failure := failure_of_teardown(item, nextitem):
+        done.reports[-1:] = [failure]
 
 
 def _judge(item: Any, gathered: SweepVerdicts, done: Round) -> None:

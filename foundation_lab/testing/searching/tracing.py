@@ -17,7 +17,9 @@ from traceback import walk_stack
 from types import CodeType, FrameType
 from typing import Any, Final, Protocol
 
-_TOOLS: Final = frozenset(
+from foundation_lab.simulation.streams import REPORTERS
+
+_TOOLS: Final = REPORTERS.union(
     {"_pytest", "pluggy", "pytest_asyncio", "pytest_timeout.py", "coverage", "simpy", "greenlet"}
 )
 """Packages that run tests, and are not under test."""

@@ -15,7 +15,7 @@ import pytest
 from foundation_lab.testing.plugin.pacing import workers
 from foundation_lab.testing.plugin.pacing.pace import pace_of
 from foundation_lab.testing.plugin.plan import is_virtual
-from foundation_lab.testing.plugin.repetitions import report_of
+from foundation_lab.testing.plugin.repetitions import failure_of_teardown
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
@@ -124,9 +124,7 @@ class Budget:
         item = self._last_item
         if item is None:
             return
-        state = item.session._setupstate
-        report = report_of(item, lambda: state.teardown_exact(None), "teardown")
-        if report.failed:
+        if report := failure_of_teardown(item, None):
             with workers.reporting(item):
                 item.ihook.pytest_runtest_logreport(report=report)
 
