@@ -33,7 +33,7 @@ ACTIONLINT = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/foundation_lab/actionlint
 
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types pyright contracts sleeps test test-special \
-        test-manual test-downloads test-newer test-internals test-windows test-windows-short workflows \
+        test-manual test-light test-downloads test-newer test-internals test-windows test-windows-short workflows \
         search verdicts coverage coverage-report floors latest bench docs manual outputs gallery \
         check-service check-analysis check-protocol notebooks notebook-pages schema constraints clean
 
@@ -103,6 +103,9 @@ test-special:  ## those other tests, but not those of the manual and downloads
 
 test-manual:  ## the examples and commands of README.md, the manual and --help, from the installed wheel
 	CI=true .ci/manual $(BIN)python -n auto $(MANUAL_TESTS)
+
+test-light:  ## the light installation: its size, and the plugin in it
+	.ci/light $(BIN)python
 
 test-downloads:  ## the tests that download public packages
 	CI=true $(BIN)pytest -q -n auto -m download $(WITHOUT_MANUAL) $$(grep -rl --include='test_*.py' mark.download tests)

@@ -8,6 +8,7 @@ import sys
 from foundation_lab import _repeats, _saved_sweeps
 from foundation_lab._former_modules import FormerModules
 from foundation_lab._lazy_names import lazy_names
+from foundation_lab._light import MissingDependencies
 
 __version__ = "0.5.0"
 
@@ -27,6 +28,7 @@ def _load_sweep(folder):  # noqa: ANN001, ANN202  (`_saved_sweeps` has the types
 _saved_sweeps.load = _load_sweep
 _repeats.counterfactual_for_report = _counterfactual_for_report
 sys.meta_path.insert(0, FormerModules())
+sys.meta_path.append(MissingDependencies())
 
 if "IPython" in sys.modules:
     from foundation_lab._tracebacks import hide_our_frames_in_ipython

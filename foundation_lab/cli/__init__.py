@@ -13,6 +13,8 @@ Commands import heavy modules only when they need them.
 
 import sys
 
+from foundation_lab._light import MissingDependency
+
 try:
     from foundation_lab.cli import (
         alerts as alerting,
@@ -31,6 +33,9 @@ try:
 except KeyboardInterrupt:  # before the command line has been parsed
     print("interrupted: nothing was saved", file=sys.stderr)
     sys.exit(130)
+except MissingDependency as error:  # in the light installation
+    print(f"error: {error}", file=sys.stderr)
+    sys.exit(2)
 
 __all__ = [
     "alerting",

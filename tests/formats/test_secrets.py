@@ -1,6 +1,7 @@
 """Tokens and passwords reach no name, error or note."""
 
 import json
+import sys
 
 import polars as pl
 import pytest
@@ -38,7 +39,9 @@ from foundation_lab.recording.texts.secrets import column_without_secrets, witho
         ("/services/T01/B02/4711", "/services/T01/B02/***"),
     ],
 )
-def test_a_secret_is_removed(text, expected):
+def test_a_secret_is_removed(text, expected, monkeypatch):
+    assert without_secrets(text) == expected
+    monkeypatch.delitem(sys.modules, "polars")
     assert without_secrets(text) == expected
 
 
@@ -59,7 +62,9 @@ def test_a_secret_is_removed(text, expected):
         "path=/cart status=200",
     ],
 )
-def test_a_text_without_secrets_is_kept(text):
+def test_a_text_without_secrets_is_kept(text, monkeypatch):
+    assert without_secrets(text) == text
+    monkeypatch.delitem(sys.modules, "polars")
     assert without_secrets(text) == text
 
 

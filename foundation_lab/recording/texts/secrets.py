@@ -7,9 +7,12 @@ that is an ordinary segment of a path, as in ``/reset/4f9a``, is not.
 
 from __future__ import annotations
 
-from typing import Final
+import re
+import sys
+from typing import TYPE_CHECKING, Final
 
-import polars as pl
+if TYPE_CHECKING:
+    import polars as pl
 
 _NAME: Final = r"[[:word:]%.\[\]$:+~-]"
 """A character in the name of a parameter."""
@@ -67,7 +70,10 @@ def without_secrets(text: str) -> str:
     'user=ann password="***" status=200'
     """
     text = text.encode(errors="backslashreplace").decode()  # a path may have lone surrogates
-    return str(column_without_secrets(pl.Series([text], dtype=pl.String)).item())
+    polars = sys.modules.get("polars")
+    if polars is None:  # in a test, or in the light installation
+        return _with_module_re(text)
+    return str(column_without_secrets(polars.Series([text], dtype=polars.String)).item())
 
 
 def may_have_secrets(texts: pl.Series) -> pl.Series:
@@ -77,6 +83,8 @@ def may_have_secrets(texts: pl.Series) -> pl.Series:
 
 def column_without_secrets(texts: pl.Series) -> pl.Series:
     """Return a column of texts, each as `without_secrets` returns it."""
+    import polars as pl  # noqa: PLC0415  (heavy; the caller has imported it)
+
     if texts.dtype != pl.String or texts.is_empty():
         return texts
     is_constant = len(texts) > 1 and texts.eq_missing(texts[0]).all()  # as most logs' service is
@@ -91,3 +99,13 @@ def column_without_secrets(texts: pl.Series) -> pl.Series:
             for pattern, replacement in stage.items():
                 cleaned = cleaned.str.replace_all(pattern, replacement)
     return cleaned if len(affected) == len(texts) else texts.replace(affected, cleaned)
+
+
+def _with_module_re(text: str) -> str:
+    """Apply the patterns without polars, whose search is much faster on long texts."""
+    for stage in _STAGES:
+        for pattern, replacement in stage.items():
+            translated = pattern.replace("[:word:]", "0-9A-Za-z_").replace("(?i-u:", "(?ai:")
+            groups = re.sub(r"\$\{(\d)\}", r"\\g<\1>", replacement)
+            text = re.sub(re.sub(r"\$$", r"\\Z", translated), groups, text)
+    return text

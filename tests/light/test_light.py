@@ -1,0 +1,70 @@
+"""The light installation, as far as the whole one can show it; `.ci/light` tries the real one."""
+
+import json
+import os
+import subprocess
+import sys
+import tomllib
+from importlib import metadata
+from importlib.util import find_spec
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from foundation_lab import _light
+
+ROOT = Path(__file__).parents[2]
+
+
+def project(folder):
+    return tomllib.loads((folder / "pyproject.toml").read_text("utf-8"))["project"]
+
+
+def test_light_project_is_a_part_of_the_whole_one():
+    light, whole = project(ROOT / "light"), project(ROOT)
+    known = {*whole["dependencies"], *whole["optional-dependencies"]["threads"]}
+    assert set(light["dependencies"]) <= known
+    for key in ("name", "requires-python", "license", "scripts", "entry-points"):
+        assert light[key] == whole[key]
+
+
+def test_plugin_imports_no_heavy_package_unless_a_test_asks_for_it(tmp_path):
+    (tmp_path / "test_suite.py").write_bytes((ROOT / "tests/light/suite.py").read_bytes())
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", "-q", "-p", "foundation_lab.testing.plugin"],
+        cwd=tmp_path,
+        env={**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stdout
+
+
+@pytest.mark.parametrize(
+    ("origin", "advice"),
+    [
+        ({"url": (ROOT / "light").as_uri(), "dir_info": {}}, ROOT.name),
+        (
+            {"url": "https://git.test/lab", "vcs_info": {"vcs": "git", "commit_id": "ab12"}},
+            "foundation-lab @ git+https://git.test/lab@ab12",
+        ),
+        ({"url": "file:///gone/light", "dir_info": {}}, "in place of its folder 'light'"),
+        (None, "in place of its folder 'light'"),
+    ],
+)
+def test_missing_package_is_named_with_the_source_that_has_it(origin, advice, monkeypatch):
+    installed = SimpleNamespace(read_text=lambda _name: origin and json.dumps(origin))
+    monkeypatch.setattr(metadata, "distribution", lambda _name: installed)
+    monkeypatch.setattr(_light, "_BEYOND_LIGHT", {"absent_frames"})
+    with pytest.raises(ModuleNotFoundError, match="needs the package 'absent_frames'") as caught:
+        exec("import absent_frames", {"__name__": "foundation_lab.analytics"})
+    assert advice in str(caught.value)
+
+
+def test_other_code_misses_a_package_as_always(monkeypatch):
+    monkeypatch.setattr(_light, "_BEYOND_LIGHT", {"absent_frames"})
+    assert find_spec("absent_frames") is None
+    with pytest.raises(ModuleNotFoundError, match="No module named"):
+        import absent_frames  # noqa: F401
