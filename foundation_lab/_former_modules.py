@@ -24,6 +24,7 @@ MOVED: Final = {
     "analytics.series.change_points": "analytics.detection.change_points",
     "analytics.series.drift": "analytics.series.latency_drift",
     "analytics.series.drifts": "analytics.series.piecewise_trends",
+    "analytics.series.trends": "analytics.detection.trends",
     "experiments.comparison.courses": "experiments.comparison.time_series",
     "experiments.fingerprint": "experiments.reuse.fingerprint",
     "experiments.forecasts.checked": "experiments.forecasts.validation",

@@ -26,6 +26,7 @@ from foundation_lab.analytics.changes.comparison import what_changed
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.detection.anomalies import anomalies
 from foundation_lab.analytics.detection.change_points import change_points
+from foundation_lab.analytics.detection.trends import trend, trends
 from foundation_lab.analytics.display import Conclusion, conclusion
 from foundation_lab.analytics.investigation import Investigation, investigate
 from foundation_lab.analytics.named_series.table import time_series
@@ -75,7 +76,7 @@ from foundation_lab.analytics.series.anomaly_scores import anomaly_scores
 from foundation_lab.analytics.series.baselines import baseline
 from foundation_lab.analytics.series.histograms import cdf, heat_map, histogram
 from foundation_lab.analytics.series.moving_averages import ewma, moving_average
-from foundation_lab.analytics.series.trends import Trend, trend, trends
+from foundation_lab.analytics.series.slopes import Trend
 from foundation_lab.analytics.series.windows import align, red_metrics, tumbling
 
 __all__ = [

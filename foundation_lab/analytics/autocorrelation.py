@@ -10,24 +10,32 @@ its textbook error says. An analysis takes its allowance from here, in one of th
 * **From neighbours alone,** as in a first-order autoregression: `first_order_inflation`,
   `innovations` and `variance_of_steps`. A step or an incident hardly changes these, so they suit
   the searches for such effects.
-* **From sections,** which are few and long, and so nearly independent: `dispersion_of_batches`.
-  This also holds for a queue that grows without end, but has the least power.
+* **From sections,** which are few and long. `dispersion_of_batches` and `interval_across` take them
+  for independent. `Sections` takes only the steps between them for independent, which also holds
+  for a queue that grows without end.
+
+None of the three can replace another. Sections alone miss nearly all ramps that the lags find, and
+the lags alone cannot tell a growing queue from chance; see `benchmarks/calibration.py`.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
-from typing import Final
+from collections.abc import Callable, Sequence
+from typing import Final, NamedTuple
 
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.floats import Numbers, magnitude
+from foundation_lab.analytics.floats import Numbers, magnitude, rescaled, without_mean
 from foundation_lab.analytics.ranks import ranked
 
 INDEPENDENT: Final = 1.5
 """Independent values have estimated correlation times up to this by chance."""
+
+CLEARLY_CORRELATED: Final = 2
+"""The inflation above which a result says that its values are correlated. It is well above
+`INDEPENDENT`, so that independent values get no such caution."""
 
 QUEUEING: Final = 0.5
 """The `rank_autocorrelation` of durations from which calls are taken to wait in one queue. It was
@@ -35,6 +43,13 @@ at least 0.56 in queues at loads of 70 % and 90 %, and at most 0.44 in 58 access
 
 BATCHES: Final = 15
 """Few batches keep each one long, and so nearly independent of the next; 10 to 30 are usual."""
+
+_SECTIONS: Final = 30
+"""Twenty sections gave the slope of an overload as well as forty. With fewer, a random walk is too
+often taken for noise around a line."""
+
+_SMOOTHING: Final = 3 / 2
+"""The steps between the means of a random walk's sections have two thirds of its own variance."""
 
 _ROUNDING: Final = 1e-12
 """The share of the largest value within which all values count as equal."""
@@ -106,6 +121,19 @@ def correlation_time(values: Numbers) -> float:
 def inflation_of_mean(values: Numbers) -> float:
     """Return the correlation time, but at least 1: no error is taken to be below the textbook's."""
     return max(correlation_time(values), 1.0)
+
+
+def is_correlated(values: Numbers) -> bool:
+    """Return whether successive values are clearly alike.
+
+    A few huge values hide that from the mean, so the upper half of the values is examined, too.
+    """
+    if len(values) < _FEWEST_VALUES:
+        return False
+    return (
+        inflation_of_mean(values) > CLEARLY_CORRELATED
+        or inflation_of_share(values > np.median(values)) > CLEARLY_CORRELATED
+    )
 
 
 def inflation_of_share(is_counted: Numbers) -> float:
@@ -235,3 +263,67 @@ def dispersion_of_batches(batches: Sequence[Numbers]) -> float:
     values = np.concatenate(batches)
     of_means = np.var([batch.mean() for batch in batches], ddof=1)
     return float(max(of_means * len(values) / len(batches), values.var(ddof=1)))
+
+
+def interval_across(figures: Numbers, whole: float, confidence: float) -> tuple[float, float]:
+    """Return Student's interval around a figure of a whole run, given it in each of its sections.
+
+    The deviations are those from the whole, since a quantile of a short section is biased.
+    """
+    from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
+
+    count = len(figures)
+    error = math.hypot(*(figures - whole)) / math.sqrt(count * (count - 1))
+    room = float(stdtrit(count - 1, (1 + confidence) / 2)) * error
+    return whole - room, whole + room
+
+
+class Sections(NamedTuple):
+    """The mean time and the level of each section of a series, as points of a random walk.
+
+    No series strays further from its line than a random walk with the same steps. The waits in an
+    overloaded queue are such a walk.
+    """
+
+    times: Numbers
+    levels: Numbers
+
+    @classmethod
+    def of(cls, times: Numbers, values: Numbers, level: Callable[[Numbers], float]) -> Sections:
+        """Return the sections of three or more values, with a `level` such as their mean."""
+        count = min(_SECTIONS, len(values))
+        return cls(
+            np.array([section.mean() for section in np.array_split(times - times[0], count)]),
+            np.array([level(section) for section in np.array_split(values, count)]),
+        )
+
+    def wander(self) -> bool:
+        """Return whether neighbouring sections lie on the same side of a line, beyond chance."""
+        times, levels = without_mean(self.times), without_mean(rescaled(self.levels))
+        if not times.any():
+            return False
+        residuals = levels - times * (times @ levels) / (times @ times)
+        if np.abs(residuals).max() <= _ROUNDING:
+            return False
+        return neighbour_correlation(residuals) > _SIGNIFICANT_SCORE / math.sqrt(len(levels))
+
+    def error_of_slope(self, slope: float) -> tuple[float, float]:
+        """Return the standard error of a slope, and its degrees of freedom.
+
+        A line that is fitted to a walk has 6 / 5 of the variance of one through its two ends.
+        """
+        span = float(np.ptp(self.times))
+        return math.sqrt(6 / 5) * self._spread(slope) / span, len(self.levels) - 2
+
+    def error_of_mean(self) -> tuple[float, float]:
+        """Return the standard error of the mean, and its degrees of freedom.
+
+        The mean of a walk has a third of the variance of its end.
+        """
+        slope = float((self.levels[-1] - self.levels[0]) / np.ptp(self.times))
+        return self._spread(slope) / math.sqrt(3), len(self.levels) - 2
+
+    def _spread(self, slope: float) -> float:
+        """Return the standard deviation of the walk's end around a line with this slope."""
+        steps, count = np.diff(self.levels) - slope * np.diff(self.times), len(self.levels)
+        return math.hypot(*steps) * math.sqrt(_SMOOTHING * count / (count - 2))

@@ -10,7 +10,7 @@ from __future__ import annotations
 import functools
 import re
 import weakref
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
@@ -75,6 +75,7 @@ class About:
         in_model_time: Whether its times are those of a SimPy model, which states no unit.
         lead: What a reader most likely wants to know, if the result itself shows something else.
         notes: What else a reader must know, such as where the data are if the result is empty.
+        parts: The result for each stream or series on its own, by name, which a plot draws.
         outcome: Whether the analysis found what it looks for; ``None`` if it tests nothing.
         cautions: Why the figures alone would mislead. Unlike notes, they are also printed and
             drawn. A plot has room only for the words before a semicolon, so advice follows one.
@@ -96,6 +97,7 @@ class About:
     in_model_time: bool = False
     lead: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    parts: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
     outcome: Outcome | None = None
     cautions: tuple[str, ...] = ()
 

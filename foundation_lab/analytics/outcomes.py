@@ -82,6 +82,18 @@ def undecided(effect: str, source: object) -> str:
     return f"undecided: {effect}, but that may be chance; to decide, {next_step(source)}"
 
 
+def rests_on_one_run(source: object) -> str:
+    """Return the caution for intervals that come from one run of correlated values.
+
+    Every such interval gets it. A run cannot show whether it is typical: the one that happened to
+    have no long queue looks best, and its interval misses.
+    """
+    return (
+        "intervals rest on one run; its values are correlated, so another run may lie outside "
+        f"them. For the system, {next_step(source)}"
+    )
+
+
 def next_step(source: object) -> str:
     """Return what gives an analysis more evidence than a recording or a frame has, as a command."""
     files = getattr(getattr(source, "facts", None), "files", None)

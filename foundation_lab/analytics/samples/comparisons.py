@@ -28,13 +28,13 @@ from foundation_lab.analytics.frames import (
     sorted_by_time,
     values_of,
 )
+from foundation_lab.analytics.quantiles import as_quantiles, quantile_names
 from foundation_lab.analytics.samples.differences import (
     cliffs_delta,
     difference_interval,
     is_enough,
     statistic,
 )
-from foundation_lab.analytics.samples.percentiles import as_quantiles, quantile_names
 from foundation_lab.analytics.subjects import (
     messages_instead,
     refuse_several,

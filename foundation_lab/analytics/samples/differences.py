@@ -20,8 +20,8 @@ from foundation_lab.analytics.frames import (
     sorted_by_time,
     values_of,
 )
+from foundation_lab.analytics.quantiles import measured
 from foundation_lab.analytics.samples.intervals import clustered_interval, mean_error
-from foundation_lab.analytics.samples.percentiles import measured
 from foundation_lab.analytics.subjects import (
     in_model_time,
     messages_instead,

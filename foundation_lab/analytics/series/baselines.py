@@ -16,7 +16,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Rows, Timed
-from foundation_lab.analytics.samples.percentiles import VALUE, measured
+from foundation_lab.analytics.quantiles import VALUE, measured
 from foundation_lab.analytics.subjects import messages_instead, unmixed
 
 _DAY = 86_400

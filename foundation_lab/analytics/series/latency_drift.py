@@ -13,7 +13,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.floats import Numbers
-from foundation_lab.analytics.series.trends import Trend, trend
+from foundation_lab.analytics.series.slopes import Trend, can_be_tested, tested
 
 LEAST_CHANGE: Final = 1.15
 """The ratio between the beginning and the end from which a trend is trouble. The value is a
@@ -104,12 +104,12 @@ def drift_of(requests: pl.DataFrame, least_change: float = LEAST_CHANGE) -> Drif
     times, values = series["time"].to_numpy(), series["duration"].to_numpy()
     count = max(len(values) // _PARTS, 1)
     first, last = float(values[:count].mean()), float(values[-count:].mean())
-    if max(first, last) <= least_change * min(first, last):
+    if max(first, last) <= least_change * min(first, last) or not can_be_tested(times):
         return Drift(series, first, last)
-    tested = trend(series, "duration", _CONFIDENCE)
-    if tested.direction != ("increasing" if last > first else "decreasing"):
+    trend = tested(times, values, _CONFIDENCE, is_seconds=True).trend
+    if trend.direction != ("increasing" if last > first else "decreasing"):
         return Drift(series, first, last)
-    return Drift(series, first, last, tested, _is_steady(times, values))
+    return Drift(series, first, last, trend, _is_steady(times, values))
 
 
 def _typical_latencies(requests: pl.DataFrame) -> pl.DataFrame | None:

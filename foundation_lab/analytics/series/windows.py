@@ -22,8 +22,8 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.calls.call_trees import TREE, incoming
 from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Rows, Timed
+from foundation_lab.analytics.quantiles import VALUE, as_quantiles, measured, quantiles
 from foundation_lab.analytics.runs import Runs, for_each_run
-from foundation_lab.analytics.samples.percentiles import VALUE, as_quantiles, measured, quantiles
 from foundation_lab.analytics.subjects import messages_instead, unmixed, warn_of_rows
 from foundation_lab.clock import Moment
 from foundation_lab.formatting import duration_text, share_text

@@ -9,7 +9,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.frames import Timed
-from foundation_lab.analytics.series.trends import course_text, evidence_text
+from foundation_lab.analytics.series.slopes import course_text, evidence_text
 from foundation_lab.formatting import count_text
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS
 from foundation_lab.reporting.drawing.chart import Axis

@@ -178,10 +178,10 @@ def test_interval_of_a_long_series_includes_zero_if_only_its_averages_rise():
     assert found.low <= 0 < found.high
 
 
-def test_queue_that_grows_without_end_has_a_narrow_interval():
+def test_queue_that_grows_without_end_has_an_interval_around_its_drift():
     found = trend(series(np.random.default_rng(SEED).normal(0.2, 1, 1500).cumsum().tolist()))
     assert found.direction == "increasing"
-    assert 0.1 < found.low < found.high < 0.3
+    assert 0.05 < found.low < 0.2 < found.high < 0.3
 
 
 def test_autocorrelation_counts_even_if_the_plain_p_value_underflows():

@@ -1,0 +1,218 @@
+"""The trend of one series: the test, the slope with its interval, and the words for them."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, replace
+from typing import Final, Literal, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.autocorrelation import (
+    CLEARLY_CORRELATED,
+    Sections,
+    inflation_of_tau,
+)
+from foundation_lab.analytics.display import About, Described, about_of, as_sentence
+from foundation_lab.analytics.floats import DURATION_DIGITS, RELATIVE_ROUNDING, Numbers
+from foundation_lab.analytics.outcomes import Outcome, is_large_change
+from foundation_lab.analytics.ranks import kendall_test, median_slope
+from foundation_lab.formatting import value_text
+
+FEWEST_VALUES: Final = 5
+"""Four points in perfect order still have p = 2 / 4! = 0.083."""
+
+_MOST_PAIRED: Final = 3_000
+"""The Theil-Sen slope holds all pairs in memory: 36 MB for 3,000 points."""
+
+_UNDERSTATED: Final = 2
+"""A run that is short for its queue shows only about half of its inflation. Of the false trends in
+the runs of `benchmarks/calibration.py`, four in five are not significant with twice as much."""
+
+
+@dataclass(frozen=True, slots=True)
+class Trend(Described):
+    """Result of `trend`.
+
+    Attributes:
+        direction: "increasing" or "decreasing" if the test is significant, else "none".
+        p_value: Two-sided p-value of the Mann-Kendall test.
+        tau: Kendall's tau-b between value and time, from -1 to 1.
+        slope_per_second: Theil-Sen slope, in the column's unit per second.
+        low: Lower end of the slope's confidence interval.
+        high: Upper end of the slope's confidence interval.
+        count: Number of values used.
+    """
+
+    direction: Literal["increasing", "decreasing", "none"]
+    p_value: float
+    tau: float
+    slope_per_second: float
+    low: float
+    high: float
+    count: int
+
+    def _repr_html_(self) -> str:
+        about = about_of(self) or About()
+        if not about.lead:
+            return as_sentence(f"{course_text(self, about)} ({evidence_text(self, about)}).", about)
+        return as_sentence(About(lead=about.lead[:1]).caption, replace(about, lead=about.lead[1:]))
+
+
+class Finding(NamedTuple):
+    """A trend with what a reader must know to weigh it.
+
+    Attributes:
+        trend: The test and the slope.
+        outcome: Undecided if the test finds nothing, although `ends` differ widely.
+        ends: The medians of the first and the last third of the values.
+        swing: The lowest and the highest median of a section, if the series leaves its line for
+            long and they differ widely.
+        is_correlated: Whether successive values are clearly alike.
+        is_weak: Whether the trend is significant only if the run shows all its autocorrelation.
+    """
+
+    trend: Trend
+    outcome: Outcome
+    ends: tuple[float, float]
+    swing: tuple[float, float] | None = None
+    is_correlated: bool = False
+    is_weak: bool = False
+
+
+def can_be_tested(times: Numbers) -> bool:
+    """Return whether values at these sorted times are enough for `tested`."""
+    return len(times) >= FEWEST_VALUES and times[0] < times[-1]
+
+
+def tested(times: Numbers, values: Numbers, confidence: float, *, is_seconds: bool) -> Finding:
+    """Return the trend of finite values in time order; `analytics.trend` describes the method."""
+    count = len(values)
+    levels = values.round(DURATION_DIGITS) if is_seconds else values
+    first, _, last = (float(np.median(third)) for third in np.array_split(levels, 3))
+    rounding = RELATIVE_ROUNDING * float(np.abs(values).max())
+    if np.ptp(levels) <= rounding:
+        return Finding(
+            Trend("none", 1.0, 0.0, 0.0, 0.0, 0.0, count), Outcome.NOT_FOUND, (first, last)
+        )
+
+    tau, *plain = kendall_test(times, levels)
+    inflation = inflation_of_tau(levels)
+    p_value = _corrected(*plain, count, inflation)
+    is_significant = p_value < 1 - confidence
+    is_correlated = inflation > CLEARLY_CORRELATED
+    is_certain = _corrected(*plain, count, _UNDERSTATED * inflation) < 1 - confidence
+
+    *figures, swing = _slope(times, values, inflation, confidence)
+    # A line that rises by less than the rounding of its values is level.
+    least_slope = max(rounding, 10.0**-DURATION_DIGITS * is_seconds) / (times[-1] - times[0])
+    slope, low, high = (0.0 if abs(figure) < least_slope else figure for figure in figures)
+    # The interval asks how steep the line is, and the test whether there is one. They must agree.
+    direction: Literal["increasing", "decreasing", "none"]
+    if not is_significant:
+        direction, low, high = "none", min(low, 0.0), max(high, 0.0)
+    elif tau > 0:
+        direction, low = "increasing", max(low, min(slope, 0.0))
+    else:
+        direction, high = "decreasing", min(high, max(slope, 0.0))
+
+    step = float(np.median(np.abs(np.diff(levels))))
+    return Finding(
+        Trend(direction, p_value, tau, slope, low, high, count),
+        Outcome.of(is_significant=is_significant, is_large=_differ_widely(first, last, step)),
+        (first, last),
+        swing if swing and _differ_widely(*swing, step) else None,
+        is_correlated or swing is not None,
+        is_significant and is_correlated and not is_certain,
+    )
+
+
+def course_text(found: Trend, about: About) -> str:
+    """Return a trend in words, such as "Duration rises by 1.1 ms per minute"."""
+    subject = about.column or "value"
+    subject = subject.capitalize() if subject in {"duration", "value"} else subject
+    return f"{subject} {course_of(found, about)}"
+
+
+def course_of(found: Trend, about: About) -> str:
+    """Return what a series does, such as "rises by 1.1 ms per minute"."""
+    if found.direction == "none":
+        return "may have a trend" if about.outcome is Outcome.UNDECIDED else "has no steady trend"
+    verb = "rises" if found.direction == "increasing" else "falls"
+    if not found.slope_per_second:  # most values are equal
+        return f"{verb} in a minority of the values"
+    slope = abs(found.slope_per_second) * about.period.seconds
+    size = value_text(slope, is_seconds=about.is_seconds)
+    return f"{verb} by {size} per {about.period.name}"
+
+
+def evidence_text(found: Trend, about: About) -> str:
+    """Return the interval of the slope and the p-value in words."""
+    low, high = (
+        value_text(end * about.period.seconds, is_seconds=about.is_seconds)
+        for end in (found.low, found.high)
+    )
+    chance = "p < 0.001" if found.p_value < 0.001 else f"p = {found.p_value:.2g}"
+    return f"slope {low} to {high} per {about.period.name}, {chance}"
+
+
+# -- private ---------------------------------------------------------------------------------------
+
+
+def _corrected(p_value: float, z_score: float, count: int, inflation: float) -> float:
+    """Return the p-value of Kendall's test for values that are not independent."""
+    from scipy.special import ndtri, stdtr  # noqa: PLC0415 - scipy is slow to import
+
+    if inflation == 1:
+        return p_value
+    one_sided = p_value / 2  # it is exact in short series, and may underflow in long ones
+    score = (float(ndtri(one_sided)) if one_sided else -z_score) / math.sqrt(inflation)
+    return 2 * float(stdtr(_degrees_of_freedom(count, inflation), score))
+
+
+def _slope(
+    times: Numbers, values: Numbers, inflation: float, confidence: float
+) -> tuple[float, float, float, tuple[float, float] | None]:
+    """Return the slope and its interval, and the range of the sections if they wander."""
+    from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
+
+    block = -(-len(values) // _MOST_PAIRED)
+    if block > 1:
+        starts = np.arange(0, len(values), block)
+        sizes = np.diff(np.append(starts, len(values)))
+        times, values = (np.add.reduceat(column, starts) / sizes for column in (times, values))
+        inflation = inflation_of_tau(values)
+    sections = Sections.of(times, values, np.median)
+    if not sections.wander():
+        return *median_slope(
+            times, values, _critical_score(len(values), inflation, confidence)
+        ), None
+    # Sen's interval assumes that the series returns to its line, which a growing queue never does.
+    slope = median_slope(times, values, 0)[0]
+    error, degrees = sections.error_of_slope(slope)
+    room = float(stdtrit(degrees, (1 + confidence) / 2)) * error
+    swing = float(sections.levels.min()), float(sections.levels.max())
+    return slope, slope - room, slope + room, swing
+
+
+def _critical_score(count: int, inflation: float, confidence: float) -> float:
+    """Return where the test becomes significant, in standard deviations of independent values."""
+    from scipy.special import ndtri, stdtrit  # noqa: PLC0415 - scipy is slow to import
+
+    level = (1 + confidence) / 2
+    if inflation == 1:
+        return float(ndtri(level))
+    return float(stdtrit(_degrees_of_freedom(count, inflation), level) * np.sqrt(inflation))
+
+
+def _degrees_of_freedom(count: int, inflation: float) -> float:
+    """Return the effective number of independent values, less the two parameters of a line."""
+    return max(count / inflation - 2, 1)
+
+
+def _differ_widely(first: float, second: float, step: float) -> bool:
+    """Return whether two levels differ widely, given the usual step between neighbours.
+
+    In noise around 0, or among small counts, one median is often twice the other.
+    """
+    return is_large_change(first, second) and abs(second - first) > step
