@@ -1,7 +1,8 @@
 """How the arguments of a model are shown and stored: without secrets, but with numbers and flags.
 
 Recordings, summaries, reports and the settings of experiments all get their values from here.
-`_masked` alone decides what is a secret, by the name of a value and by its form.
+`_masked` alone decides what is a secret. Only a strong name, such as ``password``, hides any text;
+under other names, the value must look like a key.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from datetime import date, timedelta
 from decimal import Decimal
-from enum import Enum
+from enum import Enum, IntEnum
 from fractions import Fraction
 from functools import cache, lru_cache, partial
 from itertools import islice
@@ -25,7 +26,7 @@ import msgspec
 import numpy as np
 
 from foundation_lab.recording.schema import LONGEST_LITERAL
-from foundation_lab.recording.texts.field_names import is_credential, is_private, words_of
+from foundation_lab.recording.texts.field_names import is_credential, words_of
 from foundation_lab.recording.texts.secrets import without_secrets
 
 _T = TypeVar("_T")
@@ -52,15 +53,21 @@ _SHORTEST_QUOTED: Final = 6
 chance."""
 
 # These patterns match names in lower case, with a space between their words.
-_KEY_NAMES: Final = re.compile(r"( keys?|\b(tokens|pin|pat|salt)|\b(key|token) ?\d+)$")
-_HARMLESS_NAMES: Final = re.compile(
-    r"(^|\b(sort|partition|shard|sharding|cache|hash|group|lookup|hot|by|per) )keys?$"
-    r"| (mode|policy|kind|type|method|scheme|strategy|algorithm|provider|backend|store)$"
+_STRONG_NAMES: Final = re.compile(
+    r"(passw(or)?d|pass ?phrase|\bpwd?|secret|credential|\b(cvv|ssn|iban|card number)"
+    r"|(api|access|private|secret|licen[cs]e|signing|encryption|master|subscription) ?key"
+    r"|(openai|anthropic|gemini|azure|aws|stripe|github|gitlab|slack|hf) ?(key|token)"
+    r"|(api|access|auth|bearer|refresh|secret|bot) ?token"
+    r"|\b(db|database|user|admin|root|smtp|mail|proxy) pass)s?( ?\d+)?$"
 )
-"""Names such as ``partition_key`` and ``cookie_policy``, whose values are mostly plain words."""
-_SECRET_NUMBER_NAMES: Final = re.compile(
-    r"(?<!per )(?<!max )\b(passw(or)?d|pwd|pin|otp|cvv|ssn|card number|secret|token|api key)$"
-)
+"""Any text under such a name is a secret."""
+_ABOUT_SECRETS: Final = re.compile(r"\b(per|by|max|use|with|has|needs?|requires?|check|rotate) ")
+"""A name such as ``limit_by_api_key`` speaks of secrets, but holds none."""
+_NAMES_OF_CREDENTIALS: Final = re.compile(r"\b(tokens?|pin|pat|salt)\b")
+"""Further names that `is_credential` lacks. They may hold a secret, or a choice such as ``jwt``."""
+_NAMES_OF_KEYS: Final = re.compile(r"keys?( ?\d+)?$|\bsession\b")
+"""These mostly name data, such as ``order-12345``, so only random characters make a secret."""
+_NAMES_OF_CODES: Final = re.compile(r"\b(pin|otp)$")
 _LEAST_SECRET_NUMBER: Final = 100
 """The shortest secret numbers, the security codes of cards, have three digits."""
 
@@ -70,7 +77,17 @@ _KNOWN_KEY: Final = re.compile(
     r"|\b(?:AKIA|ASIA)[A-Z0-9]{16}\b|\bAIza[\w-]{30,}|-----BEGIN [A-Z ]*PRIVATE KEY(?s:.*)"
 )
 """The keys of well-known providers, which are secret under any name."""
-_LOOKS_RANDOM: Final = re.compile(r"(?=[A-Za-z]{0,40}\d)[A-Za-z0-9]{12}")
+_SCHEME_WITH_TOKEN: Final = re.compile(r"(?i:basic|bearer|token) \S{8}")
+_UUID: Final = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
+_WORD_OR_VERSION: Final = re.compile(r"[A-Za-z]{0,24}(\d{1,3}[A-Za-z]{0,3})?")
+"""A part of an ordinary value, such as ``sticky``, ``4k``, ``sha256`` or ``argon2id``."""
+_SHORTEST_RANDOM: Final = 12
+"""From this length on, letters mixed with digits are a key rather than the id of a thing."""
+_PASSWORD_OF_URL: Final = re.compile(r"://[^\s/:]*:(\S+)@")
+_OPTIONAL_PART_OF_URL: Final = re.compile(
+    r"[?&#](?P<name>[\w.\[\]-]+)(=[^\s&#?]*)?(?![^\s&#])|(?<=://)[\w.-]+@"
+)
+"""A parameter, or a user without a password."""
 _DURATION: Final = re.compile(r"\d{1,4}(\.\d+)? ?([mµun]?s|m|min|h|d)")
 _PLAIN_WORD: Final = re.compile(r"(?!eyJ)[\w.-]*")
 
@@ -80,6 +97,15 @@ _BRACKETS: Final[dict[type, tuple[str, str]]] = {
     set: ("{", "}"),
 }
 _WITH_PLAIN_REPR: Final = (bool, int, float, timedelta, date, Decimal, Fraction, range)
+
+
+class _Suspicion(IntEnum):
+    """What the name of a value says that it may be."""
+
+    NONE = 0
+    KEY = 1
+    CREDENTIAL = 2
+    SECRET = 3
 
 
 def noted(name: object, value: Any, level: int = 0) -> str:
@@ -146,6 +172,8 @@ def redacted(value: _T, arguments: Mapping[str, Any]) -> _T:
     @cache  # most runs have no free text, and then their arguments need not be searched
     def replacements() -> list[tuple[str, str]]:
         secrets = secrets_in(None, arguments)
+        parts = {part: MASK for text in secrets for part in _secret_parts(text, secrets[text])}
+        secrets = parts | secrets
         spelled = {form: shown for text, shown in secrets.items() for form in _spellings(text)}
         longest_first = sorted(spelled, key=lambda form: (-len(form), form))
         return [(form, spelled[form]) for form in longest_first if len(form) >= _SHORTEST_QUOTED]
@@ -164,6 +192,12 @@ def scalar(value: Any) -> Any:
 
 
 # -- Free texts ------------------------------------------------------------------------------------
+
+
+def _secret_parts(text: str, shown: str) -> list[str]:
+    """Return what an error may quote by itself: the password of a URL, or the token of a header."""
+    words = (word for word in re.split(r"[\s:/@?&=;]+", text) if _unusual_parts(word))
+    return [part for part in (*_PASSWORD_OF_URL.findall(text), *words) if part not in shown]
 
 
 def _spellings(secret: str) -> set[str]:
@@ -195,7 +229,7 @@ def _with_free_texts(value: Any, change: Callable[[str], str]) -> Any:
 def _masked(name: object, value: Any) -> Any:
     """Return a string or a number with its secrets masked, or the same object if it has none."""
     if type(value) is int:
-        is_secret = value >= _LEAST_SECRET_NUMBER and _SECRET_NUMBER_NAMES.search(_words(name))
+        is_secret = value >= _LEAST_SECRET_NUMBER and _may_be_secret_number(_words(name))
         return MASK if is_secret else value
     if not isinstance(value, str) or isinstance(value, Enum):
         return value
@@ -207,20 +241,63 @@ def _masked(name: object, value: Any) -> Any:
 def _masked_text(words: str, text: str) -> str:
     if not text or _DURATION.fullmatch(text):
         return text
-    if _is_secret_name(words):
+    if _is_secret_under(words, text):
         return MASK
-    may_be_key = is_credential(words) or words.endswith(("key", "keys"))
-    if may_be_key and _LOOKS_RANDOM.search(text):
-        return MASK
-    if not may_be_key and is_private(words) and re.search(r"[@\d]", text):  # a personal address
-        return MASK
-    return _KNOWN_KEY.sub(MASK, text if _PLAIN_WORD.fullmatch(text) else without_secrets(text))
+    return _KNOWN_KEY.sub(MASK, without_secrets(text) if _quotes_a_secret(text) else text)
 
 
-def _is_secret_name(words: str) -> bool:
-    return bool(is_credential(words) or _KEY_NAMES.search(words)) and not _HARMLESS_NAMES.search(
-        words
-    )
+def _is_secret_under(words: str, text: str) -> bool:
+    """Return whether a whole text is secret; the more its name suggests so, the less it takes."""
+    match _suspicion(words):
+        case _Suspicion.SECRET:
+            return True
+        case _Suspicion.CREDENTIAL if text.isdigit():
+            return _may_be_secret_number(words) or len(text) >= _SHORTEST_RANDOM
+        case _Suspicion.CREDENTIAL:
+            is_unusual = len(text) >= _SHORTEST_QUOTED and bool(_unusual_parts(text))
+            return is_unusual or bool(_SCHEME_WITH_TOKEN.match(text))
+        case _Suspicion.KEY:
+            return _looks_random(text)
+    return False
+
+
+@lru_cache(maxsize=1024)
+def _suspicion(words: str) -> _Suspicion:
+    if _STRONG_NAMES.search(words) and not _ABOUT_SECRETS.search(words):
+        return _Suspicion.SECRET
+    is_about_sessions = words.endswith("session")  # such as "2026-morning"
+    if (is_credential(words) and not is_about_sessions) or _NAMES_OF_CREDENTIALS.search(words):
+        return _Suspicion.CREDENTIAL
+    return _Suspicion.KEY if _NAMES_OF_KEYS.search(words) else _Suspicion.NONE
+
+
+def _may_be_secret_number(words: str) -> bool:
+    return _suspicion(words) == _Suspicion.SECRET or bool(_NAMES_OF_CODES.search(words))
+
+
+def _unusual_parts(text: str) -> list[str]:
+    """Return the runs of letters and digits that are neither words nor versions."""
+    parts = re.findall(r"[A-Za-z0-9]+", text)
+    return [part for part in parts if not _WORD_OR_VERSION.fullmatch(part)]
+
+
+def _looks_random(text: str) -> bool:
+    has_random_part = any(len(part) >= _SHORTEST_RANDOM for part in _unusual_parts(text))
+    return has_random_part or bool(_UUID.search(text))
+
+
+def _quotes_a_secret(text: str) -> bool:
+    """Return whether `without_secrets` finds more than ordinary parts of URLs, as ``?limit=10``."""
+
+    def unless_ordinary(part: re.Match[str]) -> str:
+        name = part["name"] or ""
+        is_secret = name in {"key", "code"} or is_credential(name) or _looks_random(part[0])
+        return part[0].replace("&", "?") if is_secret else ""
+
+    if _PLAIN_WORD.fullmatch(text):  # this spares most runs a search by polars
+        return False
+    rest = _OPTIONAL_PART_OF_URL.sub(unless_ordinary, text)
+    return without_secrets(rest) != rest
 
 
 def _words(name: object) -> str:
@@ -240,7 +317,7 @@ def _members(name: object, value: Any, most: int) -> list[tuple[object, Any]]:
     fields = value if isinstance(value, Mapping) else _fields(value)
     if fields is None and isinstance(value, list | tuple | set | frozenset):
         match value:
-            case (str(header), str(text)) if most > 1 and _LOOKS_RANDOM.search(text):
+            case (str(header), str(text)) if most > 1 and _unusual_parts(text):
                 return [(name, header), (_inner_name(name, header), text)]
         return [(name, each) for each in islice(value, most)]
     if fields is None:
@@ -250,8 +327,8 @@ def _members(name: object, value: Any, most: int) -> list[tuple[object, Any]]:
 
 
 def _inner_name(outer: object, inner: object) -> object:
-    """Return the name to check for a member. A secret name, such as ``api_keys``, is inherited."""
-    return outer if _is_secret_name(_words(outer)) else inner
+    """Return the name to check for a member. A name such as ``api_keys`` is inherited."""
+    return outer if _suspicion(_words(outer)) > _suspicion(_words(inner)) else inner
 
 
 def _fields(value: Any) -> dict[str, Any] | None:

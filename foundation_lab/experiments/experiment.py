@@ -34,7 +34,15 @@ from foundation_lab.experiments.reuse.installation import packages_digest, produ
 from foundation_lab.experiments.running import forwarding
 from foundation_lab.experiments.running.pool import Job, Pool, Task
 from foundation_lab.experiments.running.shipment import Finished
-from foundation_lab.experiments.settings import INT64, Masks, Overrides, Setting, labels, printable
+from foundation_lab.experiments.settings import (
+    INT64,
+    Masks,
+    Overrides,
+    Setting,
+    how_to_show,
+    labels,
+    printable,
+)
 from foundation_lab.formatting import count_text
 from foundation_lab.output.ownership import RUNS
 from foundation_lab.output.progress import Progress
@@ -104,7 +112,7 @@ class Experiment:
         self.metrics: Sequence[str] = ()
         self.with_ranges = True
         self.precise: bool | None = None
-        self.masks = Masks()
+        self.masks = Masks(how_to_show)
         self.results = Results(self.name, [])
 
         self._function = self.source.function

@@ -187,7 +187,8 @@ def _rebuilt(folder: Path) -> SavedResults:
     for run in store.runs_in(folder):
         candidates[run.seed, run.outcome.digest, run.outcome.error].append(run.outcome)
 
-    masks, all_runs = Masks(), dict[str, SavedSetting]()
+    remedy = f"polars.read_parquet gives the stored values, from {folder / store.TABLE}"
+    masks, all_runs = Masks(lambda *_: remedy), dict[str, SavedSetting]()
     for row in table.iter_rows(named=True):
         stored = reversed(candidates[row["seed"], row["digest"], row["error"]])
         outcome = next((each for each in stored if _has_figures(row, each)), None)

@@ -6,7 +6,7 @@ import json
 import math
 import re
 import unicodedata
-from collections.abc import Iterable, Mapping, Sequence, Set as AbstractSet
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set as AbstractSet
 from datetime import timedelta
 from itertools import islice, product
 from os import PathLike, fspath
@@ -15,6 +15,7 @@ from typing import Any, Final, TypeAlias
 import numpy as np
 import polars as pl
 
+from foundation_lab.errors import warn
 from foundation_lab.experiments.arguments import noted, scalar, secrets_in
 
 Setting: TypeAlias = Mapping[str, Any]
@@ -133,12 +134,15 @@ def as_text(value: Any) -> str:
 class Masks:
     """Replaces the secrets in the settings of one experiment, and keeps different ones apart.
 
+    The first secret gives a warning with a `remedy`, if there is one.
+
     >>> masks = Masks()
     >>> [masks.shown({"api_key": key})["api_key"] for key in ("one", "two", "one")]
     ['***', '*** (2)', '***']
     """
 
-    def __init__(self) -> None:
+    def __init__(self, remedy: Callable[[str, Any], str] | None = None) -> None:
+        self._remedy = remedy
         self._numbers: dict[tuple[str, str], dict[str, int]] = {}
 
     def shown(self, setting: Setting) -> Setting:
@@ -150,6 +154,7 @@ class Masks:
         secrets = secrets_in(name, value) or secrets_in(None, whole)
         if secrets:
             text = secrets.get(whole) or noted(name, value)
+            self._warn_once(name, value, text)
         elif isinstance(value, str):  # it may equal another URL without its password
             text = whole
         else:
@@ -159,6 +164,21 @@ class Masks:
         if number > 1:
             return f"{text} ({number})"
         return text if secrets else value
+
+    def _warn_once(self, name: str, value: Any, text: str) -> None:
+        remedy, self._remedy = self._remedy, None
+        if remedy is not None:
+            hidden = f"a value of {name} is taken for a secret, so results show it as {text}"
+            warn(printable(f"{hidden}. {remedy(name, value)}"))
+
+
+def how_to_show(name: str, value: Any) -> str:
+    """Return what to do so that a varied value stays readable."""
+    with_labels = "vary labels, and look the secrets up inside the model"
+    is_due_to_name = not (secrets_in(None, value) or secrets_in(None, as_text(value)))
+    if is_due_to_name:
+        return f"If it is no secret, give {name} another name to keep it; otherwise {with_labels}"
+    return f"To keep the settings readable, {with_labels}"
 
 
 def printable(text: str) -> str:

@@ -57,10 +57,22 @@ _DETAIL_VALUE: Final = (
 
 _VERSION: Final = re.compile(r"\b(version|ver|release|build)$")
 
+# The conventions for ``gen_ai.`` keep gaining keys with content, so the harmless ones are listed.
+# The patterns are narrow, because a variable of a prompt may itself be called "name" or "count".
+_GEN_AI_LABELS: Final = (
+    r"system|(\w+|tool\.call|memory\.(store|record)|request\.previous_response)"
+    r"\.(name|id|type|version|model|status)"
+    r"|(openai\.)?(request|response)\.(encoding_formats|finish_reasons?|response_format"
+    r"|service_tier|system_fingerprint|reasoning[._](level|effort))|evaluation\.score\.label"
+)
+_GEN_AI_NUMBERS: Final = (
+    r"(usage|cost)\..*|(?!prompt\.|completion\.)[\w.]*(tokens|count|cost|duration|latency"
+    r"|temperature|top_[pk]|penalty|seed|stream(ing)?|compacted|time_to_first_\w+|score\.value)"
+)
+
 _CONTENT: Final = re.compile(
     r"(attributes\.)?("
-    r"gen_ai\.((in|out)put\.messages|system_instructions|(prompt|completion)(\.\d.*)?"
-    r"|tool\.(call\.(arguments|result)|definitions)|retrieval\.(documents|query\.text))"
+    rf"gen_ai\.(?!({_GEN_AI_LABELS}|{_GEN_AI_NUMBERS})$).*"
     r"|(in|out)put\.(value|images.*|documents.*)|tool\.parameters"
     r"|llm\.((in|out)put_messages|prompts|prompt_template|choices|function_call|tools).*"
     r"|llm\.invocation_parameters"

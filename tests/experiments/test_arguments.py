@@ -38,6 +38,12 @@ def call_with(name, value):
         ("remote", f"token ghp_{KEY}"),
         ("database", f"postgres://app:{KEY}@db/app"),
         ("url", f"https://shop.test/pay?code={KEY}"),
+        ("url", f"/items?limit=10&token={KEY}"),
+        ("url", f"/items?{KEY}"),
+        ("url", f"https://{KEY}@shop.test/items?limit=10"),
+        ("url", f"host=db password={KEY}"),
+        ("password_of_admin", KEY),
+        ("tokens", {"ann": KEY}),
         ("api_keys", {"first": [KEY]}),
         ("api_keys", [KEY] * 30),
         ("password", KEY.encode()),
@@ -93,14 +99,17 @@ def test_experiment_runs_with_its_keys_and_shows_none(tmp_path):
         return {"length": len(api_key) + seed / 1000}
 
     keys = [KEY, KEY * 2]
-    results = sweep_here(model, {"api_key": keys}, seeds=1, out=tmp_path)
+    with pytest.warns(UserWarning, match="give api_key another name to keep it") as warned:
+        results = sweep_here(model, {"api_key": keys}, seeds=1, out=tmp_path)
+    assert len(warned) == 1
     expected = [("***", len(KEY)), ("*** (2)", 2 * len(KEY))]
     assert results.frame.select("api_key", "length").rows() == expected
     assert results.summary(baseline={"api_key": keys[1]})["difference"][0] == -len(KEY)
     lab.report(results, tmp_path / "page.html")
     assert [each for each in tmp_path.iterdir() if KEY.encode() in each.read_bytes()] == []
 
-    found = lab.find(model, "api_key", keys, at_least={"length": 30}, workers=0)
+    with pytest.warns(UserWarning, match="taken for a secret"):
+        found = lab.find(model, "api_key", keys, at_least={"length": 30}, workers=0)
     assert found.value == keys[1]
     assert KEY not in repr(found) + found._repr_html_() + repr(results.runs)
 
@@ -147,7 +156,12 @@ def test_larger_or_inexact_argument_is_not_stored(value):
     ("name", "plain", "secret"),
     [
         ("cvv", 99, 100),
-        ("email", "off", "ada@shop.test"),
+        ("pin", "core0", "4711"),
+        ("token", "argon2id", "made-up-7731"),
+        ("authorization", "rbac", "Basic bWFkZTpVcA"),
+        ("idempotency_key", "order-12345", "00000000-1111-2222-3333-444444444444"),
+        ("db_pass", "", "open"),
+        ("stripe_key", "", "open"),
         ("password", "", "open"),
         ("db.cache_key", "user", KEY),
     ],
@@ -159,6 +173,25 @@ def test_value_decides_whether_an_argument_is_secret(name, plain, secret):
 def test_error_loses_whole_secrets_but_not_words_that_equal_a_short_one():
     arguments = {"password": "sesame", "api_key": "open-sesame", "secret": "wrong"}
     assert redacted("wrong: sesame, open-sesame", arguments) == "wrong: ***, ***"
+
+
+@pytest.mark.parametrize(
+    ("argument", "quoted"),
+    [
+        ({"database": "postgres://app:opensesame@db/app"}, "opensesame"),
+        ({"authorization": f"Bearer {KEY}"}, KEY),
+        ({"password": "open/sesame"}, "open%2Fsesame"),
+        ({"password": "open\\sesame"}, "open\\\\sesame"),
+        ({"password": "open\nsesame"}, "open sesame"),
+    ],
+)
+def test_error_loses_a_secret_that_is_escaped_or_part_of_an_argument(argument, quoted):
+    assert redacted(f"{quoted} was refused", argument) == "*** was refused"
+
+
+def test_warning_does_not_recommend_another_name_for_a_key_of_a_known_form():
+    with pytest.warns(UserWarning, match="To keep the settings readable, vary labels"):
+        sweep_here(lambda seed, provider: seed, {"provider": [f"sk-{KEY}"]}, seeds=1)
 
 
 def test_search_for_secrets_ends_in_an_argument_that_holds_itself():

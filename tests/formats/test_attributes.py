@@ -32,6 +32,23 @@ def test_names_of_addresses_cookies_and_credentials_are_private(keys, private):
     assert [key for key in keys.split() if is_private(key) != private] == []
 
 
+CONTENT = """input.messages output.messages system_instructions prompt completion.0.content
+tool.call.arguments tool.definitions retrieval.query.text memory.query.text memory.records
+prompt.variable.name prompt.variable.count evaluation.explanation a_key.of_next_year"""
+
+LABELS_AND_NUMBERS = """system provider.name operation.name request.model response.model response.id
+response.finish_reasons agent.name agent.id conversation.id tool.name tool.call.id tool.type
+prompt.name output.type usage.input_tokens usage.cache_read.input_tokens usage.cost
+request.max_tokens request.temperature request.top_p request.choice.count request.seed
+request.frequency_penalty response.time_to_first_chunk evaluation.score.value"""
+
+
+@pytest.mark.parametrize("prefix", ["gen_ai.", "attributes.gen_ai."])
+@pytest.mark.parametrize(("keys", "is_kept"), [(CONTENT, False), (LABELS_AND_NUMBERS, True)])
+def test_only_labels_and_numbers_of_generative_ai_are_kept(prefix, keys, is_kept):
+    assert [key for key in keys.split() if AttributeFilter().wants(prefix + key) != is_kept] == []
+
+
 def test_columns_are_left_out_by_name_or_by_their_values_and_the_notes_say_so():
     fields = {"pod": "a", "cookie": "x", "who": "ann@shop.test", "from": "::1", "zone": "b"}
     chosen = AttributeFilter(keep=["from", "typo"], drop=["z*"])

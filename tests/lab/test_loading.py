@@ -174,6 +174,7 @@ SWEEPS = {
 }
 
 
+@pytest.mark.filterwarnings("ignore:a value of api_key is taken for a secret")
 @pytest.mark.parametrize("options", SWEEPS.values(), ids=SWEEPS)
 def test_saved_sweep_has_the_same_tables_and_page(shop, options, tmp_path):
     results = lab.sweep(**options(shop), seeds=2, out=tmp_path / "out", **HERE)

@@ -110,7 +110,7 @@ def _effect(
 ) -> Effect:
     """Return what the fault that a counterfactual left out added to the others."""
     added = measured.added(counterfactual)
-    return Effect(
+    return Effect.of(
         added,
         work=next(iter(measured.ledger.kinds), None),
         recovered=_recovery_from(added.episode, episodes),

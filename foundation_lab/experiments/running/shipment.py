@@ -30,7 +30,8 @@ from foundation_lab.experiments.reuse.fingerprint import (
 )
 from foundation_lab.experiments.reuse.inputs import Watch
 from foundation_lab.experiments.reuse.installation import product_digest
-from foundation_lab.experiments.running import forwarding
+from foundation_lab.experiments.running import forwarding, structs
+from foundation_lab.telemetry.event import catalogue
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -72,6 +73,7 @@ class Shipment:
         values: The pickled values of the variables that differed in a worker.
         watches_inputs: Whether to report the inputs of each run.
         product: The caller's digest of foundation-lab.
+        event_classes: Those of a notebook or script, pickled; a model may refer to them by name.
     """
 
     experiment: str
@@ -81,6 +83,7 @@ class Shipment:
     values: bytes
     watches_inputs: bool
     product: str = field(default_factory=product_digest)
+    event_classes: tuple[bytes, ...] = field(default_factory=lambda: tuple(_event_classes()))
 
     def run(self, seed: int) -> Finished | Mismatch:
         """Make a run in a worker, with the caller's values."""
@@ -93,6 +96,8 @@ class Shipment:
             try:
                 for module in sorted(self.expected.imports):
                     importlib.import_module(module)
+                for event_class in self.event_classes:
+                    pickle.loads(event_class)  # noqa: S301  (this adds it to the catalogue)
                 function = pickle.loads(self.function)  # noqa: S301  (from the user's own process)
                 values = visit.values(self.values)
             except (Exception, SystemExit) as error:  # noqa: BLE001  (imports may raise anything)
@@ -160,6 +165,8 @@ def pickled(value: object) -> bytes:
                 shared = self.globals_ref.setdefault(id(vars(each)), {})
                 state = {key: value for key, value in vars(each).items() if key != "__builtins__"}
                 return _CopiedModule, (shared,), state
+            if structs.is_struct_class(each) and not _is_importable(each):
+                return structs.reduced(each)
             if isinstance(each, CodeType):
                 _, arguments = self.dispatch_table[CodeType](each)
                 return _code_in_file, (each.co_filename, arguments)
@@ -178,6 +185,13 @@ def pickled_values(variables: Iterable[Variable]) -> bytes:
             pickled(variable.value())
             values[variable] = variable.value()
     return pickled(values)  # together, so that two names of one object remain so
+
+
+def _event_classes() -> Iterator[bytes]:
+    for event_class in catalogue.classes():
+        if event_class.__module__ == "__main__":
+            with suppress(Exception):  # if the model uses it, pickling the model reports that
+                yield pickled(event_class)
 
 
 def _is_displaced(module: ModuleType) -> bool:

@@ -5,9 +5,7 @@ Nothing is judged here. Every value is derived from a `Finding`.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import polars as pl
 
@@ -19,62 +17,60 @@ from foundation_lab.reporting.impact.sentences import reaction_clauses
 from foundation_lab.summary.faults import Finding
 
 
-@dataclass(frozen=True, eq=False)
-class Effect:
-    """What one fault did.
+class _Places(NamedTuple):
+    fault: InjectedFault
+    main: Comparison
+    other: Comparison | None
+    amplifiers: tuple[str, ...]
+    is_deterministic: bool
+
+
+class Effect(_Places):
+    """What one fault did, as a named tuple of its first five attributes.
 
     Attributes:
+        fault: The fault, with all its targets and times.
+        main: The main kind of work, or the kind that `lab.impact` was asked for.
+        other: The most harmed kind of work, if the main one was not harmed.
+        amplifiers: Clauses on the reactions to the fault, such as retries.
+        is_deterministic: Whether both runs are equal until the fault begins.
         finding: The comparison with the counterfactual that lacks this fault.
         work: The name of the main kind of work; ``None`` if the run has no work.
         recovered: The value in `Impact.frame`.
-        is_deterministic: Whether both runs are equal until the fault begins.
     """
 
-    finding: Finding = field(repr=False)
+    finding: Finding
     work: str | None
     recovered: float | None
-    is_deterministic: bool
 
-    @property
-    def fault(self) -> InjectedFault:
-        """The fault, with all its targets and times."""
-        return InjectedFault.of(self.finding.episode.faults)
+    # A tuple would compare and hash its frames, which they do not allow.
+    __eq__ = object.__eq__
+    __ne__ = object.__ne__
+    __hash__ = object.__hash__
 
-    @property
-    def main(self) -> Comparison:
-        """The main kind of work, or the kind that `lab.impact` was asked for."""
-        effects = self.finding.episode.effects
-        of_work = (each for each in effects if each.pair.kind.name == self.work)
-        return self._comparison(next(of_work, effects[0]))
-
-    @property
-    def other(self) -> Comparison | None:
-        """The most harmed kind of work, if the main one was not harmed."""
-        harms = self.finding.episode.harms
-        return self._comparison(harms[0]) if harms and not self.main.excess.is_harm else None
+    @classmethod
+    def of(
+        cls, finding: Finding, *, work: str | None, recovered: float | None, is_deterministic: bool
+    ) -> Effect:
+        """Return the effect that a finding shows."""
+        episode = finding.episode
+        of_work = (each for each in episode.effects if each.pair.kind.name == work)
+        main = _comparison(next(of_work, episode.effects[0]), episode, recovered)
+        other = None
+        if episode.harms and not main.excess.is_harm:
+            other = _comparison(episode.harms[0], episode, recovered)
+        fault, amplifiers = InjectedFault.of(episode.faults), tuple(reaction_clauses(finding))
+        effect = cls(fault, main, other, amplifiers, is_deterministic)
+        effect.finding, effect.work, effect.recovered = finding, work, recovered
+        return effect
 
     @property
     def shown(self) -> Comparison:
         """The work on which the effect shows."""
         return self.other or self.main
 
-    @property
-    def amplifiers(self) -> tuple[str, ...]:
-        """Clauses on the reactions to the fault, such as retries."""
-        return tuple(reaction_clauses(self.finding))
-
-    def __iter__(self) -> Iterator[Any]:
-        """Return the fields of the tuple that an effect was in version 0.4.0."""
-        return iter((self.fault, self.main, self.other, self.amplifiers, self.is_deterministic))
-
-    def __getitem__(self, index: int | slice) -> Any:
-        return tuple(self)[index]
-
-    def _comparison(self, on_work: episodes.Effect) -> Comparison:
-        pair, episode = on_work.of_kind, self.finding.episode
-        excess = Excess(pair.differs, on_work.is_clear, bool(on_work.harmed), self.recovered)
-        run, twin = _rows_of(pair.after), _rows_of(pair.before)
-        return Comparison(pair.kind, run, twin, excess, episode.period.start, episode.end)
+    def __repr__(self) -> str:
+        return f"Effect(fault={self.fault!r}, excess={self.shown.excess!r})"
 
 
 class Comparison(NamedTuple):
@@ -135,6 +131,15 @@ class Figures(NamedTuple):
         """Return the figures of some rows of a `Comparison`."""
         p95 = rows.filter(outcome="ok")["wait"].quantile(0.95, "linear")
         return cls(len(rows), int(rows["failed"].sum()), rows["outcome"].null_count(), p95)
+
+
+def _comparison(
+    on_work: episodes.Effect, episode: episodes.Episode, recovered: float | None
+) -> Comparison:
+    pair = on_work.of_kind
+    excess = Excess(pair.differs, on_work.is_clear, bool(on_work.harmed), recovered)
+    run, twin = _rows_of(pair.after), _rows_of(pair.before)
+    return Comparison(pair.kind, run, twin, excess, episode.period.start, episode.end)
 
 
 def _rows_of(pieces: Pieces) -> pl.DataFrame:

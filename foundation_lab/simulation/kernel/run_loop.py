@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.environment import Environment
 
 PROGRESS_EVERY = 4096
-"""Number of steps between two progress reports."""
+"""Number of steps between two progress reports, and between two looks for a storm."""
 
 LOOK_EVERY = 65536
 """Number of steps between two checks that time advances."""
@@ -95,12 +95,15 @@ def process_until_stopped(
         while True:  # `step` was overridden, for example by a monitor
             for _ in range(PROGRESS_EVERY):
                 env.step()
+            _look_for_a_storm(env)
             if progress is not None:
                 progress(env._now)
     every = LOOK_EVERY if progress is None else PROGRESS_EVERY
     instant, steps, alive = env._now, 0, len(env._living)
     while True:
-        env._process(repeat(None, every))
+        for _ in range(every // PROGRESS_EVERY):
+            env._process(repeat(None, PROGRESS_EVERY))
+            _look_for_a_storm(env)
         steps, alive = steps + every, max(alive, len(env._living))
         if env._now != instant:
             instant, steps, alive = env._now, 0, len(env._living)
@@ -247,6 +250,11 @@ def process_events(  # noqa: C901, PLR0912, PLR0915  (a call would double the co
                 process._resume(event)
     finally:
         env._active_proc = None
+
+
+def _look_for_a_storm(env: Environment) -> None:
+    scheduled = len(env._later) + len(env._ready) + len(env._urgent)
+    env._storm_watch.look(max(scheduled, len(env._living)), env._now, PROGRESS_EVERY)
 
 
 def _livelock(env: Environment, steps: int) -> LivelockError:

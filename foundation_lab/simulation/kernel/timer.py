@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, Self
 
+import simpy
 from simpy.events import URGENT
 
 from foundation_lab.errors import DeadlinePassed, TimedOut
@@ -15,8 +16,6 @@ from foundation_lab.telemetry.callbacks import start_work
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
     from types import TracebackType
-
-    import simpy
 
     from foundation_lab.errors import ServiceError
     from foundation_lab.simulation.environment import Environment
@@ -141,11 +140,17 @@ def wait_at_most(
 ) -> Generator[Any, Any, Any]:
     """Wait for an event for at most `delay` seconds; see `Environment.with_timeout`."""
     process = env.running_process("with_timeout")
+    if not isinstance(event, simpy.Event):
+        raise TypeError(
+            f"with_timeout waits for an event, not for a {type(event).__name__}; give "
+            "sim.timeout(seconds) or sim.process(generator), or limit a call by "
+            "`with sim.deadline(seconds):`"
+        )
     delay = possible_delay(seconds(delay, "delay"), env._now)
     overdue = TimedOut(f"nothing within {delay:g} s") if error is None else error
 
     def give_up() -> None:
-        if not event.triggered:
+        if not event.processed:  # a timeout counts as triggered from its creation
             process.deliver(overdue)
 
     requeue(event)

@@ -1,0 +1,110 @@
+"""Warns of events that multiply, such as rumours that all agents pass on, before memory runs out.
+
+Growth alone proves nothing, because an epidemic or a broadcast ends by itself. So the warning comes
+only when memory is getting short, or when the number is beyond what such models reach.
+"""
+
+from __future__ import annotations
+
+import sys
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from foundation_lab.errors import warn
+
+_FIRST_NOTED: Final = 4096
+"""Fewer waiting events take only a few megabytes."""
+
+_MOST_STEPS_PER_EVENT: Final = 32
+"""If a doubling takes more steps for each waiting event, the run mostly does other things."""
+
+_MARGIN: Final = 4
+"""The next doubling takes twice the memory of the last one, and arrays grow in leaps."""
+
+_MOST_WAITING: Final = 2_000_000
+"""So many messages take about two gigabytes. This limit also serves where memory is not known."""
+
+_SLOWING: Final = 1.5
+"""Two doublings of a steady inflow take four times as long as the two before; those of a storm take
+just as long."""
+
+
+class Doubling(NamedTuple):
+    """The state of a run when the number of its waiting events had doubled.
+
+    Attributes:
+        free: The bytes that the process could still get, if that is known.
+    """
+
+    waiting: int
+    time: float
+    steps: int
+    free: int | None
+
+
+class StormWatch:
+    """Follows the number of waiting events of one simulation, and warns at most once."""
+
+    def __init__(self) -> None:
+        self._next: float = _FIRST_NOTED
+        self._steps = 0
+        self._doublings: list[Doubling] = []
+
+    def look(self, waiting: int, time: float, steps: int) -> None:
+        """Note the number of waiting events, after some further steps."""
+        self._steps += steps
+        if waiting < self._next:
+            return
+        self._next = 2 * waiting
+        doublings = self._doublings
+        if doublings and self._steps - doublings[-1].steps > _MOST_STEPS_PER_EVENT * waiting:
+            doublings.clear()
+        doublings.append(Doubling(waiting, time, self._steps, free_memory()))
+        if is_storm(doublings):
+            self._next = float("inf")
+            warn(
+                f"the number of waiting events has grown from {doublings[0].waiting:,} at "
+                f"t={doublings[0].time:g} to {waiting:,} at t={time:g}, and will soon fill the "
+                "memory if it goes on. If messages or processes multiply, limit that: let an agent "
+                "pass on a message only once, for example",
+                RuntimeWarning,
+            )
+
+
+def is_storm(doublings: list[Doubling]) -> bool:
+    """Return whether the next of these doublings is likely to come, and not to fit into memory."""
+    match doublings:
+        case [*_, Doubling(free=int(then)), Doubling(free=int(now))] if now < _MARGIN * (
+            then - now
+        ):
+            return True
+        case [*_, first, _, middle, _, last] if last.waiting >= _MOST_WAITING:
+            # Without any time between them, this may be a large model that is being set up.
+            return 0 < last.time - middle.time <= _SLOWING * (middle.time - first.time)
+    return False
+
+
+def free_memory() -> int | None:
+    """Return the bytes that this process can still get; only Linux tells that without a package."""
+    if sys.platform != "linux":
+        return None
+    import resource  # noqa: PLC0415  (Windows lacks it)
+
+    amounts = []
+    with suppress(OSError, KeyError):
+        amounts.append(_figures("/proc/meminfo")["MemAvailable"] * 1024)
+    limit, _ = resource.getrlimit(resource.RLIMIT_AS)
+    if limit != resource.RLIM_INFINITY:
+        with suppress(OSError, KeyError):
+            amounts.append(limit - _figures("/proc/self/status")["VmSize"] * 1024)
+    with suppress(OSError, KeyError, ValueError):  # a container without a limit says "max"
+        of_container = int(Path("/sys/fs/cgroup/memory.max").read_bytes())
+        amounts.append(of_container - _figures("/sys/fs/cgroup/memory.stat")["anon"])
+    return min(amounts, default=None)
+
+
+def _figures(file: str) -> dict[str, int]:
+    """Return the numbers of lines such as ``VmSize: 1024 kB`` by their names."""
+    rows = map(str.split, Path(file).read_text(encoding="ascii", errors="replace").splitlines())
+    return {row[0].rstrip(":"): int(row[1]) for row in rows if len(row) > 1 and row[1].isdigit()}
