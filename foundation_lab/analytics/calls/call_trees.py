@@ -23,7 +23,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, Timed, as_polars, holds_seconds, values_of
-from foundation_lab.analytics.samples.percentiles import percentiles
+from foundation_lab.analytics.quantiles import VALUE, measured, quantiles
 from foundation_lab.analytics.subjects import (
     lack_of_calls,
     lack_of_trees,
@@ -278,9 +278,15 @@ def service_map(calls: Rows[Frame], pools: Any = None) -> Frame:
     counted = pairs.group_by(keys, maintain_order=True).agg(
         pl.len().cast(pl.Int64).alias("count"), (pl.col("outcome") != "ok").mean().alias("errors")
     )
-    lengths = percentiles(pairs.filter(outcome="ok"), by=keys, q=(0.5, 0.9, 0.99))
+    successful = pairs.filter(outcome="ok")
+    durations = measured(successful, "duration")
+    lengths = (
+        successful.select(*keys, durations)
+        .group_by(keys)
+        .agg(pl.mean(VALUE).alias("mean"), *quantiles(durations, (0.5, 0.9, 0.99)))
+    )
     result = counted.join(
-        lengths.drop("count", "min", "max"),
+        lengths,
         on=keys,
         how="left",
         nulls_equal=True,

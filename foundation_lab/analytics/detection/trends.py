@@ -12,7 +12,13 @@ from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import group_columns, require_confidence
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, Timed, finite_rows, parts
-from foundation_lab.analytics.named_series.parts import MOST_NAMED, Part, parts_of, series_instead
+from foundation_lab.analytics.named_series.parts import (
+    MOST_NAMED,
+    Part,
+    largest,
+    parts_of,
+    series_instead,
+)
 from foundation_lab.analytics.outcomes import Outcome, rests_on_one_run, undecided
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.series.slopes import (
@@ -226,11 +232,9 @@ def _about_pooled(source: object, timed: Timed[Any], whole: _Tested, confidence:
     pooled = parts_of(source, timed.rows, timed.column)
     if len(pooled) <= 1:
         return replace(_weighed(timed.about, [whole], source), lead=(whole.clause,))
-    largest = sorted(pooled, key=lambda part: -len(part.rows))[:_MOST_TESTED]
-    names = {part.name for part in largest}
-    chosen = [part for part in pooled if part.name in names]
+    chosen = largest(pooled, _MOST_TESTED)
     every = _findings_first(_tested_parts(timed, timed.about, chosen, confidence))
-    noun = (kind_of_rows(timed.rows) or REQUESTS).plural if pooled[0].words else "series"
+    noun = (kind_of_rows(timed.rows) or REQUESTS).plural if pooled[0].noun else "series"
     whole = whole._replace(subject=f"{whole.subject} of all {noun} together")
     # The rows may be those of just one stream, such as the requests beside a queue's messages.
     is_repeated = any(one.finding.trend.count == whole.finding.trend.count for one in every)

@@ -27,6 +27,10 @@ MOST_NAMED: Final = 4
 """A caption speaks of at most this many streams or series; more belong into a table."""
 
 
+_OF_WORK: Final = ("sequence", "start", "time", "outcome")
+"""The columns that say when a piece of work ended, and whether it failed."""
+
+
 class Part(NamedTuple):
     """One stream or series.
 
@@ -35,19 +39,19 @@ class Part(NamedTuple):
         rows: Its rows.
         column: The column with its values.
         is_seconds: Whether these are known to be seconds.
-        words: Its work as in "3 % of the ... failed"; empty for a series.
+        noun: The word for one piece of its work, such as ``request``; empty for a series.
     """
 
     name: str
     rows: pl.DataFrame
     column: str
     is_seconds: bool
-    words: str = ""
+    noun: str = ""
 
     @property
     def subject(self) -> str:
         """What its values are, such as ``duration of orders``."""
-        return f"{self.column} of {self.name}" if self.words else self.name
+        return f"{self.column} of {self.name}" if self.noun else self.name
 
 
 def parts_of(source: object, rows: pl.DataFrame, column: str) -> list[Part]:
@@ -70,12 +74,18 @@ def parts_of(source: object, rows: pl.DataFrame, column: str) -> list[Part]:
     if group not in rows.columns or rows[group].n_unique() == 1:
         return []
     is_seconds = holds_seconds(rows, source, column)
-    return [
-        Part(str(name), own, column, is_seconds, f"{kind.plural} of {name}")
-        for (name,), own in rows.sort(group, maintain_order=True).group_by(
-            group, maintain_order=True
-        )
+    needed = [name for name in rows.columns if name in {group, column, *_OF_WORK}]
+    found = [
+        Part(str(name), own, column, is_seconds, kind.noun)
+        for (name,), own in rows.select(needed).group_by(group)
     ]
+    return sorted(found, key=lambda part: part.name)
+
+
+def largest(parts: Sequence[Part], count: int) -> list[Part]:
+    """Return so many of the parts with the most rows, in their given order."""
+    places = sorted(range(len(parts)), key=lambda place: -len(parts[place].rows))
+    return [parts[place] for place in sorted(places[:count])]
 
 
 def series_instead(
@@ -130,7 +140,7 @@ def _streams(recording: Recording) -> list[Part]:
     # The single messages of agents are only the means of their sessions.
     worthy = [stream for stream in streams if stream.kind.name != AGENT_MESSAGES.name] or streams
     is_seconds = not in_model_time(recording, pl.DataFrame())
-    parts = [Part(one.name, one.ended, "duration", is_seconds, one.words) for one in worthy]
+    parts = [Part(one.name, one.ended, "duration", is_seconds, one.noun) for one in worthy]
     return [part for part in parts if len(part.rows)]
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
@@ -15,7 +16,11 @@ from foundation_lab.analytics.arguments import (
     require_count,
     require_positive,
 )
-from foundation_lab.analytics.autocorrelation import correlation_time, inflation_of_mean
+from foundation_lab.analytics.autocorrelation import (
+    CLEARLY_CORRELATED,
+    correlation_time,
+    inflation_of_mean,
+)
 from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.floats import RELATIVE_ROUNDING, magnitude
 from foundation_lab.analytics.frames import (
@@ -27,6 +32,7 @@ from foundation_lab.analytics.frames import (
     finite_rows,
     parts,
 )
+from foundation_lab.analytics.outcomes import rests_on_one_run
 from foundation_lab.analytics.ranks import ranked
 from foundation_lab.analytics.samples.intervals import is_too_short, mean_error, mean_interval
 from foundation_lab.analytics.subjects import messages_instead, unmixed
@@ -346,6 +352,9 @@ def steady_state(
     means = pl.DataFrame(found, schema=schema, orient="row")
     if means["is_too_short"].any():
         timed = timed.noting("where is_too_short is true, the values have not settled; run longer")
+    if (means["count"] > CLEARLY_CORRELATED * means["effective"]).any():
+        caution = f"{rests_on_one_run(frame)} to analytics.percentiles"
+        timed = replace(timed, about=replace(timed.about, cautions=(caution,)))
     return timed.summary(means, "time")
 
 

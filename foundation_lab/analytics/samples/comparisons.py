@@ -22,19 +22,25 @@ from foundation_lab.analytics.frames import (
     Rows,
     Timed,
     describe,
-    finite_rows,
     has_time,
+    holds_seconds,
     parts,
-    sorted_by_time,
+    time_name,
     values_of,
 )
+from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.quantiles import as_quantiles, quantile_names
 from foundation_lab.analytics.samples.differences import (
+    Comparison,
+    change_text,
     cliffs_delta,
-    difference_interval,
     is_enough,
+    outcome_of,
+    sample_of,
     statistic,
+    weighed,
 )
+from foundation_lab.analytics.samples.pairs import Sample
 from foundation_lab.analytics.subjects import (
     messages_instead,
     refuse_several,
@@ -63,7 +69,13 @@ def compare_samples(
     consecutive values may be similar, as latencies are while a queue is long.
 
     If the slowest requests of a run all waited in a few long queues, the interval of p99 is wide.
-    Only a longer run makes it narrower.
+    Only a longer run makes it narrower. The growth of an overloaded queue does not count as noise.
+
+    A run and its replay with the same seed are compared in pairs, which shows far smaller changes.
+    They are recognised by their values, which rise and fall together from request to request.
+
+    The result is *undecided* if nothing is significant, although a mean has doubled or halved; see
+    `conclusion`.
 
     Args:
         first: Rows of the first run, in any order; a frame of polars or pandas.
@@ -116,16 +128,33 @@ def compare_samples(
         require_columns(before, "time", [time])
         require_columns(after, "time", [time])
     named = pl.concat([before.select(groups), after.select(groups)], how="vertical_relaxed")
-    sides = [_values(before, earlier, groups, time), _values(after, later, groups, time)]
+    sides = [_samples(before, earlier, groups, time), _samples(after, later, groups, time)]
+    if window is not None:  # two periods of one run share no random numbers
+        sides[0] = {key: Sample(sample.values) for key, sample in sides[0].items()}
     is_series = has_time(before, time) and has_time(after, time)
+    is_seconds = holds_seconds(before, first, earlier)
     rows: list[tuple[Any, ...]] = []
+    comparisons, outcomes, unproven = [], [], []
     for key in named.unique(maintain_order=True).iter_rows() if groups else [()]:
-        old, new = (side.get(key, np.empty(0)) for side in sides)
-        effect = cliffs_delta(old, new) if len(old) and len(new) else None
-        for name, each in [("mean", None), *zip(names, q, strict=True)]:
-            rows.append(
-                (*key, name, *_difference(old, new, each, confidence, is_series=is_series), effect)
-            )
+        old, new = (side.get(key, Sample(np.empty(0))) for side in sides)
+        comparison = Comparison(old, new, is_series=is_series)
+        comparisons.append(comparison)
+        effect = (
+            cliffs_delta(old.values, new.values) if len(old.values) and len(new.values) else None
+        )
+        for name, level in [("mean", None), *zip(names, q, strict=True)]:
+            figures = _difference(old.values, new.values, comparison, level, confidence)
+            rows.append((*key, name, *figures, effect))
+            if figures[-1] is None:
+                continue
+            outcome = outcome_of(*figures[:2], *figures[3:5], old)
+            # In one pair of healthy runs in ten, one p99 is twice the other. So the means decide.
+            if outcome is Outcome.UNDECIDED and level is not None:
+                outcome = Outcome.NOT_FOUND
+            outcomes.append(outcome)
+            if outcome is Outcome.UNDECIDED:
+                subject = f"mean of {' '.join(map(str, key))}" if groups else "mean"
+                unproven.append(change_text(subject, *figures[:2], is_seconds=is_seconds))
     schema: dict[str, Any] = {name: named.schema[name] for name in groups}
     schema |= {"statistic": pl.String, **dict.fromkeys(_RESULTS, pl.Float64)}
     schema["is_significant"] = pl.Boolean
@@ -134,7 +163,9 @@ def compare_samples(
         about,
         rows=f"from {about.rows} to {rows_text(after, groups)}",
         notes=about.notes or warn_of_rows(second, groups),
+        outcome=Outcome.of_all(outcomes),
     )
+    about = weighed(about, comparisons, unproven, first)
     return back(pl.DataFrame(rows, schema=schema, orient="row"), about)
 
 
@@ -153,24 +184,24 @@ def _periods(timed: Timed[Frame], length: float) -> tuple[pl.DataFrame, pl.DataF
     return rows.filter(age == 1), rows.filter(age == 0)
 
 
-def _values(
+def _samples(
     frame: pl.DataFrame, column: str, groups: Sequence[str], time: str
-) -> dict[tuple[Any, ...], Numbers]:
-    """Return the values of each group, in time order if there is a time column."""
-    needed = sorted_by_time(frame, time).select(*dict.fromkeys([*groups, column]))
-    rows = finite_rows(needed, column, groups)
-    return {key: part["value"].to_numpy() for key, part in parts(rows, frame, groups)}
+) -> dict[tuple[Any, ...], Sample]:
+    """Return the values of each group."""
+    needed = {*groups, column, "start", time_name(frame, time)}
+    rows = frame.select(name for name in frame.columns if name in needed)
+    return {key: sample_of(own, column, time) for key, own in parts(rows, frame, groups)}
 
 
 def _difference(
-    old: Numbers, new: Numbers, q: float | None, confidence: float, *, is_series: bool
-) -> tuple[float | bool | None, ...]:
+    old: Numbers, new: Numbers, comparison: Comparison, q: float | None, confidence: float
+) -> tuple[Any, ...]:
     """Return both statistics, their difference, its interval, and whether that excludes 0."""
-    known = [statistic(each, q) if len(each) else None for each in (old, new)]
+    known = [statistic(values, q) if len(values) else None for values in (old, new)]
     if known[0] is None or known[1] is None:
         return *known, None, None, None, None
     difference = known[1] - known[0]
     if not (is_enough(old, q) and is_enough(new, q)):
         return *known, difference, None, None, None
-    low, high = difference_interval(old, new, q, confidence, is_series=is_series)
+    low, high = comparison.interval(q, confidence)
     return *known, difference, low, high, low > 0 or high < 0

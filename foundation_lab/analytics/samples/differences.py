@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import math
-from dataclasses import astuple, dataclass
+from collections.abc import Sequence
+from dataclasses import astuple, dataclass, replace
+from functools import partial
 from typing import Any
 
 import numpy as np
+import polars as pl
 
 from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_confidence
-from foundation_lab.analytics.autocorrelation import inflation_of_mean, inflation_of_share
+from foundation_lab.analytics.autocorrelation import inflation_of_share, is_correlated
 from foundation_lab.analytics.display import About, Described, about_of, as_sentence, described
 from foundation_lab.analytics.floats import Numbers, magnitude
 from foundation_lab.analytics.frames import (
@@ -18,10 +21,17 @@ from foundation_lab.analytics.frames import (
     has_time,
     holds_seconds,
     sorted_by_time,
+    time_name,
     values_of,
 )
+from foundation_lab.analytics.outcomes import Outcome, is_large_change, rests_on_one_run, undecided
 from foundation_lab.analytics.quantiles import measured
-from foundation_lab.analytics.samples.intervals import clustered_interval, mean_error
+from foundation_lab.analytics.samples.intervals import (
+    clustered_interval,
+    mean_error,
+    mean_error_of_series,
+)
+from foundation_lab.analytics.samples.pairs import Sample, paired
 from foundation_lab.analytics.subjects import (
     in_model_time,
     messages_instead,
@@ -90,7 +100,8 @@ def quantile_difference(
     so it needs no random numbers. If both frames have a column `time`, `start` or `timestamp`, the
     interval allows for autocorrelation, such as that of latencies while a queue is long. Otherwise
     it assumes independent values. The interval is wide and asymmetric if the values beyond the
-    quantile come from a few periods with long queues.
+    quantile come from a few periods with long queues. A run and its replay are compared in pairs,
+    as in `compare_samples`.
 
     Args:
         first: Rows of the first run; a frame of polars or pandas.
@@ -120,12 +131,14 @@ def quantile_difference(
     first, second = (messages_instead(each, column=column) for each in (first, second))
     is_series = all(has_time(values_of(frame, column)[0]) for frame in (first, second))
     before, after = (
-        _values(argument, frame, column, _needed(q))
+        _sample(argument, frame, column, _needed(q))
         for argument, frame in (("first", first), ("second", second))
     )
-    old, new = statistic(before, q), statistic(after, q)
-    low, high = difference_interval(before, after, q, confidence, is_series=is_series)
-    found = QuantileDifference(old, new, new - old, low, high, _superiority(before, after))
+    old, new = statistic(before.values, q), statistic(after.values, q)
+    comparison = Comparison(before, after, is_series=is_series)
+    low, high = comparison.interval(q, confidence)
+    superiority = _superiority(before.values, after.values)
+    found = QuantileDifference(old, new, new - old, low, high, superiority)
     rows, column, _ = values_of(first, column)
     about = About(
         "quantile_difference",
@@ -135,8 +148,12 @@ def quantile_difference(
         is_seconds=holds_seconds(rows, first, column),
         in_model_time=in_model_time(first, rows),
         notes=warn_of_rows(first) or warn_of_rows(second),
+        outcome=outcome_of(old, new, low, high, before),
     )
-    return described(found, about)
+    unproven = []
+    if about.outcome is Outcome.UNDECIDED:
+        unproven.append(change_text(f"p{100 * q:g}", old, new, is_seconds=about.is_seconds))
+    return described(found, weighed(about, [comparison], unproven, first))
 
 
 @explains_keywords
@@ -165,10 +182,10 @@ def effect_size(first: Any, second: Any, column: str = "duration") -> float:
         1.0
     """
     first, second = (messages_instead(each, column=column) for each in (first, second))
-    before, after = _values("first", first, column, 1), _values("second", second, column, 1)
+    before, after = _sample("first", first, column, 1), _sample("second", second, column, 1)
     if not warn_of_rows(first):
         warn_of_rows(second)
-    return cliffs_delta(before, after)
+    return cliffs_delta(before.values, after.values)
 
 
 def cliffs_delta(before: Numbers, after: Numbers) -> float:
@@ -186,23 +203,102 @@ def statistic(values: Numbers, q: float | None) -> float:
     return float(values.mean() if q is None else np.quantile(values, q))
 
 
-def difference_interval(
-    before: Numbers, after: Numbers, q: float | None, confidence: float, *, is_series: bool
-) -> tuple[float, float]:
-    """Return the confidence interval of the difference of two means or quantiles.
+class Comparison:
+    """Two samples whose means and quantiles are compared.
 
-    For means, it is Welch's interval. For quantiles, the distances to the ends of their own
-    intervals are added like standard errors (method of variance estimates recovery).
-
-    `q` is ``None`` for the mean. With `is_series`, the values are in time order, and the interval
-    allows for neighbours that resemble each other.
+    Args:
+        first: The values of the first run.
+        second: Those of the second.
+        is_series: Whether they are in time order, so that intervals allow for autocorrelation.
     """
-    difference = statistic(after, q) - statistic(before, q)
-    if q is None:
-        room = _welch_radius(before, after, confidence, is_series=is_series)
-        return difference - room, difference + room
-    old, new = (_margins(each, q, confidence, is_series=is_series) for each in (before, after))
-    return difference - math.hypot(new[0], old[1]), difference + math.hypot(new[1], old[0])
+
+    def __init__(self, first: Sample, second: Sample, *, is_series: bool) -> None:
+        self._runs, self._is_series = (first.values, second.values), is_series
+        self._pairs = paired(first, second) if is_series else None
+
+    @property
+    def is_paired(self) -> bool:
+        """Whether the runs share their random numbers, and are compared in pairs."""
+        return self._pairs is not None
+
+    @property
+    def is_correlated(self) -> bool:
+        """Whether successive values of either run are clearly alike."""
+        return self._is_series and any(map(is_correlated, self._runs))
+
+    def interval(self, q: float | None, confidence: float) -> tuple[float, float]:
+        """Return the confidence interval of the difference of two quantiles, or of the means.
+
+        For means, it is Welch's interval. For quantiles, the distances to the ends of their own
+        intervals are added like standard errors (method of variance estimates recovery).
+        """
+        before, after = self._runs
+        difference = statistic(after, q) - statistic(before, q)
+        if q is None:
+            below = above = _welch_radius(before, after, confidence, is_series=self._is_series)
+        else:
+            old, new = (
+                _margins(run, q, confidence, is_series=self._is_series) for run in self._runs
+            )
+            below, above = math.hypot(new[0], old[1]), math.hypot(new[1], old[0])
+        low, high = difference - below, difference + above
+        if self._pairs is None:
+            return low, high
+        # A short fault changes only one section, so pairs do not always know more.
+        of_pairs = self._pairs.interval(partial(statistic, q=q), confidence)
+        return max(low, of_pairs[0]), min(high, of_pairs[1])
+
+
+def sample_of(rows: pl.DataFrame, column: str, time: str = "time") -> Sample:
+    """Return the finite values of a column, in time order if there is a time column."""
+    rows = sorted_by_time(rows, time)
+    values = measured(rows, column)
+    is_known = values.is_finite().fill_null(value=False)
+    is_work = column == "duration" and has_time(rows, time)
+    starts = rows.get_column(
+        "start" if "start" in rows.columns else time_name(rows, time), default=None
+    )
+    if starts is None or not (starts.dtype.is_numeric() or starts.dtype.is_temporal()):
+        return Sample(values.filter(is_known).to_numpy())
+    moments = starts.filter(is_known).to_physical().cast(pl.Float64)
+    return Sample(values.filter(is_known).to_numpy(), moments.to_numpy(), is_work)
+
+
+def weighed(
+    about: About, comparisons: Sequence[Comparison], unproven: Sequence[str], source: object
+) -> About:
+    """Return an `About` with the cautions and the notes of some comparisons.
+
+    Args:
+        about: What the result is about.
+        comparisons: Those of all its groups.
+        unproven: The large differences that are not significant, in words.
+        source: The first run as it was given.
+    """
+    cautions = [undecided(", and ".join(unproven), source)] if unproven else []
+    if any(comparison.is_correlated for comparison in comparisons):
+        cautions.append(rests_on_one_run(source))
+    notes = []
+    if any(comparison.is_paired for comparison in comparisons):
+        notes.append("the runs share their random numbers, so they are compared in pairs")
+    # Only `what_changed` compares sweeps.
+    advice = [f"{caution} to analytics.what_changed" for caution in cautions]
+    return replace(about, cautions=(*about.cautions, *advice), notes=(*notes, *about.notes))
+
+
+def change_text(name: str, first: float, second: float, *, is_seconds: bool) -> str:
+    """Return a difference in words, such as "the mean went from 19 ms to 3.6 s"."""
+    old, new = (value_text(figure, is_seconds=is_seconds) for figure in (first, second))
+    return f"the {name} went from {old} to {new}"
+
+
+def outcome_of(first: float, second: float, low: float, high: float, sample: Sample) -> Outcome:
+    """Return the outcome of a difference with this interval, given the first run's values.
+
+    Values of both signs have no natural 0, so twice their level means nothing.
+    """
+    is_large = is_large_change(first, second) and not sample.values.min() < 0 < sample.values.max()
+    return Outcome.of(is_significant=low > 0 or high < 0, is_large=is_large)
 
 
 # -- private ---------------------------------------------------------------------------------------
@@ -211,7 +307,10 @@ def difference_interval(
 def _welch_radius(before: Numbers, after: Numbers, confidence: float, *, is_series: bool) -> float:
     from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
 
-    sides = [mean_error(v, inflation_of_mean(v) if is_series else 1.0) for v in (before, after)]
+    sides = [
+        mean_error_of_series(run, confidence) if is_series else mean_error(run)
+        for run in (before, after)
+    ]
     total = math.hypot(*(error for error, _ in sides))
     if total == 0:
         return 0.0
@@ -244,17 +343,16 @@ def _margins(
     return room, room
 
 
-def _values(argument: str, frame: Any, column: str, needed: int) -> Numbers:
+def _sample(argument: str, frame: Any, column: str, needed: int) -> Sample:
     require_calls(frame)
     rows, column, _ = values_of(frame, column)
-    known = measured(sorted_by_time(rows), column).drop_nulls()
-    values = known.filter(known.is_finite()).to_numpy()
-    if len(values) < needed:
+    sample = sample_of(rows, column)
+    if len(sample.values) < needed:
         raise ValueError(
-            f"{argument} has {len(values)} values in {column!r}; this comparison needs at least "
-            f"{needed}, so use a longer run or a quantile nearer to 0.5"
+            f"{argument} has {len(sample.values)} values in {column!r}; this comparison needs at "
+            f"least {needed}, so use a longer run or a quantile nearer to 0.5"
         )
-    return values
+    return sample
 
 
 def _needed(q: float) -> int:

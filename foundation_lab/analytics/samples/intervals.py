@@ -5,12 +5,16 @@ from __future__ import annotations
 import math
 from typing import Final
 
+import numpy as np
+
 from foundation_lab.analytics.autocorrelation import (
+    CLEARLY_CORRELATED,
     INDEPENDENT,
+    Sections,
     inflation_of_mean,
     inflation_of_share,
 )
-from foundation_lab.analytics.floats import Numbers, magnitude
+from foundation_lab.analytics.floats import RELATIVE_ROUNDING, Numbers, magnitude
 
 FEWEST_INDEPENDENT: Final = 28
 """The independent values without skewness whose mean is about normal, by Cochran's rule."""
@@ -23,10 +27,6 @@ _UNDERSTATED: Final = 10
 
 _WIDER: Final = 3
 """The factor from one share of the values to the next one that is examined."""
-
-_CLEARLY_CORRELATED: Final = 2
-"""The correlation time above which a series can be too short. It is well above `INDEPENDENT`, so
-that independent values get no such warning."""
 
 _LEAST_BEYOND: Final = 0.3
 """The least effective number of values beyond a quantile. As it nears 0, the beta distribution
@@ -51,6 +51,24 @@ def mean_error(values: Numbers, inflation: float = 1.0) -> tuple[float, float]:
     batches = max(count / (2 * inflation - 1), 2.0)
     variance = float((values / unit).var()) * batches / (batches - 1)
     return unit * math.sqrt(variance * inflation / count), batches - 1
+
+
+def mean_error_of_series(values: Numbers, confidence: float) -> tuple[float, float]:
+    """Return `mean_error` for values in time order, of which there are 3 or more.
+
+    The lags take the growth of an overloaded queue for noise, which leaves one degree of freedom.
+    The sections take it for a drift. Each overstates the error where the other applies, so the one
+    with the narrower interval counts.
+    """
+    from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
+
+    of_lags = mean_error(values, inflation_of_mean(values))
+    of_walk = Sections.of(np.arange(float(len(values))), values, np.mean).error_of_mean()
+    is_flat = of_walk[0] <= RELATIVE_ROUNDING * magnitude(values)
+    if is_flat:  # sections of a periodic series are equal, although the series is not known exactly
+        return of_lags
+    level = (1 + confidence) / 2
+    return min(of_lags, of_walk, key=lambda error: error[0] * float(stdtrit(error[1], level)))
 
 
 def mean_interval(values: Numbers, confidence: float) -> tuple[float, float]:
@@ -80,7 +98,7 @@ def is_too_short(values: Numbers) -> bool:
     The mean is about normal from 28 + 25 skewness² independent values on (Cochran's rule).
     """
     inflation = inflation_of_mean(values)
-    if inflation <= _CLEARLY_CORRELATED:
+    if inflation <= CLEARLY_CORRELATED:
         return False
     needed = FEWEST_INDEPENDENT + 25 * _skewness(values) ** 2
     return len(values) / inflation < needed

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Final, cast
+from typing import Final, NamedTuple, cast
 
 import numpy as np
 import polars as pl
 
 from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import group_columns, require_confidence
+from foundation_lab.analytics.autocorrelation import is_correlated
+from foundation_lab.analytics.display import About, described, statistics_of
 from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.frames import (
     Frame,
@@ -21,6 +23,15 @@ from foundation_lab.analytics.frames import (
     sorted_by_time,
     values_of,
 )
+from foundation_lab.analytics.named_series.parts import (
+    MOST_NAMED,
+    Part,
+    largest,
+    parts_of,
+    series_instead,
+)
+from foundation_lab.analytics.named_series.table import holds_series
+from foundation_lab.analytics.outcomes import rests_on_one_run
 from foundation_lab.analytics.quantiles import (
     VALUE,
     as_quantiles,
@@ -29,9 +40,10 @@ from foundation_lab.analytics.quantiles import (
     quantiles,
 )
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
-from foundation_lab.analytics.samples.intervals import clustered_interval, is_too_short
-from foundation_lab.analytics.subjects import messages_instead, mixes_requests
-from foundation_lab.formatting import count_text, duration_text
+from foundation_lab.analytics.samples.intervals import clustered_interval
+from foundation_lab.analytics.subjects import failures, messages_instead, mixes_requests
+from foundation_lab.formatting import count_text, duration_text, number_text
+from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
 
 
@@ -50,8 +62,12 @@ def percentiles(
     counted from 0. This is definition 7 of Hyndman and Fan, "Sample Quantiles in Statistical
     Packages", The American Statistician 50 (1996), and numpy's default. Null and NaN are ignored.
 
-    A recording stands for all its calls. If they are nested, the caption begins with the
-    percentiles of the requests; to have these in the frame, give `recording.requests`.
+    A recording stands for all its calls. If they are nested, or if the rows are of several streams,
+    the caption and the plot give the percentiles of each stream. To have those of the requests in
+    the frame, give `recording.requests`.
+
+    A wide frame without a column `duration`, a recording of metrics and the table of `time_series`
+    give a row for each series, with its name in a first column `series`.
 
     Args:
         frame: Rows to summarise, in any order; a frame of polars or pandas.
@@ -63,8 +79,8 @@ def percentiles(
             interval lies between two of the sorted values (order statistics), whose ranks follow
             from the binomial distribution: Conover, "Practical Nonparametric Statistics" (1999),
             section 3.2. If the frame has a column `time`, `start` or `timestamp`, the interval is
-            widened for autocorrelation, as in `compare_samples`. The caption says if the series
-            is too short for that, as that of a busy queue often is.
+            widened for autocorrelation, as in `compare_samples`. An interval of correlated values
+            still rests on one run, and the result says so; see `conclusion`.
 
     Returns:
         One row per group, in order of first appearance: the columns of `by`, `count` (values that
@@ -87,13 +103,48 @@ def percentiles(
     if isinstance(frame, Mapping | Sweep):
         of_runs = for_each_run(percentiles, frame, column, by=by, q=q, confidence=confidence)
         return cast("Frame", of_runs)
-    frame = messages_instead(frame, by, column)
-    rows, column, back = values_of(frame, column)
     q = as_quantiles(q)
     names = quantile_names(q)
-    groups = group_columns(rows, by, reserved=["count", "mean", "min", "max", *names], given=frame)
     if confidence is not None:
         confidence = require_confidence(confidence)
+    if column == "duration" and not by and (held := series_instead(frame, [column], None)):
+        return cast("Frame", _of_series(frame, held[1], q, confidence))
+    given = messages_instead(frame, by, column)
+    rows, column, back = values_of(given, column)
+    groups = group_columns(rows, by, reserved=["count", "mean", "min", "max", *names], given=given)
+    whole = _table(rows, column, groups, q, confidence)
+    about = describe("percentiles", "Percentiles of {}", given, rows, column, groups=groups)
+
+    pooled = [] if groups else parts_of(frame, rows, column)
+    is_mixed = (
+        isinstance(given, Recording) and column == "duration" and mixes_requests(given, groups)
+    )
+    tables = [whole]
+    if len(pooled) > 1 or (pooled and is_mixed):
+        tables += [_table(part.rows, part.column, (), q, confidence) for part in pooled]
+        about = _with_parts(about, pooled, tables[1:], q)
+    elif is_mixed and len(requests := cast("Recording", given).requests):
+        part = Part("requests", requests, column, is_seconds=True, noun="request")
+        about = replace(about, lead=(_clause(part, q, is_named=False),))
+    if any(table.is_correlated for table in tables):
+        about = replace(about, cautions=(*about.cautions, rests_on_one_run(frame)))
+    return back(whole.rows, about)
+
+
+class _Table(NamedTuple):
+    """The rows of a result, and whether it has intervals of correlated values."""
+
+    rows: pl.DataFrame
+    is_correlated: bool = False
+
+
+def _table(
+    rows: pl.DataFrame,
+    column: str,
+    groups: Sequence[str],
+    q: Sequence[float],
+    confidence: float | None,
+) -> _Table:
     original, is_series = rows, confidence is not None and has_time(rows)
     if is_series:
         rows = sorted_by_time(rows)
@@ -105,62 +156,112 @@ def percentiles(
         lists = given.group_by(groups, maintain_order=True).agg(value)
     else:
         lists = values.to_frame().select(value.implode())
-    each = pl.col(VALUE).list
+    of_group = pl.col(VALUE).list
     element = pl.element()
     found = lists.select(
         *groups,
-        each.len().cast(pl.Int64).alias("count"),
-        each.mean().alias("mean"),
-        each.min().alias("min"),
-        each.max().alias("max"),
+        of_group.len().cast(pl.Int64).alias("count"),
+        of_group.mean().alias("mean"),
+        of_group.min().alias("min"),
+        of_group.max().alias("max"),
         *(
-            each.eval(element.quantile(level, interpolation="linear")).list.first().alias(name)
-            for level, name in zip(q, names, strict=True)
+            of_group.eval(element.quantile(level, interpolation="linear")).list.first().alias(name)
+            for level, name in zip(q, quantile_names(q), strict=True)
         ),
-        *([] if confidence is None else [each.sort().alias(_SORTED)]),
+        *([] if confidence is None else [of_group.sort().alias(_SORTED)]),
     )
-    if confidence is not None:
-        found = _with_intervals(found, q, confidence)
-        if is_series:
-            found = in_order(_widened(found, lists[VALUE], q, confidence), original, groups)
-    about = describe("percentiles", "Percentiles of {}", frame, rows, column, groups=groups)
-    if is_series and (short := sum(map(_is_too_short, lists[VALUE]))):
-        where = f" in {short:,} of {len(lists):,} groups" if groups else ""
-        note = (
-            f"the series is too short for its autocorrelation{where}, so the intervals may be too "
-            "narrow; make the run longer, or use several seeds"
+    if confidence is None:
+        return _Table(found)
+    found = _with_intervals(found, q, confidence)
+    if not is_series:
+        return _Table(found)
+    found = in_order(_widened(found, lists[VALUE], q, confidence), original, groups)
+    return _Table(found, any(map(_is_correlated, lists[VALUE])))
+
+
+# -- Streams and series ----------------------------------------------------------------------------
+
+
+def _of_series(
+    source: object, series: Sequence[Part], q: Sequence[float], confidence: float | None
+) -> object:
+    """Return the result with a row for each series."""
+    tables = [_table(part.rows, part.column, (), q, confidence) for part in series]
+    nothing = _table(pl.DataFrame(schema={"value": pl.Float64}), "value", (), q, confidence)
+    found = pl.concat([nothing.rows.clear(), *(table.rows for table in tables)])
+    found.insert_column(0, pl.Series("series", [part.name for part in series], pl.String))
+    is_seconds = all(part.is_seconds for part in series)
+    about = About(
+        "percentiles",
+        f"Percentiles of {series[0].name if len(series) == 1 else f'{len(series):,} series'}",
+        count_text(int(found["count"].sum()), "value"),
+        column="value",
+        is_seconds=is_seconds,
+        seconds=statistics_of(found) if is_seconds else (),
+        groups=("series",),
+        parts=_results(series, tables),
+    )
+    if holds_series(source) and not isinstance(source, Recording):
+        note = "these are percentiles of windows, so those of single requests lie further apart"
+        about = replace(about, notes=(note,))
+    if any(table.is_correlated for table in tables):
+        about = replace(about, cautions=(rests_on_one_run(source),))
+    return described(dataframes.like(source, found), about)
+
+
+def _with_parts(
+    about: About, pooled: Sequence[Part], tables: Sequence[_Table], q: Sequence[float]
+) -> About:
+    """Return an `About` that begins with the percentiles of each stream or series."""
+    lead = [_clause(part, q, is_named=len(pooled) > 1) for part in largest(pooled, MOST_NAMED)]
+    if unnamed := len(pooled) - len(lead):
+        lead.append(f"the plot shows {unnamed:,} more")
+    return replace(about, lead=tuple(lead), parts=_results(pooled, tables))
+
+
+def _results(parts: Sequence[Part], tables: Sequence[_Table]) -> dict[str, pl.DataFrame]:
+    """Return the row of each part as a result of its own, which knows its unit."""
+    return {
+        part.name: described(
+            table.rows,
+            About("percentiles", column=part.column, is_seconds=part.is_seconds),
         )
-        about = replace(about, notes=(*about.notes, note))
-    if isinstance(frame, Recording) and column == "duration" and mixes_requests(frame, groups):
-        about = replace(about, lead=_figures_of_requests(frame.requests, q))
-    return back(found, about)
+        for part, table in zip(parts, tables, strict=True)
+    }
 
 
-def _figures_of_requests(requests: pl.DataFrame, q: Sequence[float]) -> tuple[str, ...]:
-    """Return the percentiles of all requests in words, then those that a run's summary shows."""
+def _clause(part: Part, q: Sequence[float], *, is_named: bool) -> str:
+    """Return the percentiles of a part in words, then those that a run's summary shows."""
 
     def figures(rows: pl.DataFrame) -> str:
-        values = measured(rows, "duration")
+        values = measured(rows, part.column)
         found = values.to_frame().select(quantiles(values, q)).row(0, named=True)
-        return ", ".join(f"{name} {duration_text(value)}" for name, value in found.items())
+        text = duration_text if part.is_seconds else number_text
+        return ", ".join(f"{name} {text(value)}" for name, value in found.items())
 
-    if requests.is_empty():
-        return ()
-    text = f"the {count_text(len(requests), 'request')} took {figures(requests)}"
-    successful = requests.filter(outcome="ok")
-    if 0 < len(successful) < len(requests):
-        text += f"; the {len(successful):,} that succeeded took {figures(successful)}"
-    return (text,)
+    if not part.noun:
+        return f"the series {part.name} has {figures(part.rows)}"
+    verb = "took" if part.column == "duration" else f"have a {part.column} of"
+    work = count_text(len(part.rows), part.noun) + f" of {part.name}" * is_named
+    text = f"the {work} {verb} {figures(part.rows)}"
+    if failures(part.rows) == len(part.rows):
+        return f"{text}, and none succeeded"
+    if failures(part.rows):
+        successful = part.rows.filter(outcome="ok")
+        text += f"; the {len(successful):,} that succeeded {verb} {figures(successful)}"
+    return text
 
+
+# -- Intervals -------------------------------------------------------------------------------------
 
 _SORTED: Final = "__sorted"
 _SHORTEST_SERIES: Final = 20  # fewer values say nothing about their autocorrelation
 
 
-def _is_too_short(series: pl.Series) -> bool:
+def _is_correlated(series: pl.Series) -> bool:
     values = series.to_numpy()
     values = values[np.isfinite(values)]
-    return len(values) >= _SHORTEST_SERIES and is_too_short(values)
+    return len(values) >= _SHORTEST_SERIES and is_correlated(values)
 
 
 def _with_intervals(found: pl.DataFrame, q: Sequence[float], confidence: float) -> pl.DataFrame:

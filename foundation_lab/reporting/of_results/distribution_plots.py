@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.display import About, about_of
 from foundation_lab.analytics.frames import in_order
 from foundation_lab.analytics.runs import RUN
 from foundation_lab.formatting import duration_text, number_text
@@ -23,6 +24,7 @@ from foundation_lab.reporting.drawing.marks import (
     Steps,
     vertical_rule,
 )
+from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.thinning import shape_of
 from foundation_lab.reporting.of_results.parts import (
     MOST_ROWS,
@@ -39,13 +41,14 @@ from foundation_lab.reporting.of_results.parts import (
 from foundation_lab.reporting.palette import BLACK, BLUE, GREY, RED, SERIES_COLOURS, translucent
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
-    from foundation_lab.analytics.display import About
     from foundation_lab.analytics.floats import Numbers
     from foundation_lab.reporting.drawing.chart import Chart, ScaleName
 
 _MOST_MAPS: Final = 6
+_MOST_SERIES: Final = 12
+_STRIP: Final = 56  # pixels for one row of markers with its axis
 _MOST_COLUMNS: Final = 400  # of a heat map; each is then about two pixels wide
 _VERDICTS: Final = {
     True: ("significant", RED),
@@ -80,27 +83,29 @@ def windows(rows: pl.DataFrame, about: About) -> Chart:
 
 
 def percentiles(rows: pl.DataFrame, about: About) -> Chart:
-    """Return the percentiles of each group, with their intervals."""
+    """Return the percentiles of each group, stream or series, with their intervals."""
+    if about.parts and RUN not in about.groups:
+        if not all(_about(part).is_seconds for part in about.parts.values()) and _are_series(about):
+            return _percentiles_of_series(about.parts)
+        rows, about = _by_stream(rows, about)
     rows, about = _with_runs_adjacent(rows, about)
     measures = _measures(rows)
     shown = rows.head(MOST_ROWS)
     x = ValueAxis(about, *shown.select(measures))
-    is_log = _is_wide(np.concatenate([floats(shown[each]) for each in measures]))
-    axis = Axis(x.title, "log") if is_log else Axis(x.title, from_zero=True)
+    axis = _axis_of_percentiles(x, shown)
     is_single = len(rows) == 1 and not about.groups
     if is_single:
         canvas, names = in_rows("Percentiles", axis, measures, row_height=40), measures
     else:
         canvas, names, shown = _canvas_of_rows("Percentiles", axis, rows, about.groups)
-    for measure, colour in zip(measures, SERIES_COLOURS, strict=False):
-        points = Points(measure, x.at(shown[measure]), names, colour, marker=_ESTIMATE)
-        if f"{measure}_low" in rows.columns:
-            ends = (x.at(shown[f"{measure}_{end}"]) for end in ("low", "high"))
-            points = replace(points, x_intervals=Intervals(*ends))
+    for points in _marks_of_percentiles(shown, x, names):
         if is_single:
-            label = (duration_text if about.is_seconds else number_text)(shown[measure][0])
-            points = replace(points, y=[measure], colour=BLUE, labels=[label], in_legend=False)
-        canvas.add(points)
+            label = (duration_text if about.is_seconds else number_text)(shown[points.name][0])
+            canvas.add(
+                replace(points, y=[points.name], colour=BLUE, labels=[label], in_legend=False)
+            )
+        else:
+            canvas.add(points)
     return canvas.finish()
 
 
@@ -205,6 +210,57 @@ def means(rows: pl.DataFrame, about: About) -> Chart:
 
 
 # -- private ---------------------------------------------------------------------------------------
+
+
+def _about(part: object) -> About:
+    return about_of(part) or About()
+
+
+def _are_series(about: About) -> bool:
+    """Return whether the parts of a result measure different things, as streams do not."""
+    return about.column == "value"
+
+
+def _by_stream(rows: pl.DataFrame, about: About) -> tuple[pl.DataFrame, About]:
+    """Return a row for each stream, and a last one for all rows together."""
+    if about.groups:  # they are the rows themselves
+        return rows, about
+    named = dict(about.parts)
+    if rows["count"][0] not in [part["count"][0] for part in named.values()]:
+        named[f"all {about.rows.partition(', ')[0]}"] = rows
+    table = pl.concat(part.with_columns(stream=pl.lit(name)) for name, part in named.items())
+    return table, replace(about, groups=("stream",))
+
+
+def _percentiles_of_series(parts: Mapping[str, pl.DataFrame]) -> Chart:
+    """Return a panel with an axis of its own for each series, since their units differ."""
+    shown = list(parts.items())[:_MOST_SERIES]
+    canvas = Canvas("Percentiles", headings=[""] * len(shown), panel_height=_STRIP, gap=_STRIP // 2)
+    for panel, (name, row) in enumerate(shown):
+        x, names = ValueAxis(_about(row), *row.select(_measures(row))), [shortened(name)]
+        if x.unit:
+            names = [f"{names[0]} ({x.unit})"]
+        axis = replace(_axis_of_percentiles(x, row), title="")
+        canvas.set_axes(panel, x=axis, y=Axis(scale="category", categories=names))
+        for points in _marks_of_percentiles(row, x, names):
+            canvas.add(replace(points, panel=panel))
+    if len(shown) < len(parts):
+        canvas.notes.append(f"the first {len(shown)} of {len(parts)} series")
+    return canvas.finish()
+
+
+def _axis_of_percentiles(x: ValueAxis, rows: pl.DataFrame) -> Axis:
+    values = np.concatenate([floats(rows[measure]) for measure in _measures(rows)])
+    return Axis(x.title, "log") if _is_wide(values) else Axis(x.title, from_zero=True)
+
+
+def _marks_of_percentiles(rows: pl.DataFrame, x: ValueAxis, names: list[str]) -> Iterator[Points]:
+    for measure, colour in zip(_measures(rows), SERIES_COLOURS, strict=False):
+        points = Points(measure, x.at(rows[measure]), names, colour, marker=_ESTIMATE)
+        if f"{measure}_low" in rows.columns:
+            ends = (x.at(rows[f"{measure}_{end}"]) for end in ("low", "high"))
+            points = replace(points, x_intervals=Intervals(*ends))
+        yield points
 
 
 def _with_runs_adjacent(rows: pl.DataFrame, about: About) -> tuple[pl.DataFrame, About]:

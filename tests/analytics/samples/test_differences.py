@@ -68,11 +68,12 @@ def test_infinite_values_are_ignored():
 def test_interval_allows_for_neighbours_whatever_the_time_column_is_called():
     values = np.random.default_rng(5).normal(size=2000).cumsum()
     alike = frame(values).with_row_index("time")
-    expected = quantile_difference(alike, alike, q=0.5)
+    other = alike.with_columns(pl.col("duration").reverse())
+    expected = quantile_difference(alike, other, q=0.5)
     assert expected.high > 3 * quantile_difference(frame(values), frame(values), q=0.5).high
     for name in ("timestamp", "start"):
-        named = alike.rename({"time": name})
-        assert quantile_difference(named, named, q=0.5) == expected
+        named = [rows.rename({"time": name}) for rows in (alike, other)]
+        assert quantile_difference(*named, q=0.5) == expected
         assert compare(named, named, q=[0.5])["high"][1] == expected.high
     with pytest.raises(ValueError, match="time='tiem' is not a column"):
         compare(alike, alike, time="tiem")

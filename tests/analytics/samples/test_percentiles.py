@@ -7,7 +7,6 @@ from hypothesis import given, strategies as st
 from scipy import stats
 
 from foundation_lab.analytics import percentiles
-from foundation_lab.analytics.display import about_of
 
 FINITE = st.floats(min_value=-1e9, max_value=1e9)
 
@@ -68,16 +67,6 @@ def test_intervals_are_those_of_scipy(count: int, q: float) -> None:
     expected = stats.quantile_test(values, p=q).confidence_interval(0.9)
     ends = [None if math.isnan(end) else end for end in expected]
     assert list(found.row(0)[-2:]) == ends
-
-
-def test_intervals_come_with_a_note_on_each_series_that_is_too_short():
-    courses = {"db": np.sin(np.arange(200) / 20), "web": np.random.default_rng(1).random(200)}
-    rows = pl.concat(
-        pl.DataFrame({"time": range(200), "duration": 2 + values, "service": name})
-        for name, values in courses.items()
-    )
-    (note,) = about_of(percentiles(rows, by="service", confidence=0.9)).notes
-    assert "autocorrelation in 1 of 2 groups" in note
 
 
 def test_several_runs_get_the_intervals_of_each():
