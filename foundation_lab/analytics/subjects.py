@@ -51,7 +51,7 @@ _LEVELS: Final = frozenset({"kind", "operation"})
 _ELSEWHERE: Final = {
     "foundation.simpy.resource": (
         "analytics.resource_usage(recording) gives the waits and the utilisation of its resources, "
-        "and recording.work() has each use of a resource, with its wait"
+        "stores and containers"
     ),
     "foundation.model.call": "recording.work('model_calls') has the calls of its language models",
     "foundation.mabeam.coordination.message_sent": (
@@ -74,6 +74,7 @@ _INSTEAD_OF_TREES: Final = {
     ),
     kinds.MODEL_CALLS.name: "recording.work() and analytics.model_usage(recording)",
     kinds.RESOURCE_USES.name: "recording.work() and analytics.resource_usage(recording)",
+    kinds.QUEUED_ITEMS.name: "recording.work() and analytics.resource_usage(recording)",
     kinds.AGENT_MESSAGES.name: "recording.work() and analytics.agent_activity(recording)",
 }
 """What shows where the time goes in a recording without calls, by its main work."""

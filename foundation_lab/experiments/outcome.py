@@ -38,8 +38,8 @@ from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
     KINDS,
     MESSAGES,
+    OF_SIMPY_MODELS,
     REQUESTS,
-    RESOURCE_USES,
     SESSIONS,
     Kind,
     Work,
@@ -463,7 +463,7 @@ def _kinds(run: Recording) -> list[_KindOfWork]:
     main = None if has_clients(run) else _work_of_a_sweep(run)
     first = [] if main is None else [main]
     # Resources have figures of their own, and sessions tell what became of their messages.
-    left_out = {REQUESTS.name, RESOURCE_USES.name, *(each.kind.name for each in first)}
+    left_out = {kind.name for kind in (REQUESTS, *OF_SIMPY_MODELS, *(work.kind for work in first))}
     left_out |= {AGENT_MESSAGES.name} if SESSIONS.name in every else set()
     found = []
     for work in [*first, *(each for name, each in every.items() if name not in left_out)]:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Final, NamedTuple
 
 from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.analytics.usage.reading import Usage, is_too_large
@@ -12,6 +12,7 @@ from foundation_lab.formatting import share_text
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.events.simpy import ResourceChanged
+from foundation_lab.telemetry.store_facts import POOL, QUEUE
 
 USUAL: Final = ("utilisation", "mean_wait", "p95_wait", "still_waiting")
 """The figures of a resource that are shown by default."""
@@ -20,6 +21,20 @@ FURTHER: Final = (
     "requests", "mean_level", "mean_queue", "max_queue", "max_wait", "mean_put_wait", "mean_hold",
     "withdrawn", "preempted", "granted_share",
 )  # fmt: skip
+
+_USUAL_OF_ITEMS: Final = ("mean_item_wait", "p95_item_wait", "items_left")
+"""The figures of a store that is a queue, which are shown instead of those of its idle workers."""
+
+_FURTHER_OF_ITEMS: Final = ("items", "taken_share")
+
+_OF_IDLE_WORKERS: Final = (
+    "mean_wait",
+    "p95_wait",
+    "max_wait",
+    "mean_queue",
+    "max_queue",
+    "still_waiting",
+)
 
 OF_SERVICES: Final = (
     *USUAL,
@@ -44,15 +59,37 @@ MOST_GRANTED: Final = 0.9
 _FEW: Final = 10
 """Fewer requests without a grant than this are normal: the last arrivals, or idle workers."""
 
-_BIASED_BY_LOSSES: Final = ("mean_wait", "p95_wait", "max_wait", "mean_queue", "max_queue")
-"""The figures that improve if requests give up or are never served."""
 
-_SHARE: Final = ".granted_share"
+class _Waiters(NamedTuple):
+    """The figures of those that wait at a resource.
+
+    Attributes:
+        total: The figure that counts them.
+        share: The figure with the share of them that was served.
+        biased: The figures that improve if they give up or are never served.
+        words: A sentence's words for them, and for being served.
+    """
+
+    total: str
+    share: str
+    biased: tuple[str, ...]
+    words: tuple[str, str]
+
+
+_REQUESTS: Final = _Waiters(
+    "requests",
+    "granted_share",
+    ("mean_wait", "p95_wait", "max_wait", "mean_queue", "max_queue"),
+    ("requests for", "granted"),
+)
+_ITEMS: Final = _Waiters(
+    "items", "taken_share", ("mean_item_wait", "p95_item_wait"), ("items in", "taken")
+)
 
 _MOST_LISTED: Final = 5
 """The settings that a caution lists, so that it stays one readable sentence."""
 
-_NOT_OF_SLOTS: Final = ("mean_put_wait",)
+_NOT_OF_SLOTS: Final[tuple[str, ...]] = ("mean_put_wait",)
 _ONLY_OF_SLOTS: Final = ("utilisation", "mean_hold", "preempted")
 
 
@@ -96,7 +133,9 @@ def resource_figures(usage: Rows) -> dict[str, Any]:
     figures = {}
     for row in [row for row in usage if row["kind"] in OF_SIMPY][:MOST_RESOURCES]:
         missing = _NOT_OF_SLOTS if row["kind"] == "resource" else _ONLY_OF_SLOTS
-        for name in (*USUAL, *FURTHER):
+        missing = ("preempted",) if row["role"] == POOL else missing
+        of_items = (*_USUAL_OF_ITEMS, *_FURTHER_OF_ITEMS) if row["role"] == QUEUE else ()
+        for name in (*USUAL, *FURTHER, *of_items):
             if name not in missing:
                 figures[f"{row['resource']}.{name}"] = row[name]
     return figures
@@ -105,7 +144,22 @@ def resource_figures(usage: Rows) -> dict[str, Any]:
 def too_few_granted(metric: str, figures: Mapping[str, Any]) -> bool:
     """Return whether a metric is a wait or a queue at a resource that granted too few requests."""
     resource, _, figure = metric.rpartition(".")
-    return figure in _BIASED_BY_LOSSES and _granted_share(resource, [figures]) < LEAST_GRANTED
+    is_biased = figure in _waiters_at(resource, [figures]).biased
+    return is_biased and _granted_share(resource, [figures]) < LEAST_GRANTED
+
+
+def on_idle_workers(metrics: Iterable[str], runs: Sequence[Mapping[str, Any]]) -> list[str]:
+    """Return a sentence on each metric that describes the idle workers of a queue, not its jobs."""
+    cautions = []
+    for metric in dict.fromkeys(metrics):
+        store, _, figure = metric.rpartition(".")
+        if figure in _OF_IDLE_WORKERS and _waiters_at(store, runs) is _ITEMS:
+            cautions.append(
+                f"{metric} describes the processes that wait for an item of {store}, which are "
+                f"idle workers, because this store is read as a queue. For its items, use "
+                f"{store}.mean_item_wait or {store}.items_left."
+            )
+    return cautions
 
 
 def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> list[str]:
@@ -114,8 +168,9 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
     Args:
         settings: The figures of the runs of each setting, by its label.
     """
-    names = (name for runs in settings.values() for figures in runs for name in figures)
-    resources = [name.rpartition(".")[0] for name in dict.fromkeys(names) if name.endswith(_SHARE)]
+    every = [figures for runs in settings.values() for figures in runs]
+    names = dict.fromkeys(name for figures in every for name in figures)
+    resources = [name.rpartition(".")[0] for name in names if name.endswith(".granted_share")]
     cautions = []
     for resource in resources:
         shares = {label: _granted_share(resource, runs) for label, runs in settings.items()}
@@ -126,17 +181,24 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
         ]
         if low:
             listed = ", ".join(low[:_MOST_LISTED]) + (", ..." if low[_MOST_LISTED:] else "")
+            waiters = _waiters_at(resource, every)
+            subject, served = waiters.words
             cautions.append(
-                f"Of the requests for {resource}, only {listed} were granted; the others gave up "
+                f"Of the {subject} {resource}, only {listed} were {served}; the others gave up "
                 "or still wait, and are missing from its waiting times. Set a limit on "
-                f"{resource}{_SHARE}, too."
+                f"{resource}.{waiters.share}, too."
             )
     return cautions
 
 
+def _waiters_at(resource: str, runs: Sequence[Mapping[str, Any]]) -> _Waiters:
+    return _ITEMS if any(f"{resource}.{_ITEMS.share}" in run for run in runs) else _REQUESTS
+
+
 def _granted_share(resource: str, runs: Sequence[Mapping[str, Any]]) -> float:
     """Return the granted share of some runs together; 1 if few requests of a run had no grant."""
-    pairs = [(run.get(f"{resource}.requests"), run.get(f"{resource}{_SHARE}")) for run in runs]
+    total, served, *_ = _waiters_at(resource, runs)
+    pairs = [(run.get(f"{resource}.{total}"), run.get(f"{resource}.{served}")) for run in runs]
     known = [(count, share) for count, share in pairs if count and share is not None]
     requests = sum(count for count, _ in known)
     others = sum(round(count * (1 - share)) for count, share in known)
@@ -146,4 +208,6 @@ def _granted_share(resource: str, runs: Sequence[Mapping[str, Any]]) -> float:
 def is_further(name: str, names: set[str]) -> bool:
     """Return whether a metric is a figure of a resource that is shown only on request."""
     resource, _, figure = name.rpartition(".")
+    if f"{resource}.{_ITEMS.share}" in names:
+        return figure in {*USUAL, *FURTHER, *_FURTHER_OF_ITEMS}
     return figure in FURTHER and f"{resource}.still_waiting" in names

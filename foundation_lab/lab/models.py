@@ -34,7 +34,8 @@ def record(
     A resource is named after its attribute `name`, or else after the variable that holds it, such
     as ``nurse``, ``triage.staff`` or ``lanes[2].till``. A process is named after its generator
     function; a second function of the same name also after its class, such as ``Truck.run``.
-    Times are the model's own numbers, whatever its unit.
+    Times are the model's own numbers, whatever its unit. A store is read as a ``pool``, a ``queue``
+    or a ``stock``, by how the model uses it, unless its attribute `role` is one of these words.
 
     A capacity that the model assigns is recorded at once, and so are its edits of ``store.items``,
     also of a list that it has assigned there. Edits with `heapq`, and changes of a property

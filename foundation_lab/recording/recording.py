@@ -415,9 +415,11 @@ class Recording:
           from the end of the span that sent it to that of its consumer, which is its `service`.
           Its `wait` is the part before the consumer began.
         - ``resource_uses`` of a SimPy model, from request to release, with their `wait` and `hold`.
-          Their times are in the model's own unit.
+          Their times are in the model's own unit. A store that is a pool counts as a resource, but
+          pools alone come after own events.
         - the name of an own event or span that has a `duration`, with its fields. It has failed if
           its field `error` has a text, or if its field `outcome` says so.
+        - ``queued_items`` of the SimPy stores that are queues, from their put to their get
         - ``agent_messages``, from sending until the receiver has handled them
 
         Args:

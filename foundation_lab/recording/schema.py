@@ -11,6 +11,7 @@ import msgspec
 
 from foundation_lab.telemetry.call_parts import CallPart
 from foundation_lab.telemetry.resource_facts import ResourceFacts
+from foundation_lab.telemetry.store_facts import StoreFacts
 
 FORMAT_VERSION = 1
 """Incremented when an older version of the package could misread a new recording."""
@@ -150,6 +151,10 @@ class Facts(msgspec.Struct, frozen=True):
         resources: The capacities of services, and the use of their slots that no event states.
         requesters: For each request to a SimPy resource, the number of the process on whose behalf
             it was made, or 0; packed as integers of four bytes.
+        stores: The role of each SimPy store, and the stays of its items.
+        handovers: For each hold that another process than its requester ended, pairs of the number
+            of its request and of a step that carried it on; packed likewise. A step is the number
+            of a process, or the negative number of the put of an item.
     """
 
     name: str = "simulation"
@@ -176,6 +181,8 @@ class Facts(msgspec.Struct, frozen=True):
     defects: tuple[Defect, ...] = ()
     resources: tuple[ResourceFacts, ...] = ()
     requesters: bytes = b""
+    stores: tuple[StoreFacts, ...] = ()
+    handovers: bytes = b""
 
     @property
     def parameters(self) -> dict[str, Any]:
@@ -196,7 +203,7 @@ class Facts(msgspec.Struct, frozen=True):
         """Return the facts without those on single requests, which grow with the run."""
         replace = msgspec.structs.replace
         resources = tuple(replace(each, spans=b"", capacities=b"") for each in self.resources)
-        return replace(self, resources=resources, requesters=b"")
+        return replace(self, resources=resources, requesters=b"", stores=(), handovers=b"")
 
     @property
     def events_revision(self) -> int:

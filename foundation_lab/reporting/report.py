@@ -30,8 +30,8 @@ from foundation_lab.recording.recording import Recording, opened_result
 from foundation_lab.recording.texts.shown import HIDDEN
 from foundation_lab.recording.work.kinds import (
     MESSAGES,
+    OF_SIMPY_MODELS,
     REQUESTS,
-    RESOURCE_USES,
     SESSIONS,
     work_named,
 )
@@ -504,11 +504,11 @@ def _picture(evidence: Evidence, clock: Clock) -> list[Section]:
         work = MESSAGES, evidence.imported_messages
     for worst in evidence.faults.harms[:1]:
         kind = worst.pair.kind
-        is_other_work = (work is None or kind != work[0]) and kind != RESOURCE_USES
+        is_other_work = (work is None or kind != work[0]) and kind not in OF_SIMPY_MODELS
         if is_other_work and not worst.of_kind.after.is_open.all():
             ended = work_named(evidence.recording, kind.name).timings
             return [_drawn("overview", overview(evidence.recording, kind, ended), evidence, clock)]
-    if work is None or work[0].name in {SESSIONS.name, RESOURCE_USES.name}:
+    if work is None or work[0].name == SESSIONS.name or work[0] in OF_SIMPY_MODELS:
         return []
     return [_drawn("overview", overview(evidence.recording, *work), evidence, clock)]
 

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from foundation_lab.recording.dataframes import is_pandas
 from foundation_lab.summary.description import Column, cell_text, columns_of, figures
 from foundation_lab.summary.incidents import fault_plans
+from foundation_lab.summary.simpy_models import model_stores
 from foundation_lab.summary.summary import Summary, service_kinds
 
 __all__ = ["Column", "Table", "cell_text", "descriptions", "table_of", "tables"]
@@ -55,6 +56,7 @@ def chosen_tables(summary: Summary, is_wanted: Callable[[str], bool]) -> tuple[T
         "clients": (*summary.clients, *total),
         "routes": summary.routes,
         "model_resources": summary.model_resources,
+        "model_stores": model_stores(summary.model_resources),
         "model_processes": summary.model_processes,
         "periods": summary.periods,
         "usage": summary.usage,

@@ -9,12 +9,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.formatting import count_text, duration_text, number_text, share_text
-from foundation_lab.summary.simpy_models import OWN_UNIT
+from foundation_lab.summary.simpy_models import OWN_UNIT, ModelResource
 from foundation_lab.summary.usage import ServiceUsage
 from foundation_lab.telemetry.events.simpy import UNKNOWN_FIGURES, ResourceChanged
+from foundation_lab.telemetry.store_facts import POOL, QUEUE, STOCK
 
 if TYPE_CHECKING:
-    from foundation_lab.summary.simpy_models import ModelResource
     from foundation_lab.summary.summary import Summary
 
 _LEAST_BACKLOG: Final = 10
@@ -23,6 +23,11 @@ _LEAST_BACKLOG: Final = 10
 _BACKLOG_SHARE: Final = 0.05
 """They must also be this share of all requests. The figures on waits leave them out, and that many
 could be all the requests beyond the true p95."""
+
+_ROLES: Final = {POOL: "a pool", QUEUE: "a queue of jobs", STOCK: "a stock of goods"}
+
+_MOST_STORES: Final = 4
+"""The stores whose roles a sentence gives; a model may have one for each customer."""
 
 
 def finding(summary: Summary) -> tuple[str, bool]:
@@ -43,36 +48,40 @@ def finding(summary: Summary) -> tuple[str, bool]:
         parts = ["the model has no resource, store or container", counts]
         return "; ".join(parts + _reservation(summary)), False
 
-    longest = resources[0]
-    slots = next((each for each in resources if each.kind == "resource"), None)
+    longest, served = resources[0], _served(summary)
     parts, reservation = [], _reservation(summary)
-    if longest.kind != "resource" and longest.mean_queue:
+    if longest not in served and longest.mean_queue:
         parts.append(f"the longest queue is at the {_kind(longest)}: {_waits(longest)}")
-    if slots is not None:
+    if served:
         among = "among SimPy's resources, " if reservation else "among the resources, "
         parts.append((among if parts or reservation else "") + _of_slots(summary))
-    is_trouble = any(_has_backlog(each) for each in resources if each.kind == "resource")
-    return "; ".join((parts or ["no get or put had to wait"]) + reservation), is_trouble
+    parts = parts or ["no get or put had to wait"]
+    is_trouble = any(map(_has_backlog, served))
+    return "; ".join(parts + _other_backlogs(summary) + reservation), is_trouble
 
 
 def evidence(summary: Summary) -> list[tuple[str, str]]:
     """Return what the opening sentence rests on, as headings and sentences."""
     lines = []
-    slots = [each for each in summary.model_resources if each.kind == "resource"]
-    if queued := [each for each in slots if each.mean_queue]:
-        first, total = queued[0], sum(each.mean_queue or 0 for each in queued)
-        text = f"{first.resource} has the longest queue: {number_text(first.mean_queue)} on average"
-        text += f" and {first.max_queue:,} at most"
+    served = _served(summary)
+    if queued := [each for each in served if each.waiters.mean_queue]:
+        first, total = queued[0], sum(each.waiters.mean_queue for each in queued)
+        length = first.waiters.mean_queue
+        text = f"{first.resource} has the longest queue: {number_text(length)} on average"
+        if first.role != QUEUE:
+            text += f" and {first.max_queue:,} at most"
         if queued[1:]:
-            text += f", or {share_text((first.mean_queue or 0) / total)} of all waiting for slots"
+            text += f", or {share_text(length / total)} of all waiting for slots"
         lines.append(("Evidence", f"{text}."))
         others = [each for each in queued[1:] if each.resource != summary.bottleneck.resource]
         lines += [("Runner-up", f"{_use(each)}: {_waits(each)}.") for each in others[:1]]
-        if (busiest := max(slots, key=lambda each: each.utilisation or 0)) is not first:
+        busiest = max(served, key=lambda each: each.utilisation or 0)
+        if busiest is not first and busiest.utilisation:
             lines.append(("Busiest", f"{_use(busiest)}."))
-    if backlogs := [each.resource for each in slots if _has_backlog(each)]:
+    if backlogs := [each.resource for each in served if _has_backlog(each)]:
         text = f"The waits at {', '.join(backlogs[:3])} leave out many requests that still wait"
         lines.append(("Backlog", f"{text}, so they are too low. The model may be overloaded."))
+    lines += _on_roles(summary)
     lines.append(("Basis", basis(summary)))
     return lines + [("Note", f"{note}.") for note in summary.imported]
 
@@ -84,6 +93,9 @@ def among_services(summary: Summary) -> str | None:
     resource = next((each for each in resources if each.resource == found.resource), None)
     if resource is None:
         return None
+    if isinstance(resource, ModelResource) and resource.role == QUEUE:
+        waits = f"items waited {duration_text(resource.mean_item_wait)} on average"
+        return "; ".join([f"{_use(resource)}: {waits}", *found.clauses])
     parts = []
     if resource.mean_queue:
         parts.append(f"its mean queue was {number_text(resource.mean_queue)}")
@@ -114,24 +126,53 @@ def is_backlog(still_waiting: float, requests: float) -> bool:
     return still_waiting >= max(_LEAST_BACKLOG, _BACKLOG_SHARE * requests)
 
 
+def _served(summary: Summary) -> list[ModelResource]:
+    """Return the resources, pools and queues: those at which work waits to be served."""
+    return [each for each in summary.model_resources if each.has_slots or each.role == QUEUE]
+
+
 def _of_slots(summary: Summary) -> str:
-    slots = [each for each in summary.model_resources if each.kind == "resource"]
+    served = _served(summary)
     if any(each.resource == summary.bottleneck.resource for each in summary.usage):
         return f"the bottleneck is {among_services(summary)}"
-    if not slots[0].mean_queue:
-        return f"no request had to wait; the busiest resource is {_use(slots[0])}"
-    for each in slots:
+    if not served[0].waiters.mean_queue:
+        if not served[0].has_slots:
+            return "no item had to wait in a queue"
+        return f"no request had to wait; the busiest resource is {_use(served[0])}"
+    for each in served:
         if each.resource == summary.bottleneck.resource:
             opening = f"the bottleneck is {_use(each)}: {_waits(each)}"
             return "; ".join([opening, *summary.bottleneck.clauses])
-    return f"there is no bottleneck; the longest queue is at {_use(slots[0])}: {_waits(slots[0])}"
+    return f"there is no bottleneck; the longest queue is at {_use(served[0])}: {_waits(served[0])}"
+
+
+def _other_backlogs(summary: Summary) -> list[str]:
+    """Return a clause on the longest queue of items with a backlog, unless it is the bottleneck."""
+    return [
+        f"{count_text(queue.waiters.still_waiting, 'item')} are left in {queue.resource}"
+        for queue in summary.model_resources
+        if queue.role == QUEUE and _has_backlog(queue)
+        if queue.resource != summary.bottleneck.resource
+    ][:1]
+
+
+def _on_roles(summary: Summary) -> list[tuple[str, str]]:
+    """Return a line on the roles in which the stores were read."""
+    stores = [each for each in summary.model_resources if each.kind == "store"]
+    roles = [f"{store.resource} is {_ROLES[store.role]}" for store in stores if store.role]
+    if not roles:
+        remedy = "record the model again for the waits of their items"
+        return [("Stores", f"The waits are those of gets; {remedy}.")] if stores else []
+    text = ", ".join(roles[:_MOST_STORES])
+    if others := len(roles[_MOST_STORES:]):
+        text += f", and {others:,} more are in the table of stores"
+    return [("Stores", f"{text}. To choose another role, set the store's attribute role.")]
 
 
 def _reservation(summary: Summary) -> list[str]:
     """Return a clause on the waits for plain events, if they exceed those at any resource."""
     waiting = [each for each in summary.model_processes if each.mean_event_queue]
-    slots = [each for each in summary.model_resources if each.kind == "resource"]
-    longest = max((each.mean_queue or 0 for each in slots), default=0)
+    longest = max((each.waiters.mean_queue for each in _served(summary)), default=0)
     if sum(each.mean_event_queue or 0 for each in waiting) <= longest:
         return []
     most = max(waiting, key=lambda each: each.mean_event_queue or 0)
@@ -149,29 +190,34 @@ def _kind(store: ModelResource) -> str:
 
 
 def _use(resource: ModelResource | ServiceUsage) -> str:
-    size = (
-        f"capacity {number_text(resource.capacity)}"
-        if resource.capacity is not None
-        else "no limit"
-    )
+    role = resource.role if isinstance(resource, ModelResource) else None
+    if role == QUEUE:
+        return f"{resource.resource} (a queue)"
+    if isinstance(resource, ModelResource) and role == POOL:
+        size = f"a pool of {number_text(resource.pool_size)}"
+    elif resource.capacity is None:
+        size = "no limit"
+    else:
+        size = f"capacity {number_text(resource.capacity)}"
     return f"{resource.resource} ({size}, {share_text(resource.utilisation)} busy)"
 
 
 def _waits(resource: ModelResource) -> str:
-    noun = "request" if resource.kind == "resource" else "get"
-    parts = [f"no {noun} was granted"]
-    if resource.mean_wait is not None:
-        mean, p95 = number_text(resource.mean_wait), number_text(resource.p95_wait)
-        granted = "granted " if resource.withdrawn or resource.still_waiting else ""
-        parts = [f"{granted}{noun}s waited {mean} time units on average (p95 {p95})"]
+    waiters = resource.waiters
+    noun = waiters.noun
+    parts = [f"no {noun} was {waiters.served}"]
+    if waiters.mean_wait is not None:
+        mean, p95 = number_text(waiters.mean_wait), number_text(waiters.p95_wait)
+        served = f"{waiters.served} " if waiters.withdrawn or waiters.still_waiting else ""
+        parts = [f"{served}{noun}s waited {mean} time units on average (p95 {p95})"]
     if resource.mean_put_wait:
         parts.append(f"puts waited {number_text(resource.mean_put_wait)}")
-    if resource.withdrawn:
-        parts.append(f"{resource.withdrawn:,} of {count_text(resource.requests, noun)} gave up")
-    if resource.still_waiting:
-        parts.append(f"{resource.still_waiting:,} still waiting at the end")
+    if waiters.withdrawn:
+        parts.append(f"{waiters.withdrawn:,} of {count_text(waiters.total, noun)} gave up")
+    if waiters.still_waiting:
+        parts.append(f"{waiters.still_waiting:,} still waiting at the end")
     return ", ".join(parts)
 
 
 def _has_backlog(resource: ModelResource) -> bool:
-    return is_backlog(resource.still_waiting, resource.requests)
+    return is_backlog(resource.waiters.still_waiting, resource.waiters.total)

@@ -2,18 +2,33 @@
 
 from __future__ import annotations
 
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar, Final, NamedTuple
 
 import msgspec
 import polars as pl
+from msgspec.structs import astuple
 
 from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.description import Description, Share
 from foundation_lab.summary.usage import by_queue
 from foundation_lab.telemetry.events.simpy import ProcessChanged, ProcessWaited
+from foundation_lab.telemetry.store_facts import POOL, QUEUE
 
 OWN_UNIT: Final = "Times are in the model's own unit."
+
+
+class Waiters(NamedTuple):
+    """Those that wait at a resource: its requests, the gets of a store, or the items of a queue."""
+
+    noun: str
+    served: str
+    total: int
+    mean_queue: float
+    mean_wait: float | None
+    p95_wait: float | None
+    withdrawn: int
+    still_waiting: int
 
 
 class ModelResource(msgspec.Struct, frozen=True):
@@ -27,7 +42,7 @@ class ModelResource(msgspec.Struct, frozen=True):
         "resource, kind, capacity, requests, utilisation, mean_level, mean_queue, max_queue, "
         "mean_wait, p95_wait, mean_hold, withdrawn, preempted, still_waiting",
         note=f"{OWN_UNIT} Waiting times are those of granted requests, or of the gets of a store "
-        "or container.",
+        "or container. At a store that is a queue, these are the waits of idle workers.",
     )
 
     resource: str
@@ -47,6 +62,44 @@ class ModelResource(msgspec.Struct, frozen=True):
     preempted: int
     still_waiting: int
     granted_share: Share | None = None
+    role: str | None = None
+    pool_size: int | None = None
+    items: int | None = None
+    mean_item_wait: float | None = None
+    p95_item_wait: float | None = None
+    items_removed: int | None = None
+    items_left: int | None = None
+
+    @property
+    def has_slots(self) -> bool:
+        """Whether it is a resource or a pool, and so has a utilisation."""
+        return self.kind == "resource" or self.role == POOL
+
+    @property
+    def waiters(self) -> Waiters:
+        """Those whose waiting matters. The gets of a queue are only its idle workers."""
+        if self.role == QUEUE:
+            return Waiters(
+                "item", "taken", self.items or 0, self.mean_level or 0, self.mean_item_wait,
+                self.p95_item_wait, self.items_removed or 0, self.items_left or 0,
+            )  # fmt: skip
+        return Waiters(
+            "request" if self.has_slots else "get", "granted", self.requests, self.mean_queue or 0,
+            self.mean_wait, self.p95_wait, self.withdrawn, self.still_waiting,
+        )  # fmt: skip
+
+
+class ModelStore(ModelResource, frozen=True):
+    """A store, for a table of the figures that its role gives it."""
+
+    about: ClassVar = Description(
+        "Stores of the model",
+        "store = resource, role, pool_size, utilisation, items, mean_item_wait, p95_item_wait, "
+        "items_left",
+        note="The items of a pool are borrowed and put back, those of a queue are jobs that wait "
+        "for a worker, and those of a stock are goods. To choose another role, set the store's "
+        'attribute role in the model, as in store.role = "stock".',
+    )
 
 
 class ModelProcess(msgspec.Struct, frozen=True):
@@ -84,6 +137,11 @@ def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
         if row["kind"] in OF_SIMPY and row["requests"] is not None
     ]
     return msgspec.convert(rows, tuple[ModelResource, ...])
+
+
+def model_stores(resources: tuple[ModelResource, ...]) -> tuple[ModelStore, ...]:
+    """Return those of some resources that are stores with a known role."""
+    return tuple(ModelStore(*astuple(resource)) for resource in resources if resource.role)
 
 
 def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:

@@ -10,6 +10,7 @@ from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.analytics.usage.reading import overview
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.description import Description, Seconds, Share
+from foundation_lab.telemetry.store_facts import QUEUE
 
 
 class ServiceUsage(msgspec.Struct, frozen=True):
@@ -46,7 +47,13 @@ def service_usage(recording: Recording) -> tuple[ServiceUsage, ...]:
 def by_queue(recording: Recording) -> list[dict[str, Any]]:
     """Return the figures of all resources, by descending mean queue and then utilisation."""
     rows, _ = overview(recording)
-    return sorted(rows, key=lambda row: (-(row["mean_queue"] or 0), -(row["utilisation"] or 0)))
+
+    def load(row: dict[str, Any]) -> tuple[float, float]:
+        return row["mean_level" if row["role"] == QUEUE else "mean_queue"] or 0, row[
+            "utilisation"
+        ] or 0
+
+    return sorted(rows, key=load, reverse=True)
 
 
 def usage_by_name(recording: Recording, kind: str, names: list[str]) -> dict[str, dict[str, Any]]:

@@ -77,7 +77,7 @@ def test_remedy_for_outgoing_spans_gives_the_time_of_the_server():
 
 
 def test_remedies_for_recordings_without_calls_give_figures():
-    with pytest.warns(UserWarning, match=r"no calls.* recording.work\(\) has each use"):
+    with pytest.warns(UserWarning, match=r"no calls.* analytics.resource_usage\(recording\)"):
         analytics.percentiles(kinds.simpy_model().requests)
     waits = analytics.percentiles(kinds.simpy_model().work(), "wait")
     usage = analytics.resource_usage(kinds.simpy_model())

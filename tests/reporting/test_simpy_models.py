@@ -5,13 +5,14 @@ import re
 import pytest
 import simpy
 
-from foundation_lab import lab
-from foundation_lab.reporting import summarise, tables
+from foundation_lab import analytics, lab
+from foundation_lab.reporting import charts, summarise, tables
 from foundation_lab.reporting.answer import answer, reasons
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
 from foundation_lab.summary.bottleneck import finding
+from tests.simulation.simpy_models import stores
 
 
 def recorded(visits, until=120, gets=0, **options):
@@ -186,3 +187,40 @@ def test_process_that_has_stopped_for_ever_does_not_wait():
 def test_waits_for_plain_events_count_from_the_warm_up():
     summary = ward(lambda env, bed: (each for each in [bed]), warm_up=10)
     assert summary.model_processes[0].mean_event_queue == 3 * 2 / 10
+
+
+@pytest.mark.parametrize(
+    ("build", "sentence", "role", "shown"),
+    [
+        (
+            stores.overloaded,
+            (
+                "The bottleneck is it (a queue): taken items waited 24.5 time units on average "
+                "(p95 46.5), 50 still waiting at the end."
+            ),
+            "it is a queue of jobs",
+            "100 items, 50 still waiting",
+        ),
+        (
+            stores.numbered_beds,
+            "No request had to wait; the busiest resource is it (a pool of 2, 74.5 % busy).",
+            "it is a pool",
+            "74.5 % of 2 busy",
+        ),
+    ],
+)
+def test_store_is_described_in_its_role(build, sentence, role, shown):
+    recording = stores.recorded(build)
+    summary = summarise(recording)
+    assert answer_of(recording)[:2] == (sentence, build is stores.overloaded)
+    assert dict(reasons(Evidence(recording), summary))["Stores"].startswith(role)
+    assert shown in resources_of(recording, summary).body
+    assert "Stores of the model" in [table.title for table in tables(summary)]
+
+
+def test_plots_show_the_items_of_a_queue_as_those_that_wait():
+    recording = stores.recorded(stores.overloaded)
+    bars = {each.name: each.x[0] for each in lab.plot(analytics.resource_usage(recording)).data}
+    assert (bars["mean wait"], bars["mean queue"]) == (24.5, 25)
+    _, queue, _ = charts.utilisation(recording, width=50).data
+    assert list(queue.y) == [12.5, 37.5]

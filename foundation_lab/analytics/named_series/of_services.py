@@ -20,7 +20,6 @@ from foundation_lab.analytics.named_series.grid import (
     Grid,
     Measured,
 )
-from foundation_lab.analytics.usage.figures import in_windows
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.calls import incoming_among
@@ -54,17 +53,19 @@ def series_of_services(recording: Recording, grid: Grid) -> list[Measured]:
     """Return the series of all services and resources, those of one subject together."""
     if recording.facts.files:
         return list(_of_traces(recording, grid))
-    history = Usage.of(recording).history
-    of_resources = {one[:2]: one for one in _of_resources(history, grid)}
+    usage = Usage.of(recording)
+    history = usage.history
+    of_resources = {one[:2]: one for one in _of_resources(usage, grid)}
     of_calls = {one[:2]: one for one in _of_simulated_calls(recording, history, grid)}
     # A resource also knows the requests that never ended, so its load replaces that of the calls.
     return sorted((of_calls | of_resources).values(), key=lambda one: one.subject)
 
 
-def _of_resources(history: History, grid: Grid) -> Iterator[Measured]:
+def _of_resources(usage: Usage, grid: Grid) -> Iterator[Measured]:
+    history = usage.history
     if not history.resources:
         return
-    figures = in_windows(history, grid.edges, np.arange(len(history.resources)))
+    figures = usage.in_windows_by_role(grid.edges, np.arange(len(history.resources)))
     requests, utilisation, queue = (
         figures[name].reshape(-1, len(grid)) for name in ("requests", "utilisation", "mean_queue")
     )

@@ -17,7 +17,14 @@ from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, as_polars
 from foundation_lab.analytics.runs import Runs, for_each_run
 from foundation_lab.analytics.usage.bottleneck import Bottleneck
-from foundation_lab.analytics.usage.figures import COUNTS, TIMES, Figures, figures_of, in_windows
+from foundation_lab.analytics.usage.figures import (
+    COUNTS,
+    TIMES,
+    Figures,
+    figures_of,
+    in_windows,
+    with_figures_of_roles,
+)
 from foundation_lab.analytics.usage.history import Array, Resource, ratio
 from foundation_lab.analytics.usage.of_simpy import (
     COLUMNS,
@@ -32,6 +39,7 @@ from foundation_lab.recording.dataframes import in_seconds
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.telemetry.store_facts import POOL, QUEUE
 
 EVENT: Final = "foundation.simpy.resource"
 _PRIORITIES: Final = "foundation.simpy.priority"
@@ -46,6 +54,11 @@ _FIGURES: Final = (
     "p95_wait", "max_wait", "mean_put_wait", "mean_hold", "withdrawn", "preempted", "still_waiting",
     "granted_share", "rejected",
 )  # fmt: skip
+
+_OF_STORES: Final = (
+    "pool_size", "items", "mean_item_wait", "p95_item_wait", "items_left", "taken_share",
+)  # fmt: skip
+"""The figures that follow `role`."""
 
 _OF_SERVICES: Final = (
     "resource", "kind", "capacity", "requests", "utilisation", "mean_queue", "max_queue",
@@ -76,6 +89,11 @@ def resource_usage(
     continues its wait. For an event loop, an asynchronous server and cores, each step of work is a
     request. On shared cores, the requests beyond the number of cores count as waiting.
 
+    A SimPy store has a `role`. It is a ``pool`` if its items are borrowed and put back; a ``queue``
+    if they are jobs, which workers take one after the other; and a ``stock`` if customers take them
+    away, or nobody does. To choose the role, set it in the model, as in ``dock.role = "queue"``.
+    The gets of a queue are idle workers, so read its `mean_item_wait` instead of its `mean_wait`.
+
     Args:
         recording: The recording of a run; or its frame ``simpy.resource``, of polars or pandas.
             A dict of runs gives the result of each, with its key in a first column `run`.
@@ -86,7 +104,8 @@ def resource_usage(
         end: By default the end of the recording, or the last row of a frame.
         window: A length of time, for the figures over time. There is then a row for each resource
             and window: `time` (its start), `resource`, `kind`, `requests`, `utilisation`,
-            `mean_level`, `mean_queue`, and the `mean_wait` of the requests granted in it.
+            `mean_level`, `mean_queue`, the `mean_wait` of the requests granted in it, `role`, and
+            the `mean_item_wait` of the items that were taken from a queue in it.
 
     Returns:
         A row for each resource in order of creation; for a frame of pandas, as one of pandas.
@@ -95,9 +114,9 @@ def resource_usage(
           If a name is taken, the kind is appended: ``api.cores``, ``db.pool``.
         - `capacity`: at the end; infinite without a limit
         - `requests`: for a store or container, the gets; so for the waits and `withdrawn`
-        - `utilisation`: the share of the slots' time in use; null for stores and containers. A slot
-          that is still in use after the model lowered the capacity counts as a slot. So do those
-          of a service that is down, unless it never returns.
+        - `utilisation`: the share of the slots' time in use; null for containers, and for stores
+          other than pools. A slot that is still in use after the model lowered the capacity counts
+          as a slot. So do those of a service that is down, unless it never returns.
         - `mean_level`: slots in use, items or amount
         - `mean_queue`, `max_queue`: waiting requests, or gets and puts
         - `mean_wait`, `p95_wait`, `max_wait`: with the requests that were granted at once. Shared
@@ -110,7 +129,13 @@ def resource_usage(
         - `rejected`: requests that a service refused on arrival
         - `waits_for`: the resource that its holders wait for, if that is why it is full
         - `is_bottleneck`: whether enlarging it should save the most waiting. No resource is, if
-          hardly any request waits; null if that is unknown, and the caption says why.
+          hardly any request waits; null if that is unknown, and the caption says why. To enlarge
+          a queue means to add processes that take from it.
+        - `role`: that of a store; null in a frame of events, which do not tell items apart
+        - `pool_size`: the items of a pool at the end, with those that are borrowed
+        - `items`, `items_left`: the items that entered a queue, and those still in it at the end
+        - `mean_item_wait`, `p95_item_wait`: the time in the queue of the items that were taken
+        - `taken_share`: the share of the items that were taken, on which these waits rest
 
         Figures are null if the model hid the changes that they rest on, as by replacing a queue
         during the run; the `notes` of the recording's facts give the reason.
@@ -177,13 +202,36 @@ def _of_groups(usage: Usage, changes: pl.DataFrame, groups: list[str]) -> pl.Dat
     history, keys = by_group(usage.history, requests.select("request", *groups))
     figures, whole = figures_of(history, usage.first, usage.last), keys["whole"].to_numpy()
     level = np.where(history.having("resource"), figures["mean_level"], np.nan)
-    figures |= {
+    figures |= dict.fromkeys(_OF_STORES, np.full(len(whole), np.nan)) | {
         "capacity": usage.figures["capacity"][whole],
+        "pool_size": usage.figures["pool_size"][whole],
         "mean_level": level,
         "utilisation": ratio(level, usage.figures["mean_slots"][whole]),
     }
+    if history.in_role(POOL).any():
+        figures |= _of_groups_in_pools(usage, requests.select("request", *groups), keys, figures)
     rows = _table(history.resources, figures, usage.bottleneck)
     return rows.hstack(keys.select(groups)).select("resource", *groups, *rows.columns[1:])
+
+
+def _of_groups_in_pools(
+    usage: Usage, requests: pl.DataFrame, keys: pl.DataFrame, figures: Figures
+) -> Figures:
+    """Return the utilisation and the holds of the groups in `keys`, with those in pools."""
+    history, own_keys = by_group(usage.by_role.history, requests)
+    of_slots = figures_of(history, usage.first, usage.last)
+    places = usage.by_role.places[keys["whole"].to_numpy()]
+    rows = keys.with_columns(whole=places).join(
+        own_keys.with_row_index(), keys.columns, "left", nulls_equal=True, maintain_order="left"
+    )["index"]
+    # A group that only fills a pool has no row there.
+    is_borrower = usage.by_role.history.in_role(POOL)[places] & rows.is_not_null().to_numpy()
+    level, hold = (of_slots[name][rows.fill_null(0)] for name in ("mean_level", "mean_hold"))
+    utilisation = ratio(level, usage.figures_by_role["mean_slots"][places])
+    return {
+        "utilisation": np.where(is_borrower, utilisation, figures["utilisation"]),
+        "mean_hold": np.where(is_borrower, hold, figures["mean_hold"]),
+    }
 
 
 def _table(resources: list[Resource], figures: Figures, found: Bottleneck) -> pl.DataFrame:
@@ -193,6 +241,8 @@ def _table(resources: list[Resource], figures: Figures, found: Bottleneck) -> pl
         *(_column(name, figures[name]) for name in _FIGURES),
         pl.Series("waits_for", [found.waits_for.get(each.name) for each in resources], pl.String),
         pl.Series("is_bottleneck", marks, pl.Boolean),
+        _roles(resources),
+        *(_column(name, figures[name]) for name in _OF_STORES),
     )
 
 
@@ -204,8 +254,17 @@ def _over_time(usage: Usage, window: float | str) -> pl.DataFrame:
     numbers = np.arange(len(resources))
     figures = in_windows(usage.history, edges, numbers)
     times = pl.Series("time", np.tile(edges[:-1], len(resources)))
-    names = _names(resources)[numbers.repeat(len(edges) - 1)]
-    return pl.DataFrame([times, *names, *(_column(*each) for each in figures.items())])
+    rows = numbers.repeat(len(edges) - 1)
+    has_roles = usage.by_role.history is not usage.history
+    meant = usage.in_windows_by_role(edges, numbers) if has_roles else figures
+    combined = with_figures_of_roles(figures, meant, usage.history, rows)
+    columns = [_column(name, combined[name]) for name in figures]
+    of_items = _roles(resources)[rows], _column("mean_item_wait", combined["mean_item_wait"])
+    return pl.DataFrame([times, *_names(resources)[rows], *columns, *of_items])
+
+
+def _roles(resources: list[Resource]) -> pl.Series:
+    return pl.Series("role", [resource.role for resource in resources], pl.String)
 
 
 def _names(resources: list[Resource]) -> pl.DataFrame:
@@ -244,8 +303,8 @@ def _about(usage: Usage, groups: list[str]) -> About:
         return replace(about, notes=(note,))
     if recording is None or _is_in_model_time(recording):
         rows = f"{count} from time {usage.first:,g} to {usage.last:,g}"
-        return replace(about, rows=rows, in_model_time=True)
-    notes = []
+        return replace(about, rows=rows, in_model_time=True, notes=_on_stores(usage))
+    notes = list(_on_stores(usage))
     if not all(each.is_complete for each in resources):
         notes.append(
             "this recording lacks the requests that had not ended, so queues may be too short; "
@@ -260,13 +319,24 @@ def _about(usage: Usage, groups: list[str]) -> About:
     )
 
 
+def _on_stores(usage: Usage) -> tuple[str, ...]:
+    """Return a note on the figures of stores that are easily misread."""
+    stores = [resource for resource in usage.history.resources if resource.kind == "store"]
+    if any(store.role == QUEUE for store in stores):
+        return ("the gets of a queue are idle workers, and its jobs wait for mean_item_wait",)
+    if any(store.role is None and not store.lost for store in stores):
+        remedy = "give the recording" if usage.recording is None else "record the model again"
+        return (f"the waits of a store are those of its gets; for those of its items, {remedy}",)
+    return ()
+
+
 def _on_bottleneck(usage: Usage) -> list[str]:
     found = usage.bottleneck
     if found.resource is not None:
         return ["; ".join([f"the bottleneck is {found.resource}", *found.clauses])]
     if found.clauses:
         return [f"the bottleneck is unknown, because {found.clauses[0]}"]
-    has_limits = np.isfinite(usage.figures["utilisation"]).any()
+    has_limits = np.isfinite(usage.figures_by_role["utilisation"]).any()
     return ["none is a bottleneck: requests hardly waited for a busy slot"] if has_limits else []
 
 

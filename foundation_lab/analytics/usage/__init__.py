@@ -1,8 +1,9 @@
 """How busy limited resources were, and how long their queues: one calculation for all tables.
 
-Start with `history`, the common form into which `of_services` and `of_simpy` bring a recording.
-`figures` and `bottleneck` are computed from it. For runs that keep no events, `totals` gives the
-same means from sums; both read the events that `sources` lists. `reading` is where callers begin.
+Start with `history`, the common form into which `of_services` and `of_simpy` bring a recording;
+`of_stores` adds the pools and queues among SimPy's stores. `figures` and `bottleneck` are computed
+from it. For runs that keep no events, `totals` gives the same means from sums; both read the events
+that `sources` lists. `reading` is where callers begin.
 
 The calculations are vectorised over all resources, so their cost hardly depends on how many exist.
 """

@@ -9,7 +9,8 @@ among them that of B, whose utilisation is *u*. Enlarging A can raise the throug
 at most 1 / *u*, because B is then saturated. Removing the other queues raises it by 1 / (1 - *b*).
 If the second factor is larger, the queue of A is attributed to B.
 
-A store is never the bottleneck, because those that wait for its items may be idle workers.
+The holders of a resource include the processes to which a hold was handed over. A store can be the
+bottleneck only as a pool or a queue, which `of_stores` gives slots.
 """
 
 from __future__ import annotations
@@ -54,6 +55,20 @@ _LEAF_KINDS: Final = ("backend", "event_loop", "cores", "serial")
 """These kinds of resource call no others, so their holders never wait in another queue."""
 
 
+class Requesters(NamedTuple):
+    """On whose behalf the waits and holds of a history took place, as numbers.
+
+    Attributes:
+        of_spans: The requester of each span; negative if it is unknown.
+        handed_over: The spans of the holds that others carried on, once for each of them.
+        carriers: Those others.
+    """
+
+    of_spans: Array
+    handed_over: Array = np.empty(0, np.int64)
+    carriers: Array = np.empty(0, np.int64)
+
+
 class Link(NamedTuple):
     """A resource that the holders of another one use, while that one is full.
 
@@ -86,7 +101,7 @@ def find_bottleneck(
     history: History,
     figures: Figures,
     period: tuple[float, float],
-    requesters: Callable[[], Array | None],
+    requesters: Callable[[], Requesters | None],
 ) -> Bottleneck:
     """Return the bottleneck of a period.
 
@@ -94,8 +109,7 @@ def find_bottleneck(
         history: The use of all resources.
         figures: Its figures in the period.
         period: The start and the end.
-        requesters: Returns who made the request of each span, as a number that is negative if that
-            is unknown; or ``None`` if the recording does not say.
+        requesters: Returns the requesters, or ``None`` if the recording does not state them.
     """
     names = [each.name for each in history.resources]
     pressure = _pressure(history, figures, *period)
@@ -114,7 +128,7 @@ def find_bottleneck(
     may_be_blocked = matters & ~history.having(*_LEAF_KINDS)
     if may_be_blocked.any() and len(names) > 1:
         who = requesters()
-        if who is not None and (who[may_be_blocked[history.spans.resource]] >= 0).any():
+        if who is not None and (who.of_spans[may_be_blocked[history.spans.resource]] >= 0).any():
             links = _links(history, figures, period, who, may_be_blocked)
         elif matters.sum() > 1:
             clauses.append("the recording does not say whether its holders wait for another one")
@@ -160,14 +174,14 @@ def _links(
     history: History,
     figures: Figures,
     period: tuple[float, float],
-    who: Array,
+    requesters: Requesters,
     may_be_blocked: Array,
 ) -> dict[int, list[Link]]:
     """Return, for each resource that may be blocked, the resources that its holders wait for.
 
-    Each moment is weighted by the length of the outer resource's queue. `who` has the requester of
-    each span.
+    Each moment is weighted by the length of the outer resource's queue.
     """
+    who = requesters.of_spans
     steps, spans, size = history.steps, history.spans, len(history.resources)
     weight = Integral(steps, _lacks_slots(history) * np.maximum(steps.waiting, 1), *period)
     holds = np.flatnonzero((spans.phase == HOLDING) & may_be_blocked[spans.resource] & (who >= 0))
@@ -178,7 +192,9 @@ def _links(
     waits = np.flatnonzero(
         (waiting > 0) & ~history.having("consumers")[spans.resource] & (who >= 0)
     )
-    holds, place, wait = _waits_during_holds(history, who, holds, waits, rounding_error(*period))
+    holds, place, wait = _waits_during_holds(
+        history, requesters, holds, waits, rounding_error(*period)
+    )
 
     # Find the share of the holding time that is spent waiting, for each pair of resources.
     holders = spans.resource[holds]
@@ -210,27 +226,39 @@ def _inner_utilisations(history: History, weight: Integral, outer: Array, inner:
 
 
 def _waits_during_holds(
-    history: History, who: Array, holds: Array, waits: Array, error: float
+    history: History, requesters: Requesters, holds: Array, waits: Array, error: float
 ) -> tuple[Array, Array, Array]:
-    """Return the waits for other resources that a requester began during each of its holds.
+    """Return the waits for other resources that the holders began during each hold.
 
     Returns:
         The holds that were searched, and two arrays with an entry for each wait that was found:
         the position of its hold in the first array, and its own index in the spans.
     """
-    spans = history.spans
+    spans, who = history.spans, requesters.of_spans
+    is_searched = np.isin(requesters.handed_over, holds)
+    # There is a row for each holder of each hold.
+    row_holds = np.append(holds, requesters.handed_over[is_searched])
+    holders = np.append(who[holds], requesters.carriers[is_searched])
     waits = waits[np.lexsort((spans.start[waits], who[waits]))]
     keys = pairs(who[waits], spans.start[waits])
-    first = keys.searchsorted(pairs(who[holds], spans.start[holds] - error))
-    counts = (keys.searchsorted(pairs(who[holds], spans.end[holds] - error)) - first).clip(0)
+    first = keys.searchsorted(pairs(holders, spans.start[row_holds] - error))
+    counts = (keys.searchsorted(pairs(holders, spans.end[row_holds] - error)) - first).clip(0)
     stride = int(counts.sum()) // _MOST_PAIRS + 1
-    sample = spans.resource[holds].argsort(kind="stable")[::stride]
-    holds, first, counts = holds[sample], first[sample], counts[sample]
-    place = np.arange(len(holds)).repeat(counts)
-    rank_within_hold = np.arange(len(place)) - (counts.cumsum() - counts)[place]
-    wait = waits[first[place] + rank_within_hold]
-    is_other = spans.resource[wait] != spans.resource[holds][place]
-    return holds, place[is_other], wait[is_other]
+    holds = holds[spans.resource[holds].argsort(kind="stable")[::stride]]
+    place_of_span = np.full(len(who), -1)
+    place_of_span[holds] = np.arange(len(holds))
+    counts[place_of_span[row_holds] < 0] = 0
+
+    row = np.arange(len(row_holds)).repeat(counts)
+    rank_within_row = np.arange(len(row)) - (counts.cumsum() - counts)[row]
+    wait, hold = waits[first[row] + rank_within_row], row_holds[row]
+    is_other = spans.resource[wait] != spans.resource[hold]
+    # Before and after its part of a hold, a worker waits for its next job, which delays no one.
+    is_idle = history.having(*WITHOUT_SLOTS)[spans.resource[wait]] & np.isin(
+        hold, requesters.handed_over
+    )
+    is_blocked = is_other & ~is_idle
+    return holds, place_of_span[hold[is_blocked]], wait[is_blocked]
 
 
 def _cause(links: list[Link], has_slots: Array) -> Link | None:

@@ -20,14 +20,34 @@ from foundation_lab.analytics.usage.history import (
     rounding_error,
 )
 from foundation_lab.telemetry.resource_facts import BUFFERED, GRANTED, HOLDING, WITHDRAWN
+from foundation_lab.telemetry.store_facts import POOL, QUEUE
 
 Figures = dict[str, Array]
 """Columns with a value for each resource; NaN if it is unknown or does not apply."""
 
-COUNTS: Final = ("requests", "max_queue", "withdrawn", "preempted", "still_waiting", "rejected")
+COUNTS: Final = (
+    "requests", "max_queue", "withdrawn", "preempted", "still_waiting", "rejected", "pool_size",
+    "items", "items_left", "items_removed",
+)  # fmt: skip
 """The figures that are whole numbers."""
 
-TIMES: Final = ("mean_wait", "p95_wait", "max_wait", "mean_put_wait", "mean_hold")
+TIMES: Final = (
+    "mean_wait", "p95_wait", "max_wait", "mean_put_wait", "mean_hold", "mean_item_wait",
+    "p95_item_wait",
+)  # fmt: skip
+
+_OF_ROLES: Final = {
+    POOL: {"utilisation": "utilisation", "mean_hold": "mean_hold", "pool_size": "capacity"},
+    QUEUE: {
+        "items": "requests",
+        "mean_item_wait": "mean_wait",
+        "p95_item_wait": "p95_wait",
+        "items_left": "waiting_without_puts",
+        "taken_share": "granted_share",
+        "items_removed": "withdrawn",
+    },
+}
+"""The figures that each role adds to a store, and their names for a resource with slots."""
 
 
 def figures_of(history: History, first: float, last: float) -> Figures:
@@ -84,10 +104,32 @@ def in_windows(history: History, edges: Array, chosen: Array) -> Figures:
     return _mask_unknown(figures, history, resource)
 
 
+def with_figures_of_roles(
+    figures: Figures, of_slots: Figures, history: History, resource: Array
+) -> Figures:
+    """Return the figures of a history together with those that the roles of its stores add.
+
+    Args:
+        figures: The figures of the plain history.
+        of_slots: For the same rows, the figures of the history in `of_stores.ByRole`.
+        history: The plain history.
+        resource: The index of the resource of each row.
+    """
+    combined = dict(figures)
+    for role, names in _OF_ROLES.items():
+        has_role = history.in_role(role)[resource]
+        for name, name_of_slots in names.items():
+            if name_of_slots in of_slots:
+                known = figures.get(name, np.nan)
+                combined[name] = np.where(has_role, of_slots[name_of_slots], known)
+    return combined
+
+
 def as_rows(resources: Sequence[Resource], figures: Mapping[str, Array]) -> list[dict[str, Any]]:
     """Return the name, kind, service and figures of each resource; ``None`` unless finite."""
     rows: list[dict[str, Any]] = [
-        {"resource": each.name, "kind": each.kind, "service": each.service} for each in resources
+        {"resource": each.name, "kind": each.kind, "service": each.service, "role": each.role}
+        for each in resources
     ]
     for name, values in figures.items():
         number = int if name in COUNTS else float
@@ -142,6 +184,9 @@ def _request_figures(history: History, first: float, last: float) -> Figures:
     is_granted = has_ended & (spans.phase == GRANTED) & ~spans.is_put
     is_lost = has_ended & (spans.phase == WITHDRAWN) & ~spans.is_put
     is_rejected = is_lost & (spans.length == 0) & ~history.having(*OF_SIMPY)[spans.resource]
+    is_waiting = (
+        (spans.phase < HOLDING) & (spans.start <= last + error) & (spans.end > last + error)
+    )
     requests = count(is_counted & (spans.phase < HOLDING) & ~spans.is_put)
     granted, waits = count(is_granted), spans.length[is_granted]
     waits = waits[np.lexsort((waits, spans.resource[is_granted]))]
@@ -155,6 +200,7 @@ def _request_figures(history: History, first: float, last: float) -> Figures:
         "withdrawn": count(is_lost & ~is_rejected),
         "rejected": count(is_rejected),
         "preempted": count(has_ended & spans.is_preempted),
+        "waiting_without_puts": count(is_waiting & ~spans.is_put),
         "granted": granted,
         "granted_share": ratio(granted, requests),
     }

@@ -36,6 +36,7 @@ class Resource(NamedTuple):
         is_shared: Whether requests share its slots, instead of taking turns.
         is_complete: Whether the requests that have no event are known.
         lost: Which figures are unknown: ``level``, ``all``, or none if it is empty.
+        role: The role of a store, if the recording states it.
     """
 
     name: str
@@ -44,6 +45,7 @@ class Resource(NamedTuple):
     is_shared: bool = False
     is_complete: bool = True
     lost: str = ""
+    role: str | None = None
 
 
 class Spans(NamedTuple):
@@ -216,6 +218,10 @@ class History(NamedTuple):
     def having(self, *kinds: str) -> Array:
         """Return a mask of the resources that are of one of these kinds."""
         return np.array([each.kind in kinds for each in self.resources], dtype=bool)
+
+    def in_role(self, role: str) -> Array:
+        """Return a mask of the stores that have a role."""
+        return np.array([resource.role == role for resource in self.resources], dtype=bool)
 
     def sums(self, resource: Array, values: Array | None = None) -> Array:
         """Return the sum of `values` for each resource; without values, count the rows."""

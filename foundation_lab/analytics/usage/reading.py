@@ -12,17 +12,26 @@ import msgspec
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.usage.bottleneck import Bottleneck, find_bottleneck
-from foundation_lab.analytics.usage.figures import Figures, as_rows, figures_of
-from foundation_lab.analytics.usage.history import Array, History
+from foundation_lab.analytics.usage.bottleneck import Bottleneck, Requesters, find_bottleneck
+from foundation_lab.analytics.usage.figures import (
+    Figures,
+    as_rows,
+    figures_of,
+    in_windows,
+    with_figures_of_roles,
+)
+from foundation_lab.analytics.usage.history import Array, History, Spans
 from foundation_lab.analytics.usage.of_services import history_of_services
 from foundation_lab.analytics.usage.of_simpy import COLUMNS, has_first_states, history_of_changes
+from foundation_lab.analytics.usage.of_stores import ByRole, by_role, with_roles
 from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.telemetry.events import custom_service
 from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
+from foundation_lab.telemetry.resource_facts import HOLDING
+from foundation_lab.telemetry.store_facts import QUEUE
 
 MOST_SORTED_EVENTS: Final = 2_000_000
 """Above this number of events, summaries and reports use totals, which need little memory."""
@@ -60,7 +69,33 @@ class Usage:
     @cached_property
     def figures(self) -> Figures:
         """The figures of each resource."""
-        return figures_of(self.history, self.first, self.last)
+        plain = self.figures_by_role
+        if self.by_role.history is not self.history:
+            plain = figures_of(self.history, self.first, self.last)
+        meant = {name: values[self.by_role.places] for name, values in self.figures_by_role.items()}
+        return with_figures_of_roles(
+            plain, meant, self.history, np.arange(len(self.by_role.places))
+        )
+
+    @cached_property
+    def by_role(self) -> ByRole:
+        """The history in which pools and queues have slots."""
+        return by_role(self.history, () if self.recording is None else self.recording.facts.stores)
+
+    @cached_property
+    def figures_by_role(self) -> Figures:
+        """The figures of each resource of `by_role`."""
+        return figures_of(self.by_role.history, self.first, self.last)
+
+    def in_windows_by_role(self, edges: Array, chosen: Array) -> Figures:
+        """Return `in_windows` for some resources, with the items of a queue as those that wait.
+
+        A queue has no utilisation, because a worker that polls seems to be busy while it sleeps.
+        """
+        figures = in_windows(self.by_role.history, edges, self.by_role.places[chosen])
+        is_queue = self.history.in_role(QUEUE)[chosen].repeat(len(edges) - 1)
+        unknown = ("utilisation", "mean_level")
+        return figures | {name: np.where(is_queue, np.nan, figures[name]) for name in unknown}
 
     @property
     def rows(self) -> list[dict[str, Any]]:
@@ -71,7 +106,9 @@ class Usage:
     def bottleneck(self) -> Bottleneck:
         """The bottleneck."""
         period = self.first, self.last
-        found = find_bottleneck(self.history, self.figures, period, self._requesters)
+        found = find_bottleneck(
+            self.by_role.history, self.figures_by_role, period, self._requesters
+        )
         return msgspec.structs.replace(
             found, clauses=(*found.clauses, *self._note_on_unseen_services())
         )
@@ -100,18 +137,15 @@ class Usage:
         unseen = sorted(set(called.unique()) - owners)
         return [f"{name} has no SimPy resource, so its queue is not seen" for name in unseen[:1]]
 
-    def _requesters(self) -> Array | None:
-        """Return a number for the requester of each span; see `find_bottleneck`."""
-        spans, recording = self.history.spans, self.recording
+    def _requesters(self) -> Requesters | None:
+        """Return on whose behalf each wait and hold took place, if the recording says so."""
+        spans, recording = self.by_role.history.spans, self.recording
         if recording is None:
             return None
         if not is_simpy_model(recording.counts):
-            return np.asarray(
-                np.append(_request_numbers(recording), -1)[spans.event.clip(-1, len(recording))]
-            )
-        packed = recording.facts.requesters
-        processes = np.append(0, np.frombuffer(packed, np.uint32, len(packed) // 4))
-        return processes[spans.request] - 1 if spans.request.max() < len(processes) else None
+            numbers = np.append(_request_numbers(recording), -1)
+            return Requesters(numbers[spans.event.clip(-1, len(recording))])
+        return _processes_of(spans, recording.facts)
 
 
 def period_of(recording: Recording) -> tuple[float, float]:
@@ -146,12 +180,32 @@ def _history(recording: Recording) -> History:
     if ResourceChanged.event_name in recording.counts:
         changes = recording.frame(ResourceChanged, ["sequence", *COLUMNS])
         if has_first_states(changes):
-            of_model = history_of_changes(changes)
+            of_model = with_roles(history_of_changes(changes), recording.facts.stores)
             if is_simpy_model(recording.counts):
                 return of_model
             names = [each.name for each in of_model.resources]
             return of_model.followed_by(history_of_services(recording, names))
     return history_of_services(recording)
+
+
+def _processes_of(spans: Spans, facts: Facts) -> Requesters | None:
+    """Return the processes of a SimPy model as requesters; an item waits on its own behalf."""
+    processes = np.append(0, np.frombuffer(facts.requesters, np.uint32, len(facts.requesters) // 4))
+    if spans.request.max() >= len(processes):
+        return None
+    requests, carriers = np.frombuffer(facts.handovers, np.int32).reshape(-1, 2).T
+    last_process = max(processes.max(), carriers.max(initial=0))
+
+    def numbered(steps: Array) -> Array:
+        return np.where(steps < 0, last_process - steps, steps - 1)
+
+    holds = np.flatnonzero(spans.phase == HOLDING)
+    hold_of_request = np.full(len(processes), -1)
+    hold_of_request[spans.request[holds]] = holds
+    handed_over = hold_of_request[requests]
+    of_spans = np.where(spans.request < 0, spans.request, processes[spans.request.clip(0)])
+    is_known = handed_over >= 0
+    return Requesters(numbered(of_spans), handed_over[is_known], numbered(carriers[is_known]))
 
 
 def _request_numbers(recording: Recording) -> Array:

@@ -94,7 +94,7 @@ def _of_model(summary: Summary) -> Iterator[Table]:
     if not (summary.model_resources or summary.model_processes):
         return
     for each in summary_tables(summary):
-        if each.name not in {"model_resources", "model_processes"}:
+        if each.name not in {"model_resources", "model_stores", "model_processes"}:
             continue
         places = [
             place

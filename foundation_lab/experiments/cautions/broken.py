@@ -8,6 +8,7 @@ from typing import Final
 
 from foundation_lab.experiments.cautions.listing import Settings, by_work, in_runs, listed
 from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.experiments.resources import on_idle_workers
 from foundation_lab.formatting import share_text
 from foundation_lab.summary.judge import NOTABLE_SHARE, is_more_than, stood_still
 from foundation_lab.summary.requests import Client
@@ -55,7 +56,8 @@ def on_open_work(settings: Settings) -> Iterator[str]:
 
 
 def on_unjudged_work(runs: Collection[Outcome], limited: Collection[str]) -> Iterator[str]:
-    """Yield a sentence on each further kind of work or client that failed badly without a limit."""
+    """Yield a sentence on each limit on idle workers, and on work that failed without a limit."""
+    yield from on_idle_workers(limited, [run.figures for run in runs])
     by_subject: dict[str, list[Client]] = defaultdict(list)
     for run in runs:
         judged = {*limited, *(f"{each.client}.{each.metric}" for each in run.verdicts)}

@@ -1,7 +1,7 @@
 """Work: whatever users wait for, such as a request, a message or a call of a language model.
 
 Start with `kinds`, which says what work a recording has, and which is the main one. `rows` gives
-the kinds of this package as frames, `traced_messages` the messages in imported traces, and
-`own_events` the user's own. `counted` finds the work in aggregates, and `overdue` alone decides
-whether open work hangs.
+the kinds of this package as frames, `traced_messages` the messages in imported traces, `stores` the
+work at SimPy's stores, and `own_events` the user's own. `counted` finds the work in aggregates, and
+`overdue` alone decides whether open work hangs.
 """

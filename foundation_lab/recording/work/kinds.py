@@ -1,9 +1,9 @@
 """Which kinds of work a recording has, and which of them is the main one.
 
 Analyses, sweeps and reports ask this module, so that they all describe the same work. The main kind
-is the first that a recording has, in the order of `KINDS`; own events come before the messages of
-agents. There is one exception: requests that do nothing but publish a message take no time, and
-then the messages are the main work.
+is the first that a recording has, in the order of `KINDS`; own events come before the work at
+SimPy's stores, and before the messages of agents. There is one exception: requests that do nothing
+but publish a message take no time, and then the messages are the main work.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.dataframes import with_facts_of
 from foundation_lab.recording.sessions.table import are_sessions, ended_sessions, sessions_of
 from foundation_lab.recording.sessions.words import noun_for
-from foundation_lab.recording.work import own_events, rows, traced_messages
+from foundation_lab.recording.work import own_events, rows, stores, traced_messages
 from foundation_lab.recording.work.overdue import Ended, OpenWork, judge
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.events import coordination, model, queue, request, simpy
@@ -70,13 +70,17 @@ MESSAGES: Final = Kind(
 RESOURCE_USES: Final = Kind(
     "resource_uses", "resource use", "from request to release", "resource", "resource"
 )
+QUEUED_ITEMS: Final = Kind("queued_items", "queued item", "from put to get", "resource", "store")
 AGENT_MESSAGES: Final = Kind(
     "agent_messages", "agent message", "from sending to the end of handling", "to", "receiver"
 )
 
+OF_SIMPY_MODELS: Final = (RESOURCE_USES, QUEUED_ITEMS)
+"""The kinds whose figures are those of each resource; models withdraw such work by design."""
+
 KINDS: Final = {
     kind.name: kind
-    for kind in (REQUESTS, SESSIONS, MODEL_CALLS, MESSAGES, RESOURCE_USES, AGENT_MESSAGES)
+    for kind in (REQUESTS, SESSIONS, MODEL_CALLS, MESSAGES, *OF_SIMPY_MODELS, AGENT_MESSAGES)
 }
 """The kinds of this package by name; every other name is that of an own event."""
 
@@ -84,6 +88,7 @@ _ROWS: Final = {
     MESSAGES.name: rows.messages,
     MODEL_CALLS.name: rows.model_calls,
     RESOURCE_USES.name: rows.resource_uses,
+    QUEUED_ITEMS.name: stores.queued_items,
     AGENT_MESSAGES.name: rows.agent_messages,
 }
 
@@ -310,6 +315,7 @@ def _positions(groups: pl.Series) -> dict[str, np.ndarray]:
 
 def _kinds_in(recording: Recording) -> Iterator[Kind]:
     counts = recording.counts
+    is_of_model = simpy.ResourceChanged.event_name in counts
 
     def has_rows(kind: Kind) -> bool:
         return any(map(len, _rows_of(recording, kind.name)))
@@ -324,11 +330,19 @@ def _kinds_in(recording: Recording) -> Iterator[Kind]:
         yield MODEL_CALLS
     if queue.Published.event_name in counts or (imported_calls(recording) and has_rows(MESSAGES)):
         yield MESSAGES
-    if simpy.ResourceChanged.event_name in counts and has_rows(RESOURCE_USES):
-        yield RESOURCE_USES
+    of_model = [kind for kind in OF_SIMPY_MODELS if is_of_model and has_rows(kind)]
+    first = [kind for kind in of_model if not _is_only_at_stores(kind, recording)]
+    yield from first
     yield from map(kind_named, own_events.own_work_of(recording))
+    yield from (kind for kind in of_model if kind not in first)
     if coordination.MessageHandled.event_name in counts:
         yield AGENT_MESSAGES
+
+
+def _is_only_at_stores(kind: Kind, recording: Recording) -> bool:
+    names = [store.name for store in recording.facts.stores]
+    parts = _rows_of(recording, kind.name)
+    return bool(names) and all(part["resource"].is_in(names).all() for part in parts)
 
 
 def _has_requests(recording: Recording) -> bool:

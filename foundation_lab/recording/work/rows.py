@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.recording.sessions.table import TOO_LATE
+from foundation_lab.recording.work.stores import as_changes_of_slots
 from foundation_lab.telemetry.events import coordination, model, queue, request, simpy
 
 if TYPE_CHECKING:
@@ -156,10 +157,9 @@ def model_calls(recording: Recording) -> pl.DataFrame:
 def resource_uses(recording: Recording) -> pl.DataFrame:
     """Return the uses of SimPy resources after the warm-up, each from its request to its release.
 
-    Stores and containers are left out, because the events do not tell whether a process that waits
-    for an item is a customer or an idle server.
+    A store that is a pool counts as a resource.
     """
-    changes = recording.frame(simpy.ResourceChanged)
+    changes = as_changes_of_slots(recording.frame(simpy.ResourceChanged), recording)
     lost = changes.filter(change="lost", action="all")["resource"]
     change, time = pl.col("change"), pl.col("time")
     uses = (

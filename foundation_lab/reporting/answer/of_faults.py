@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.series.latency_drift import drift_of
 from foundation_lab.formatting import share_text
-from foundation_lab.recording.work.kinds import AGENT_MESSAGES, RESOURCE_USES
+from foundation_lab.recording.work.kinds import AGENT_MESSAGES, OF_SIMPY_MODELS
 from foundation_lab.reporting.answer.wording import Line, drift_text
 from foundation_lab.reporting.answer.work import has_failures
 from foundation_lab.reporting.impact import sentences
@@ -54,7 +54,7 @@ def trouble_without_faults(counterfactual: Ledger) -> tuple[list[str], bool]:
     losses, rises = [], []
     for name, pieces in counterfactual.pieces.items():
         kind, ended = counterfactual.kinds[name], pieces.ended_rows()
-        if kind in {AGENT_MESSAGES, RESOURCE_USES}:  # models lose or withdraw these by design
+        if kind in {AGENT_MESSAGES, *OF_SIMPY_MODELS}:  # models lose or withdraw these by design
             continue
         if has_failures(ended):
             share = share_text(pieces.is_failed.sum() / pieces.judged)

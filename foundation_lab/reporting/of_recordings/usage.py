@@ -8,7 +8,6 @@ from typing import Final
 import numpy as np
 
 from foundation_lab.analytics.frames import require_recording
-from foundation_lab.analytics.usage.figures import in_windows
 from foundation_lab.analytics.usage.history import Array
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.formatting import duration_text, number_text, unit_of
@@ -35,7 +34,8 @@ def utilisation(
 ) -> Chart:
     """Return the utilisation, the queue and the wait of each resource over time.
 
-    The figures are those of `analytics.resource_usage` with a window.
+    The figures are those of `analytics.resource_usage` with a window. In a store that is a queue,
+    the items are those that wait.
 
     Examples:
         >>> from foundation_lab import lab
@@ -45,7 +45,7 @@ def utilisation(
     """
     require_recording(recording)
     usage = Usage.of(recording)
-    figures = usage.figures
+    figures = {name: values[usage.by_role.places] for name, values in usage.figures_by_role.items()}
     used = np.flatnonzero((figures["requests"] > 0) | (figures["mean_level"] > 0))
     if not len(used) or usage.last <= usage.first:
         return empty_chart(TITLE, "No service or resource with slots was used in this recording.")
@@ -59,7 +59,7 @@ def utilisation(
     width_text = number_text(width) if in_model_time else duration_text(width)
     canvas.notes.append(f"means in windows of {width_text}")
     chosen = used[most_loaded(canvas, figures["mean_queue"][used], figures["utilisation"][used])]
-    windows = in_windows(usage.history, edges, chosen)
+    windows = usage.in_windows_by_role(edges, chosen)
     times = middles if in_model_time else timeline.at(middles)
     lines = {
         usage.history.resources[number].name: {"time": times}

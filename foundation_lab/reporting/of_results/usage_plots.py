@@ -29,6 +29,7 @@ from foundation_lab.reporting.of_results.parts import (
     over_time,
 )
 from foundation_lab.reporting.palette import BLUE, GREEN, GREY, ORANGE, RED, SKY
+from foundation_lab.telemetry.store_facts import QUEUE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -58,6 +59,7 @@ def resource_usage(usage: pl.DataFrame, about: About) -> Chart:
     """Return the utilisation, the queue and the waits of each resource, as bars or over time."""
     is_of_services = "kind" in usage.columns and not usage["kind"].is_in(OF_SIMPY).all()
     is_seconds = is_of_services or "mean_wait" in about.seconds
+    usage = _with_items_as_waiters(usage)
     if "time" in usage.columns:
         return _usage_over_time(usage, is_seconds=is_seconds)
     longest = usage.select(pl.max_horizontal("mean_wait", "p95_wait").max()).item() or 0
@@ -81,6 +83,22 @@ def resource_usage(usage: pl.DataFrame, about: About) -> Chart:
         return chart
     note = f"no utilisation is known for {', '.join(without)}"  # it would look like 0 %
     return replace(chart, notes=(*chart.notes, note))
+
+
+def _with_items_as_waiters(usage: pl.DataFrame) -> pl.DataFrame:
+    """Return the figures of a queue's items in place of those of its idle workers."""
+    if "role" not in usage.columns:
+        return usage
+    of_items = {
+        "mean_wait": "mean_item_wait",
+        "p95_wait": "p95_item_wait",
+        "mean_queue": "mean_level",
+    }
+    return usage.with_columns(
+        pl.when(role=QUEUE).then(of_item).otherwise(name).alias(name)
+        for name, of_item in of_items.items()
+        if {name, of_item} <= set(usage.columns)
+    )
 
 
 def _usage_over_time(usage: pl.DataFrame, *, is_seconds: bool) -> Chart:

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.analytics.usage.figures import in_windows
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.formatting import count_text, number_text, share_text
 from foundation_lab.reporting.drawing.scales import Scale
 from foundation_lab.reporting.views.drawing import area, safe, stretched, stripe, x_axis
 from foundation_lab.reporting.views.view import View
 from foundation_lab.summary.simpy_models import OWN_UNIT
+from foundation_lab.telemetry.store_facts import QUEUE
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -45,10 +45,11 @@ def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOUR
     if not shown or not run.begin < run.end < math.inf:
         return None
     edges = np.linspace(run.begin, run.end, WINDOWS + 1)
-    history = Usage.of(recording).history
-    numbers = {each.name: number for number, each in enumerate(history.resources)}
+    usage = Usage.of(recording)
+    history, places = usage.by_role
+    numbers = {each.name: number for number, each in enumerate(usage.history.resources)}
     chosen = np.array([numbers[each.resource] for each in shown])
-    means = in_windows(history, edges, chosen)
+    means = usage.in_windows_by_role(edges, chosen)
     levels, queues = (
         np.nan_to_num(means[name]).round(9).reshape(-1, WINDOWS)
         for name in ("mean_level", "mean_queue")
@@ -59,7 +60,7 @@ def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOUR
     band = stripe(0, warm_up, "warm-up") if warm_up > 0 else ""
 
     cells = [f"<small>{heading}</small>" for heading in _HEADINGS]
-    for resource, number, level, queue in zip(shown, chosen, levels, queues, strict=True):
+    for resource, number, level, queue in zip(shown, places[chosen], levels, queues, strict=True):
         top = _top(history.steps.capacity[history.steps.resource == number], level)
         name = safe(resource.resource, _LONGEST_NAME)
         cells += [
@@ -95,16 +96,19 @@ def _panel(band: str, shapes: str) -> str:
 
 
 def _level_text(resource: ModelResource, top: float) -> str:
-    if resource.kind == "resource":
+    if resource.role == QUEUE:
+        return "queue of items"
+    if resource.has_slots:
         return f"{share_text(resource.utilisation)} of {number_text(top)} busy"
     return f"mean level {number_text(resource.mean_level)} of {number_text(top)}"
 
 
 def _wait_text(resource: ModelResource) -> str:
-    waits = "none granted"
-    if resource.mean_wait is not None:
-        waits = f"mean {number_text(resource.mean_wait)}, p95 {number_text(resource.p95_wait)}"
-    counts = [count_text(resource.requests, "request" if resource.kind == "resource" else "get")]
-    left_out = {"still waiting": resource.still_waiting, "gave up": resource.withdrawn}
+    waiters = resource.waiters
+    waits = f"none {waiters.served}"
+    if waiters.mean_wait is not None:
+        waits = f"mean {number_text(waiters.mean_wait)}, p95 {number_text(waiters.p95_wait)}"
+    counts = [count_text(waiters.total, waiters.noun)]
+    left_out = {"still waiting": waiters.still_waiting, "gave up": waiters.withdrawn}
     counts += [f"{count:,} {text}" for text, count in left_out.items() if count]
     return f"<div>{waits}<small>{', '.join(counts)}</small></div>"

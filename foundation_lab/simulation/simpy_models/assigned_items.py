@@ -49,6 +49,7 @@ class AssignedItems:
         for watch in self._shared:
             if len(watch.resource.items) != watch.last_level:
                 watch.adjusted()
+                watch.ledger.compare()
 
     def close(self) -> None:
         """Stop comparing; a `step` that the model has wrapped in the meantime stays."""
@@ -70,6 +71,7 @@ class AssignedItems:
                 watch.replace_items()
             if len(watch.resource.items) != watch.last_level:
                 watch.adjusted()
+            watch.ledger.compare()
         followed = dict.fromkeys([*self._shared, *new])
         self._shared = [watch for watch in followed if watch.has_foreign_items]
         if not self._shared:

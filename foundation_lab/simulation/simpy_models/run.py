@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import warnings
+from array import array
 from functools import partial
 from itertools import count
 from numbers import Real
@@ -15,7 +16,9 @@ from simpy.events import Condition
 
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.assigned_items import AssignedItems
+from foundation_lab.simulation.simpy_models.lineage import Lineage
 from foundation_lab.simulation.simpy_models.plain_events import Waiters
+from foundation_lab.simulation.simpy_models.stores import Ledger
 from foundation_lab.simulation.watching.names import Names, Origin
 from foundation_lab.simulation.watching.watch import (
     SlotWatch,
@@ -68,6 +71,7 @@ class Run:
         request_numbers: The numbers of further requests.
         requesters: See `Facts.requesters`.
         living: The name, number and start of each process that has not ended.
+        lineage: How work has passed to these processes.
     """
 
     def __init__(self, env: Any, name: str, seed: int, warm_up: float | None) -> None:
@@ -79,8 +83,12 @@ class Run:
         )
         self.sim.warm_up = warm_up
         self.request_numbers = count(1)
-        self.requesters = self.sim._requesters
+        self.sim._facts_of_simpy_model = self._facts
+        self.requesters = array("I")
+        self.lineage = Lineage()
         self._process_numbers = count(1)
+        self._ends = array("d", [math.inf])  # by the number of the process
+        self._handovers = array("i")
         self._names = Names()
         self._first_functions: dict[str, str] = {}
         self._watches: dict[int, Watch] = {}
@@ -103,6 +111,8 @@ class Run:
     def watch(self, resource: Any, kind: str) -> None:
         """Record a new resource from now on."""
         watch = _WATCHES.get(kind, Watch)(self, resource, kind)
+        if isinstance(watch, StoreWatch):
+            watch.ledger = Ledger(self, resource)
         self._watches[id(resource)] = watch
         self._unnamed[watch] = Origin(resource, kind)
 
@@ -110,8 +120,10 @@ class Run:
         """Set the capacity, level or items of a resource on behalf of the model."""
         watch = self._watches.get(id(resource))
         self.adjust(watch, partial(vars(resource).update, {name: value}))
-        if isinstance(watch, StoreWatch) and watch.has_foreign_items:
-            self._assigned.add(watch)
+        if isinstance(watch, StoreWatch):
+            watch.ledger.compare()
+            if watch.has_foreign_items:
+                self._assigned.add(watch)
 
     def adjust(self, watch: Watch | None, change: Callable[[], Any]) -> Any:
         """Make a change to a resource on behalf of the model, and return its result."""
@@ -155,6 +167,13 @@ class Run:
             watch.emit(watch.name, *fields)
         self.sim._now = now
 
+    def released(self, request: int, process: Any) -> None:
+        """Note the process that ends a hold, and those between it and the one that began it."""
+        releaser = self.number_of(process)
+        if request and releaser and releaser != (requester := self.requesters[request - 1]):
+            for carrier in dict.fromkeys([releaser, *self.lineage.since(requester, process)]):
+                self._handovers.extend((request, carrier))
+
     def priority_given(self, request: int, priority: object) -> None:
         """Record the priority of a request, if it is a number."""
         if isinstance(priority, Real):
@@ -178,9 +197,19 @@ class Run:
             self.name_resources()
         number = next(self._process_numbers)
         self.living[process] = name, number, now
+        self.lineage.started(process, number, self.env._active_proc)
+        self._ends.append(math.inf)
         self.sim._now = now
         self._emit_process(name, "started", number, 0.0)
         process.callbacks.append(self._ended)
+
+    def number_of(self, process: Any) -> int:
+        """Return the number of the process on whose behalf one acts; 0 if it is not recorded."""
+        return self.principal_of(process) if process in self.living else 0
+
+    def end_of(self, number: int) -> float:
+        """Return the time at which a process ended; infinite if it has not."""
+        return self._ends[number]
 
     def principal_of(self, process: Any) -> int:
         """Return the number of the outermost process that waits for a process as for a call."""
@@ -216,7 +245,8 @@ class Run:
         if self._held_back:
             self.name_resources()
         name, number, began = self.living.pop(process)
-        now = self.sim._now = self.env._now
+        now = self._ends[number] = self.sim._now = self.env._now
+        self.lineage.ended(process)
         self._emit_process(name, "ended" if process._ok else "failed", number, now - began)
 
     # -- The run -------------------------------------------------------------------------------
@@ -261,6 +291,9 @@ class Run:
         if self._final is not None:
             return
         self._end_open_waits()
+        self.name_resources()
+        self._assigned.compare()
+        self.sim._facts_of_simpy_model = self._facts().copy  # later changes are not recorded
         self._final = self.recording()
         self._assigned.close()
         self._emit_process = self._emit_wait = self._emit_priority = _ignore
@@ -276,6 +309,21 @@ class Run:
             self._final.facts = msgspec.structs.replace(self._final.facts, notes=notes)
         for note in notes:
             warnings.warn(note, NotRecorded, stacklevel=1)
+
+    def _facts(self) -> dict[str, Any]:
+        """Return the fields of `Facts` that say what the events of the model do not."""
+        incomplete = {watch for watches, _, _ in self._losses() for watch in watches}
+        stores = [
+            (watch.name, watch.ledger)
+            for watch in self._watches.values()
+            if isinstance(watch, StoreWatch) and watch.name and watch not in incomplete
+        ]
+        at_work = self.lineage.still_at_work() if stores else set()
+        return {
+            "requesters": self.requesters.tobytes(),
+            "stores": tuple(ledger.facts(name, at_work) for name, ledger in stores),
+            "handovers": self._handovers.tobytes(),
+        }
 
     def _end_open_waits(self) -> None:
         """Record the waits for plain events that are still going on.

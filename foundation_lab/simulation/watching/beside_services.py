@@ -109,6 +109,9 @@ class _ResourceLog:
             if change != "merged":
                 self._usage.add(GRANTED if change == "granted" else WITHDRAWN, since, now, event)
 
+    def released(self, request: int, process: object) -> None:
+        """Ignore which process ends a hold; the events of its request identify it."""
+
     def priority_given(self, request: int, priority: object) -> None:
         """Ignore a priority; only `lab.record` gives figures for each."""
 

@@ -7,7 +7,6 @@ Those methods run several times for each request, so they repeat a few lines to 
 
 from __future__ import annotations
 
-import operator
 import sys
 from contextlib import suppress
 from functools import cache, partial
@@ -22,6 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.simulation.simpy_models.run import Run
+    from foundation_lab.simulation.simpy_models.stores import Ledger
 
 Since = tuple[int, float, "str | None", str]
 """The number of a request, the time at which its wait or hold began, its process and its action."""
@@ -259,8 +259,10 @@ class StoreWatch(Watch):
 
     Attributes:
         last_level: The level in the last event.
+        ledger: The stays of the items.
     """
 
+    ledger: Ledger
     last_level = 0
     _items: _Items | None = None
 
@@ -277,7 +279,38 @@ class StoreWatch(Watch):
     def replace_items(self) -> None:
         """Give the store a copy of its items that reports changes."""
         self._items = vars(self.resource)["items"] = _Items(self.resource.items)
-        self._items.adjust = partial(self._run.adjust, self)
+        self._items.watch = self
+
+    @property
+    def has_requests(self) -> bool:
+        """Whether a put or a get is in a queue, as it is while the store serves it."""
+        return bool(self._waiting)
+
+    def edit(self, method: Callable[..., Any], items: list[Any], *arguments: Any) -> Any:
+        """Call a method of the list of items on behalf of the model, and return its result."""
+        result = self._run.adjust(self, partial(method, items, *arguments))
+        self.ledger.edited(method.__name__, arguments, result)
+        return result
+
+    def _watch_queue(self, name: str, action: str) -> None:
+        super()._watch_queue(name, action)
+        queue, waiting = self._queues[action], self._waiting
+        watched_append, watched_pop = queue.append, queue.pop
+
+        def append(request: Any) -> None:
+            watched_append(request)
+            self.ledger.asked(waiting[request][0])
+
+        def pop(index: int = -1) -> Any:
+            since = waiting.get(queue[index])
+            request = watched_pop(index)
+            if since is not None and request._value is not PENDING:
+                self.ledger.granted(request, since[0], action)
+            return request
+
+        queue.pop = pop
+        if action == "get":
+            queue.append = append
 
     def _replace_lists(self) -> None:
         super()._replace_lists()
@@ -398,6 +431,8 @@ class SlotWatch(Watch):
                 # Its patience ended in the instant of the grant, which it never saw.
                 self._withdraw(request, (number, asked, owner, action), "declined")
                 return
+            if env._active_proc is not request.proc and not is_preempted:
+                self._run.released(number, env._active_proc)
             self.emit(
                 self.name, "preempted" if is_preempted else "released", action, owner, number,
                 now - began, len(users), len(waiting), sized._capacity,
@@ -428,9 +463,9 @@ def _overrides_capacity(cls: Any) -> bool:
 
 
 class _Items(list[Any]):
-    """The items of a store. Changes other than those of a put or a get are made by `adjust`."""
+    """The items of a store. Changes other than those of a put or a get go through its watch."""
 
-    adjust: Callable[..., Any] = operator.call  # a copy has no store, and only makes the change
+    watch: StoreWatch | None = None  # a copy has none
 
     def __reduce_ex__(self, _protocol: object) -> tuple[Any, ...]:
         return list, (), None, iter(self)
@@ -438,9 +473,12 @@ class _Items(list[Any]):
 
 def _adjusting(change: Callable[..., Any]) -> Callable[..., Any]:
     def method(items: _Items, *arguments: Any) -> Any:
-        if sys._getframe(1).f_code.co_name in _STEPS_OF_SIMPY:
+        watch = items.watch
+        # A subclass may call such a step itself, without a request, and then no event follows.
+        is_of_simpy = sys._getframe(1).f_code.co_name in _STEPS_OF_SIMPY
+        if watch is None or (is_of_simpy and watch.has_requests):
             return change(items, *arguments)
-        return items.adjust(partial(change, items, *arguments))
+        return watch.edit(change, items, *arguments)
 
     return method
 

@@ -8,7 +8,7 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.usage.bottleneck import find_bottleneck
+from foundation_lab.analytics.usage.bottleneck import Requesters, find_bottleneck
 from foundation_lab.analytics.usage.figures import figures_of
 from foundation_lab.reporting.report import render
 from foundation_lab.workloads.request import request
@@ -197,7 +197,7 @@ def test_paused_queue_is_no_bottleneck():
 
 def found_in(*requests, **options):
     history, who = history_of(*requests, **options)
-    return find_bottleneck(history, figures_of(history, 0, 100), (0, 100), lambda: who)
+    return find_bottleneck(history, figures_of(history, 0, 100), (0, 100), lambda: Requesters(who))
 
 
 @pytest.mark.parametrize(("wait", "expected"), [(4.9, None), (5.1, "a")])

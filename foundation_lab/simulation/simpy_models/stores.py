@@ -1,0 +1,235 @@
+"""Follows each item through a store, and finds the role that the store has in its model.
+
+SimPy has one class for three things. In a *pool*, the items are staff or beds, which processes
+borrow. In a *queue*, they are jobs, which workers take one after the other. In a *stock*, they are
+goods, which customers take away. A model can state the role as the attribute `role` of its store.
+"""
+
+from __future__ import annotations
+
+import math
+from array import array
+from collections import Counter, deque
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.telemetry.store_facts import POOL, QUEUE, ROLES, STOCK, StoreFacts
+
+if TYPE_CHECKING:
+    from foundation_lab.simulation.simpy_models.lineage import Path
+    from foundation_lab.simulation.simpy_models.run import Run
+
+_MOST_REMEMBERED: Final = 1_000
+"""The taken items, beyond those of the start, whose return is awaited. Each is kept alive for that,
+and the items of a queue never return."""
+
+_TOKENS: Final = (str, bytes, int, float, tuple, type(None))
+"""Values of these types are often constants, so that one object stands for many items."""
+
+
+@dataclass(slots=True, eq=False)
+class _Stay:
+    """One stay of an item in the store; see `STAY_FIELDS`.
+
+    Attributes:
+        path: How a new item came here, while it is in the store.
+        kind_of_taker: The name of the process that took it.
+        returned: The time at which it came back.
+        resumed: The time at which its taker asked again.
+    """
+
+    entered: float
+    put: int
+    path: Path = ()
+    left: float = math.inf
+    get: int = 0
+    taker: int = 0
+    kind_of_taker: str | None = None
+    returned: float = math.inf
+    put_back: int = 0
+    resumed: float = math.inf
+
+
+class Ledger:
+    """The stays of the items of one store."""
+
+    def __init__(self, run: Run, store: Any) -> None:
+        self._run, self._store, self._env = run, store, run.env
+        self._created = run.env._now
+        self._stays: list[_Stay] = []
+        self._inside: dict[int, deque[_Stay]] = {}  # by the id of the item
+        self._level = 0
+        self._founders: dict[int, Any] = {}  # the distinct items of the start, by their ids
+        self._first_items = 0
+        self._newcomers = 0
+        self._outside: dict[_Stay, Any] = {}  # the taken items, the oldest first
+        self._outside_by_item: dict[int, list[_Stay]] = {}
+        self._outside_by_taker: dict[int, list[_Stay]] = {}
+        self._last_take: dict[int, _Stay] = {}  # of each process that has not asked again
+        self._workers: set[int] = set()
+
+    # -- Changes -------------------------------------------------------------------------------
+
+    def asked(self, get: int) -> None:
+        """Note a request for an item."""
+        self._resume(self._run.requesters[get - 1])
+
+    def granted(self, request: Any, number: int, action: str) -> None:
+        """Note a put or a get that has changed the items."""
+        requester = self._run.requesters[number - 1]
+        if action == "put":
+            self._enter(getattr(request, "item", None), number, request.proc, requester)
+        elif self._inside:
+            # A subclass may hand out something else than it was given.
+            key = id(request.value) if id(request.value) in self._inside else self._missing()[0]
+            self._leave(key, request.value, number, request.proc, requester)
+        if self._level != len(self._store.items):
+            self.compare()
+
+    def edited(self, method: str, arguments: tuple[Any, ...], result: Any) -> None:
+        """Note that the model has called a method of the list of items."""
+        process = self._env._active_proc
+        taken = result if method == "pop" else arguments[0] if method == "remove" else self
+        if method == "append":
+            self._enter(arguments[0], 0, process, self._run.number_of(process))
+        elif id(taken) in self._inside:
+            self._leave(id(taken), taken, 0, process, self._run.number_of(process))
+        self.compare()
+
+    def compare(self) -> None:
+        """Note the items that the model has added or removed in another way."""
+        surplus = len(self._store.items) - self._level
+        if not surplus:
+            return
+        process = self._env._active_proc
+        number = self._run.number_of(process)
+        if surplus < 0:
+            for key in self._missing()[:-surplus]:
+                self._leave(key, None, 0, process, number)
+            return
+        known = Counter({key: len(stays) for key, stays in self._inside.items()})
+        new = []
+        for item in self._store.items:
+            known[id(item)] -= 1
+            if known[id(item)] < 0:
+                new.append(item)
+        for item in new[-surplus:]:
+            self._enter(item, 0, process, number)
+
+    def _missing(self) -> list[int]:
+        """Return the keys of the items that are no longer in the store, or else of all items."""
+        present = Counter(map(id, self._store.items))
+        gone = [key for key, stays in self._inside.items() for _ in range(present[key], len(stays))]
+        return gone or list(self._inside)
+
+    def _enter(self, item: Any, put: int, process: Any, putter: int) -> None:
+        now, key = self._env._now, id(item)
+        stay = _Stay(now, put)
+        if key in self._inside:  # the same object twice is a token, which identifies no item
+            self._founders.pop(key, None)
+        if borrowed := self._returned_stay(key, process, putter):
+            borrowed.returned, borrowed.put_back = now, put
+            self._forget(borrowed)
+            self._run.released(borrowed.get, process)
+        elif now == self._created and (process is None or not isinstance(item, _TOKENS)):
+            self._first_items += 1
+            if key not in self._inside:
+                self._founders[key] = item
+        else:
+            self._newcomers += 1
+            stay.path = self._run.lineage.path_of_item(process, put) if put else ()
+        self._stays.append(stay)
+        self._inside.setdefault(key, deque()).append(stay)
+        self._level += 1
+
+    def _returned_stay(self, key: int, process: Any, putter: int) -> _Stay | None:
+        """Return the earlier stay of an item that comes back; ``None`` if the item is new."""
+        if not self._outside:
+            return None
+        same_item = self._outside_by_item.get(key, ())
+        if same_item and key in self._founders:  # any process can return one of the first items
+            return same_item[0]
+        for taker in (putter, *self._run.lineage.ancestors(process)):
+            if held := self._outside_by_taker.get(taker):
+                own = [stay for stay in held if id(self._outside[stay]) == key] if same_item else []
+                # A pool that is filled at the start may get a new token for the one that it lent.
+                # In a store that begins empty, another item is rather an answer or a further job.
+                if own or self._first_items:
+                    return own[0] if own else held[-1]
+        return None
+
+    def _leave(self, key: int, item: Any, get: int, process: Any, taker: int) -> None:
+        stay = self._inside[key].popleft()
+        if not self._inside[key]:
+            del self._inside[key]
+        self._level -= 1
+        self._resume(taker)
+        stay.left, stay.get, stay.taker = self._env._now, get, taker
+        stay.kind_of_taker = getattr(process, "name", None)
+        self._last_take[taker] = stay
+        self._run.lineage.took(process, stay.path)
+        stay.path = ()
+        self._outside[stay] = item
+        self._outside_by_item.setdefault(id(item), []).append(stay)
+        self._outside_by_taker.setdefault(taker, []).append(stay)
+        if len(self._outside) > self._first_items + _MOST_REMEMBERED:
+            self._forget(next(iter(self._outside)))
+
+    def _resume(self, taker: int) -> None:
+        """Note that a process is ready for another item; it is a worker if time has passed."""
+        if (earlier := self._last_take.pop(taker, None)) is not None:
+            earlier.resumed = self._env._now
+            if earlier.resumed > earlier.left:
+                self._workers.add(taker)
+
+    def _forget(self, stay: _Stay) -> None:
+        key = id(self._outside.pop(stay))
+        for stays, name in ((self._outside_by_item, key), (self._outside_by_taker, stay.taker)):
+            stays[name].remove(stay)
+            if not stays[name]:
+                del stays[name]
+
+    # -- The result ----------------------------------------------------------------------------
+
+    def facts(self, name: str, at_work: set[int]) -> StoreFacts:
+        """Return the role and the stays so far.
+
+        Args:
+            name: The name of the store.
+            at_work: The processes whose work has not ended.
+        """
+        self.compare()
+        gone = [stay for stay in self._stays if stay.left < math.inf]
+        taken = [stay for stay in gone if stay.get] or gone  # the others gave up, or were removed
+        stated = getattr(self._store, "role", None)
+        role = stated if isinstance(stated, str) and stated in ROLES else self._role(taken, at_work)
+        borrowers = {stay.kind_of_taker for stay in gone if stay.returned < math.inf}
+        rows = array("d")
+        for stay in self._stays:
+            if role != POOL:
+                done = min(stay.resumed, self._run.end_of(stay.taker))
+            elif stay.returned < math.inf:
+                done = stay.returned
+            else:
+                # Processes of a kind that returns nothing send the item home, as after a shift.
+                may_return = stay.kind_of_taker in borrowers or not borrowers
+                done = math.inf if may_return and stay.taker in at_work else stay.left
+            rows.extend((stay.entered, stay.left, done, stay.put, stay.get, stay.put_back))
+            rows.append(stay.taker)
+        return StoreFacts(name, role, rows.tobytes())
+
+    def _role(self, taken: list[_Stay], at_work: set[int]) -> str:
+        kept = [stay for stay in taken if stay.returned == math.inf]
+        returns = len(taken) - len(kept)
+        still_borrowed = len({stay.taker for stay in kept} & at_work)
+        # Jobs may be put back for their next turn, too, but they outnumber their workers.
+        is_closed = self._newcomers <= len({stay.taker for stay in taken})
+        if returns > len(kept) - still_borrowed and is_closed:
+            return POOL
+        of_workers = sum(stay.taker in self._workers for stay in taken)
+        of_customers = sum(
+            stay.taker not in self._workers and self._run.end_of(stay.taker) < math.inf
+            for stay in taken
+        )
+        # The items of a store from which nothing is taken are finished goods, and wait for nothing.
+        return QUEUE if taken and of_workers >= of_customers else STOCK

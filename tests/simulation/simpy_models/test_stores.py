@@ -1,0 +1,251 @@
+"""A store is read in the role that its model gives it."""
+
+from itertools import count
+
+import pytest
+import simpy
+
+import foundation_lab
+from foundation_lab import Simulation, analytics, lab
+from tests.simulation.simpy_models.stores import (
+    Thing,
+    assigned_list,
+    bakery,
+    batch_with_rework,
+    borrowers,
+    constant_token,
+    crawler,
+    dispatcher_and_trips,
+    dispatcher_of_jobs,
+    every,
+    filled,
+    filled_by_a_process,
+    finished_goods,
+    fresh_tokens,
+    machines_to_repair,
+    numbered_beds,
+    overloaded,
+    recorded,
+    returned_by_cleaners,
+    round_robin,
+    shared_mailbox,
+    workers,
+)
+
+
+def usage(build, **options):
+    return analytics.resource_usage(recorded(build, **options)).row(0, named=True)
+
+
+# -- Pools -----------------------------------------------------------------------------------------
+
+
+POOLS = [
+    numbered_beds, assigned_list, fresh_tokens, filled_by_a_process, dispatcher_and_trips,
+    returned_by_cleaners,
+]  # fmt: skip
+
+
+@pytest.mark.parametrize("build", POOLS)
+def test_pool_has_the_figures_of_a_resource(build):
+    row = usage(build)
+    assert (row["role"], row["pool_size"], row["mean_hold"]) == ("pool", 2, 3)
+    assert row["utilisation"] == pytest.approx((49 * 3 + 2) / 200)
+
+
+def test_pool_with_long_loans_is_known_before_most_have_ended():
+    def ward(env, store):
+        filled(store, range(100))
+        borrowers(env, store, 1, 80)
+
+    assert usage(ward)["role"] == "pool"
+
+
+def test_staff_that_is_sent_home_is_not_busy():
+    def shifts(env, store):
+        def end_of_shift():
+            yield env.timeout(50.5)
+            yield store.get()
+            yield env.timeout(1000)
+
+        filled(store, [Thing(), Thing()])
+        borrowers(env, store, 2, 1)
+        env.process(end_of_shift())
+
+    row = usage(shifts)
+    assert (row["pool_size"], row["utilisation"]) == (1, pytest.approx(50 / 150.5))
+
+
+def test_utilisation_of_a_pool_is_split_by_owner_and_by_window():
+    recording = recorded(numbered_beds)
+    by_owner = analytics.resource_usage(recording, by="owner").filter(owner="borrower")
+    assert by_owner.select("utilisation", "mean_hold").row(0) == (0.745, 3)
+    windows = analytics.resource_usage(recording, window=50)
+    assert windows["utilisation"].to_list() == [0.74, 0.75]
+
+
+def test_loans_are_the_work_of_a_model():
+    recording = recorded(numbered_beds)
+    assert recording.work().select("wait", "hold", "outcome").unique().rows() == [(0, 3, "ok")]
+    assert recording.work()["sequence"].is_unique().all()
+    assert analytics.percentiles(recording)["count"].to_list() == [49]
+
+
+# -- Queues and stocks -----------------------------------------------------------------------------
+
+
+QUEUES = [
+    overloaded, constant_token, batch_with_rework, round_robin, crawler, shared_mailbox,
+    machines_to_repair, dispatcher_of_jobs,
+]  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("build", "role"),
+    [*((build, "queue") for build in QUEUES), (bakery, "stock"), (finished_goods, "stock")],
+)
+def test_other_stores_are_queues_or_stocks(build, role):
+    row = usage(build)
+    assert (row["role"], row["utilisation"], row["items"] is None) == (role, None, role == "stock")
+
+
+@pytest.mark.parametrize(
+    ("environment", "store"),
+    [(simpy.Environment, simpy.Store), (Simulation, foundation_lab.PriorityStore)],
+)
+def test_queue_has_the_figures_of_its_items_beside_those_of_its_gets(environment, store):
+    row = usage(overloaded, environment=environment, store=store)
+    assert (row["items"], row["items_left"], row["taken_share"]) == (100, 50, 0.5)
+    assert (row["mean_item_wait"], row["is_bottleneck"]) == (24.5, True)
+    assert (row["requests"], row["mean_wait"], row["still_waiting"]) == (50, 0, 0)
+
+
+def test_filter_store_gives_each_item_its_own_wait():
+    def picky(env, store):
+        def worker():
+            while True:
+                yield store.get(lambda number: number % 2)
+                yield env.timeout(1)
+
+        numbers = count()
+        every(env, 1, lambda: store.put(next(numbers)))
+        env.process(worker())
+
+    row = usage(picky, store=simpy.FilterStore)
+    assert (row["mean_item_wait"], row["items_left"]) == (0, 50)
+
+
+def test_job_that_the_model_removes_has_given_up():
+    def impatient(env, store):
+        def customer():
+            store.put(job := Thing())
+            yield env.timeout(0.5)
+            if job in store.items:
+                store.items.remove(job)
+
+        every(env, 1, customer)
+        workers(env, store, 1, 1.75)
+
+    items = recorded(impatient).work()
+    assert sorted(items.select("outcome", "error", "wait").unique().rows()) == [
+        ("cancelled", "removed", 0.5),
+        ("ok", None, 0),
+    ]
+
+
+def test_subclass_that_needs_no_requests_has_a_level_and_waits():
+    class Buffer(simpy.Store):
+        def _do_put(self, item):
+            self.items.append(item)
+
+        def _do_get(self):
+            return self.items.pop(0)
+
+    def line(env, store):
+        def machine():
+            while True:
+                yield env.timeout(0.5)
+                store._do_get()
+                yield env.timeout(0.5)
+
+        every(env, 1, lambda: store._do_put(Thing()))
+        env.process(machine())
+
+    row = usage(line, store=Buffer)
+    assert (row["role"], row["mean_level"], row["mean_item_wait"]) == ("queue", 0.5, 0.5)
+
+
+def test_full_buffer_passes_the_blame_to_the_workers_behind_it():
+    def line(env, store):
+        def first_machine():
+            while True:
+                item = yield store.get()
+                yield env.timeout(0.5)
+                yield buffer.put(item)
+
+        buffer = simpy.Store(env, 2)
+        every(env, 1, lambda: store.put(Thing()))
+        env.process(first_machine())
+        workers(env, buffer, 1, 2)
+
+    rows = analytics.resource_usage(recorded(line)).select("resource", "waits_for", "is_bottleneck")
+    assert rows.rows() == [("it", "buffer", False), ("buffer", None, True)]
+
+
+@pytest.mark.parametrize(("stated", "role"), [("stock", "stock"), ("nurses", "queue")])
+def test_model_can_state_the_role(stated, role):
+    def build(env, store):
+        store.role = stated
+        overloaded(env, store)
+
+    assert usage(build)["role"] == role
+
+
+def test_items_count_from_the_warm_up_and_in_a_part_of_the_run():
+    assert recorded(overloaded, warm_up=40).work()["start"].to_list() == list(range(40, 50))
+    assert usage(overloaded, warm_up=40)["mean_item_wait"] == 44.5
+    assert recorded(overloaded).between(10, 25).work()["start"].to_list() == [10, 11, 12]
+
+
+def test_saved_recording_keeps_the_roles(tmp_path):
+    recording = recorded(returned_by_cleaners)
+    recording.save(tmp_path / "run")
+    saved = analytics.resource_usage(lab.load(tmp_path / "run"))
+    assert saved.equals(analytics.resource_usage(recording))
+
+
+def test_frame_of_events_says_that_it_has_no_roles():
+    result = analytics.resource_usage(recorded(overloaded).frame("simpy.resource"))
+    assert result["role"].to_list() == [None]
+    assert "for those of its items, give the recording" in result._repr_html_()
+
+
+# -- Experiments -----------------------------------------------------------------------------------
+
+
+def office(seed, clerks):
+    def build(env, store):
+        every(env, 1, lambda: store.put(Thing()))
+        workers(env, store, clerks, 2.5)
+
+    return recorded(build)
+
+
+def test_sweep_shows_the_items_of_a_queue_and_not_its_idle_workers():
+    results = lab.sweep(office, {"clerks": [1, 3, 9]}, seeds=2, workers=0)
+    assert set(results.summary()["metric"]) == {
+        "it.mean_item_wait",
+        "it.p95_item_wait",
+        "it.items_left",
+    }
+    assert "Of the items in it, only 40 % (clerks=1) were taken" in results.cautions[0]
+
+
+def test_find_counts_the_items_that_were_never_taken():
+    found = lab.find(office, "clerks", [1, 2], "it.mean_item_wait", at_most=50, workers=0)
+    assert found.value == 2
+
+
+def test_limit_on_idle_workers_names_the_metric_of_the_items():
+    found = lab.find(office, "clerks", [1, 3], "it.mean_wait", at_most=5, workers=0)
+    assert "For its items, use it.mean_item_wait" in str(found)
