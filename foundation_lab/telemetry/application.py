@@ -7,6 +7,8 @@ The running simulation receives the event. Without one, `emit` returns at once, 
 from __future__ import annotations
 
 import logging
+import os
+from _thread import RLock
 from contextlib import contextmanager
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
@@ -31,6 +33,12 @@ SCOPE: Final = "foundation_lab"
 
 _receivers: list[Telemetry] = []
 _loggers: list[Any] = []  # OpenTelemetry's logger, while events are forwarded
+
+_ONE_AT_A_TIME: Final[Any] = RLock()
+"""An event bus serves one caller at a time, but an application's real threads emit at any time."""
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_ONE_AT_A_TIME._at_fork_reinit)
 
 
 def emit(
@@ -70,8 +78,9 @@ def emit(
     if not (_receivers or _loggers):
         return NO_SIMULATION
     numbers, labels = split_fields(measurements, metadata, fields)
-    if _receivers:
-        return _receivers[-1].emit(event, numbers or None, labels or None, cause)
+    for receiver in _receivers[-1:]:
+        with _ONE_AT_A_TIME:
+            return receiver.emit(event, numbers or None, labels or None, cause)
     for logger in _loggers:
         _forward(logger, event, {**numbers, **labels, "cause": cause})
     return NO_SIMULATION

@@ -21,6 +21,8 @@ class Settings:
         same_instant: Maximum number of steps at one instant, counted in thousands; more are a
             livelock.
         wall: Limit of real time for a wait in seconds, or ``None``.
+        real_wait: The longest time in real seconds for which a check waits for real threads or a
+            real event loop.
         verbose: Whether failure messages show all details (``-vv``).
         folders: Pytest's root directory and the folder in which pytest was called, or ``None`` if
             they are the same. They are stored because a test may change its working directory.
@@ -30,6 +32,7 @@ class Settings:
     wall: float | None = None
     verbose: bool = False
     folders: tuple[Path, Path] | None = None
+    real_wait: float = 10.0
 
     def __post_init__(self) -> None:
         if not self.same_instant > 0:
@@ -41,6 +44,12 @@ class Settings:
             object.__setattr__(self, "wall", seconds(self.wall, "wall"))
         if self.wall is not None and not self.wall > 0:
             raise ValueError(f"wall={self.wall!r}; give seconds of real time above 0, or None")
+        if not isinstance(self.real_wait, float):
+            from foundation_lab.quantities import seconds  # noqa: PLC0415  (for a fast start)
+
+            object.__setattr__(self, "real_wait", seconds(self.real_wait, "real_wait"))
+        if not self.real_wait >= 0:
+            raise ValueError(f"real_wait={self.real_wait!r}; give seconds of real time, 0 or more")
 
 
 def current() -> Settings:
@@ -60,7 +69,8 @@ def settings(**changes: Any) -> Iterator[Settings]:
     """Change settings for the duration of the block.
 
     `same_instant` is the number of steps at one instant that count as a livelock. `wall` limits the
-    real seconds of a wait, and never shortens its virtual time limit.
+    real seconds of a wait, and never shortens its virtual time limit. `real_wait` is the longest
+    wait for an application that runs in real time; it is 10 s by default.
 
     Args:
         changes: Attributes of `Settings`.

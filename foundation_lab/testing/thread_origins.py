@@ -1,10 +1,17 @@
-"""Tracks which test started each real thread. The pytest plugin keeps this up to date."""
+"""Tracks which test or fixture started each thread. The pytest plugin keeps this up to date."""
 
 from __future__ import annotations
 
 import threading
-from typing import Final
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.testing.plugin.virtual_session import VirtualSession
 
 _TESTS: Final[WeakKeyDictionary[threading.Thread, str | None]] = WeakKeyDictionary()
 """For each known thread, the test function that left it behind; ``None`` for all other threads."""
@@ -12,10 +19,32 @@ _TESTS: Final[WeakKeyDictionary[threading.Thread, str | None]] = WeakKeyDictiona
 _OLDER: Final[list[set[threading.Thread]]] = []
 """While a test runs, the threads that existed before it."""
 
+_FIXTURES: Final[WeakKeyDictionary[threading.Thread, str]] = WeakKeyDictionary()
+"""For each thread of a fixture of a wider scope, the name of that fixture."""
 
-def begin_test() -> None:
-    """Note the threads that are older than the test that begins."""
+_REQUESTED: Final[set[str]] = set()
+"""The fixtures that the running test asks for, as opposed to those that every test gets."""
+
+SUITES: Final[list[VirtualSession]] = []
+"""The runs of pytest whose tests share a clock, the innermost last."""
+
+
+def begin_test(requested: Iterable[str]) -> None:
+    """Note the threads that are older than the test that begins, and the fixtures it asks for."""
     _OLDER[:] = [set(threading.enumerate())]
+    _REQUESTED.clear()
+    _REQUESTED.update(requested)
+
+
+@contextmanager
+def setting_up(fixture: str) -> Iterator[None]:
+    """Note the threads that a fixture of a wider scope starts in the block."""
+    older = set(threading.enumerate())
+    try:
+        yield
+    finally:
+        for thread in set(threading.enumerate()) - older:
+            _FIXTURES.setdefault(thread, fixture)
 
 
 def end_phase(test: str, phase: str) -> None:
@@ -29,6 +58,17 @@ def end_phase(test: str, phase: str) -> None:
 def is_of_this_test(thread: threading.Thread) -> bool:
     """Return whether the running test or its fixtures started a thread."""
     return any(thread not in older for older in _OLDER)
+
+
+def is_requested(thread: threading.Thread) -> bool:
+    """Return whether a thread is the running test's own, or that of a fixture that it asks for."""
+    fixture = _FIXTURES.get(thread)
+    return is_of_this_test(thread) if fixture is None else fixture in _REQUESTED
+
+
+def paused_suite(sim: Simulation) -> VirtualSession | None:
+    """Return the suite if its clock has threads, but stands still while another one is watched."""
+    return next((suite for suite in SUITES[-1:] if suite.is_paused_for(sim)), None)
 
 
 def earlier_test_of(thread: threading.Thread) -> str | None:

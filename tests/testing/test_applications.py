@@ -263,9 +263,10 @@ def test_refute_event_warns_of_running_real_threads(pytester: pytest.Pytester) -
 
         def test_it(sim, refute_event):
             may_pay = threading.Event()
+            sim.call_in(1, int)  # the simulation is the subject, so nothing waits in real time
 
             def pay():
-                may_pay.wait()
+                may_pay.wait(20)
                 telemetry.emit("shop.order.paid")
 
             thread = threading.Thread(target=pay, name="cashier")

@@ -12,18 +12,23 @@ from foundation_lab.testing.expecting.pending import begin_to_wait, stop_waiting
 from foundation_lab.testing.expecting.run_until import (
     DONE,
     Ending,
+    advance,
+    is_of_a_suite,
+    is_on_the_clock,
     is_running,
     require_its_loop,
     require_outside,
     require_seconds,
     run_until_settled,
+    running_loop,
     thread_of,
+    waits_later,
 )
 from foundation_lab.testing.formatting import seconds
 from foundation_lab.testing.guarding.vacuous import warn
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Sequence
+    from collections.abc import Callable, Generator, Iterator, Sequence
 
     from simpy.events import Event
 
@@ -93,7 +98,7 @@ class Expectation(Listener):
 
     def called(self) -> Self:
         """Run the `block` function at once if there is one and the caller is the main program."""
-        if self._block is not None and not is_running(self._sim):
+        if self._block is not None and not waits_later(self._sim):
             with self:
                 self._act()
         return self
@@ -169,6 +174,11 @@ class Expectation(Listener):
 
     @property
     def _settled(self) -> bool:
+        """Whether the wait is over; a condition is asked for that."""
+        return self._is_decided
+
+    @property
+    def _is_decided(self) -> bool:
         return self._decisive is not None or self._broken is not None
 
     def _go_on(self) -> Ending:
@@ -209,10 +219,28 @@ class Expectation(Listener):
         if self._waited:
             return
         ending = DONE
-        if not self._settled and self._receives_events:
-            block = thread_of(self._sim)
+        if self._must_wait():
+            self._application.end_block()
+            self._blocks_its_loop = running_loop() is not None
+            block = self._blocker()
             ending = self._go_on_outside() if block is None else self._wait_in_thread(block)
+            for passed in self._pauses_for_other_clocks(ending):
+                self._catch_up(passed, block)
+            ending = self._last(ending)
         self._conclude(ending)
+
+    def _must_wait(self) -> bool:
+        return not self._settled and self._receives_events
+
+    def _blocker(self) -> Callable[[Event], object] | None:
+        """Return the function that blocks the caller, unless that is the main program."""
+        sim = self._sim
+        if is_of_a_suite(sim) and is_running(sim) and running_loop() is not None:
+            from foundation_lab.virtual_runtime.threads.system_waits import Waits  # noqa: PLC0415
+
+            # As in real time, a coroutine that waits without `await` blocks its loop.
+            return None if Waits.active is None else Waits.active.block
+        return thread_of(sim)  # type: ignore[no-any-return]
 
     def _go_on_outside(self) -> Ending:
         require_outside(
@@ -223,6 +251,8 @@ class Expectation(Listener):
         return self._go_on()
 
     def _wait_in_thread(self, block: Callable[[Event], object]) -> Ending:
+        if self._blocks_its_loop and not self._sim._living:  # no thread could act meanwhile
+            return DONE if self._settled else Ending("quiet")
         signal, window = self._open_window()
         try:
             block(signal)
@@ -230,18 +260,69 @@ class Expectation(Listener):
             ending = self._close_window(window)
         return ending
 
+    def _catch_up(self, passed: float, block: Callable[[Event], object] | None) -> None:
+        """Let the simulation take the steps that work on another clock has caused."""
+        sim = self._sim
+        if block is not None:
+            block(sim.timeout(passed))
+            return
+        advance(sim, lambda: self._settled, 0)
+        if passed and not self._settled:
+            sim.run(until=sim.now + passed)
+
     async def _leave_async(self) -> None:
         if self._waited:
             return
         ending = DONE
         if not self._settled and self._receives_events:
-            require_its_loop(self._sim, str(self))
-            signal, window = self._open_window()
-            try:
-                await self._sim.as_future(signal)
-            finally:
-                ending = self._close_window(window)
+            self._application.end_block()
+            loop = running_loop()
+            is_real = not (is_on_the_clock(loop, self._sim) or hasattr(loop, "sim"))
+            if is_real and loop is not None and not self._application.is_simulated:
+                ending = await self._wait_on_a_real_loop(loop)
+            else:
+                ending = await self._wait_in_virtual_time(loop)
         self._conclude(ending)
+
+    async def _wait_on_a_real_loop(self, loop: Any) -> Ending:
+        import asyncio  # noqa: PLC0415  (heavy; a coroutine has it already)
+
+        quiet = Ending("quiet")
+        await asyncio.sleep(0)  # as in virtual time, the steps of this instant count
+        for pause in self._pauses_for_other_clocks(quiet, loop):
+            began = loop.time()
+            await asyncio.sleep(pause)
+            self._catch_up(loop.time() - began, None)
+        return self._last(quiet)
+
+    async def _wait_in_virtual_time(self, loop: Any) -> Ending:
+        import asyncio  # noqa: PLC0415  (heavy; a coroutine has it already)
+
+        if not is_on_the_clock(loop, self._sim):
+            require_its_loop(self._sim, str(self))
+        signal, window = self._open_window()
+        try:
+            await (self._sim.as_future(signal) if hasattr(loop, "sim") else _future(signal, loop))
+        finally:
+            ending = self._close_window(window)
+        for passed in self._pauses_for_other_clocks(ending):
+            await asyncio.sleep(passed)
+        return self._last(ending)
+
+    def _pauses_for_other_clocks(self, ending: Ending, real_loop: Any = None) -> Iterator[float]:
+        """Wait for work elsewhere, after the simulation's own wait has come to this `ending`."""
+        if ending.kind not in {"quiet", "deadline"}:
+            return
+        for passed in self._application.pauses(
+            lambda: self._settled, self.within, is_absence=self._guards, real_loop=real_loop
+        ):
+            yield passed if ending.kind == "quiet" else 0.0  # else its time is used up
+
+    def _last(self, ending: Ending) -> Ending:
+        """Return how the whole wait ended, given how that of the simulation did."""
+        if ending.kind not in {"quiet", "deadline"}:
+            return ending
+        return DONE if self._is_decided else self._application.ending or ending
 
     def _open_window(self) -> tuple[Event, Window]:
         signal = self._signal = self._sim.wait(str(self))
@@ -305,3 +386,15 @@ class Expectation(Listener):
     def _guards(self) -> bool:
         """Whether the expectation is met unless more events follow."""
         return False
+
+
+def _future(signal: Event, loop: Any) -> Any:
+    """Return a future of an event loop that is older than the virtual time in which it waits."""
+    future = loop.create_future()
+
+    def resume() -> None:
+        if not future.done():
+            future.set_result(None)
+
+    signal.callbacks.append(lambda _signal: loop.call_soon_threadsafe(resume))
+    return future

@@ -13,7 +13,13 @@ from foundation_lab.errors import nearest
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.testing.configuration import current
 from foundation_lab.testing.expecting.expected_event import ABSENT
-from foundation_lab.testing.expecting.history import counts_since, latest_records, past_records
+from foundation_lab.testing.expecting.history import (
+    counts_since,
+    first_sequence,
+    latest_records,
+    past_records,
+)
+from foundation_lab.testing.expecting.run_until import is_of_a_suite
 from foundation_lab.testing.formatting import (
     describe_got,
     describe_record,
@@ -59,6 +65,8 @@ def describe_ending(sim: Simulation, ending: Ending) -> list[str]:
     now = seconds(sim.now)
     if not sim.telemetry.enabled:
         return [f"telemetry is disabled at t={now}: no event can be seen"]
+    if ending.kind == "real":
+        return list(ending.details)
     words = {
         "done": f"it was settled at t={now}",
         "deadline": f"the timeout expired at t={now}, with events still scheduled",
@@ -82,6 +90,7 @@ def describe_ending(sim: Simulation, ending: Ending) -> list[str]:
 
 NOTHING_KEPT = "this simulation keeps aggregates only, so what happened cannot be shown"
 _PREDICATE_FAILED = "all fields as wanted, but its predicate did not hold then"
+_TOO_LATE = "all fields as wanted, but it did not match when it came, or came after the wait"
 
 
 def near_misses(
@@ -119,7 +128,8 @@ def near_misses(
     lines = [f"nearest of {len(candidates)} with this name:"]
     for difference, record in differences[: NEAREST_IN_FULL if current().verbose else NEAREST]:
         lines.append(f"  {place(record)} {record.name}")
-        reasons = _differing(difference, record) or [objection(record) or _PREDICATE_FAILED]
+        otherwise = _TOO_LATE if wanted.where is None else _PREDICATE_FAILED
+        reasons = _differing(difference, record) or [objection(record) or otherwise]
         lines += [f"      {reason}" for reason in reasons]
     return lines
 
@@ -158,6 +168,8 @@ def rerun_command(sim: Simulation) -> list[str]:
     test = os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" ")[0]
     if not test:
         return []
+    if is_of_a_suite(sim):
+        return [f"again: {command(test)} --lab-virtual"]
     return [f"again: {command_for(test, sim) if sim.name == test else command(test)}"]
 
 
@@ -176,7 +188,7 @@ def excerpt(sim: Simulation, most: int | None = None) -> list[str]:
     """Return the last events, one per line."""
     if most is None:
         most = EXCERPT_IN_FULL if current().verbose else EXCERPT
-    total = sim.telemetry.sequence
+    total = sim.telemetry.sequence - first_sequence(sim)
     if not total:
         return ["no event happened at all"]
     if sim.keep != "events":

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from typing import TYPE_CHECKING
+from weakref import WeakKeyDictionary
 
 import msgspec
 
@@ -18,6 +19,19 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.record import Record
 
 
+def forget_the_past(sim: Simulation) -> None:
+    """Hide the events so far, because they are those of earlier tests on a shared clock."""
+    _FIRST[sim] = sim.telemetry.sequence
+
+
+def first_sequence(sim: Simulation) -> int:
+    """Return the sequence number of the first event that is not hidden."""
+    return _FIRST.get(sim, 0)
+
+
+_FIRST: WeakKeyDictionary[Simulation, int] = WeakKeyDictionary()
+
+
 def past_records(
     sim: Simulation,
     matches_name: Callable[[str], bool],
@@ -27,6 +41,7 @@ def past_records(
     most: int | None = None,
 ) -> list[Record]:
     """Return the recorded events whose names match; other arguments are those of `records`."""
+    since = max(since, first_sequence(sim))
     if rows := plain_rows(sim):
         return rows.records(filter(matches_name, rows.counts), since, before, most)
     names = filter(matches_name, sim.recording.counts)
@@ -41,6 +56,7 @@ def latest_records(sim: Simulation, most: int) -> list[Record]:
 
 def counts_since(sim: Simulation, since: int) -> Counter[str]:
     """Return the number of events by name from a sequence number on, in order of appearance."""
+    since = max(since, first_sequence(sim))
     if rows := plain_rows(sim):
         return rows.counts_since(since)
     return Counter(sim.recording.lazy().slice(since).select("event").collect()["event"])

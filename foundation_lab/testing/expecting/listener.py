@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import sys
-import threading
 import warnings
 from itertools import count
 from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.testing.expecting.history import past_records, sequence_at
 from foundation_lab.testing.expecting.pending import attempt
+from foundation_lab.testing.following.application import Application
+from foundation_lab.testing.following.real_threads import stray_thread
 from foundation_lab.testing.guarding.activity import Period
 from foundation_lab.testing.guarding.guard import warn_if_vacuous
-from foundation_lab.testing.guarding.other_clocks import stray_thread, why_on_another_clock
 from foundation_lab.testing.guarding.subject import Subject
 from foundation_lab.testing.guarding.vacuous import warn
 
@@ -45,6 +45,8 @@ class Listener:
     passes_on_absence = False
     """Whether the listener can pass without any event, so that it may be vacuous."""
 
+    _application: Application
+
     def __init__(
         self, sim: Simulation, wanted: Sequence[Wanted], since: Mark | int | None = None
     ) -> None:
@@ -64,7 +66,7 @@ class Listener:
         self._broken: Exception | None = None
         self._pauses = 0
         self._period: Period | None = None
-        self._older_threads: set[threading.Thread] = set()
+        self._blocks_its_loop = False
         self._stray: str | None = None
 
     @property
@@ -76,11 +78,11 @@ class Listener:
         if self._entered:
             raise RuntimeError(f"{self} was entered before; make a new one for each block")
         self._entered = True
-        self._older_threads = set(threading.enumerate())
+        self._application = Application(self._sim, self._wanted)
         self.since = self._sim.telemetry.sequence
         self._pauses = self._sim.telemetry.pauses
         if self.passes_on_absence and self._mark is None:
-            self._period = Period(self._sim)
+            self._period = Period(self._sim, self._application)
         self._attach()
         if self._mark is not None:
             self._read_past_events(self._mark)
@@ -153,14 +155,15 @@ class Listener:
 
     def _why_on_another_clock(self, *, has_waited: bool = True) -> str | None:
         """Return a reason if the application could not act while the simulation's time passed."""
-        sim, older = self._sim, self._older_threads
-        return why_on_another_clock(sim, self._wanted, older, has_waited=has_waited)
+        blocks = self._blocks_its_loop
+        return self._application.why_unseen(has_waited=has_waited, blocks_its_loop=blocks)
 
     def _failure(self, message: str) -> AssertionError:
         """Return the error of a failed check, with what threads and other loops did to it."""
         headline, *details = message.split("\n")
         reason = self._stray or self._why_on_another_clock()
-        return AssertionError("\n".join([headline, *([reason] if reason else []), *details]))
+        reasons = [reason] if reason and reason not in details else []
+        return AssertionError("\n".join([headline, *reasons, *details]))
 
     def _warn_of_a_stray_event(self) -> None:
         if self._stray is not None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import sys
 from collections import Counter
+from dis import get_instructions
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from simpy.core import EmptySchedule, StopSimulation
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.engine import Simulation
 
-Kind = Literal["done", "deadline", "quiet", "stopped", "livelock", "wall"]
+Kind = Literal["done", "deadline", "quiet", "stopped", "livelock", "wall", "real"]
 
 
 class Ending(NamedTuple):
@@ -34,7 +35,7 @@ class Ending(NamedTuple):
         kind: ``done``: the condition is met. ``deadline``: the timeout expired with events still
             scheduled. ``quiet``: no events are scheduled, so the condition can no longer be met.
             ``stopped``: the run was stopped. ``livelock``: the clock does not advance. ``wall``:
-            the limit of real time was exceeded.
+            the limit of real time was exceeded. ``real``: the wait for work in real time has ended.
         details: More lines for the failure message.
     """
 
@@ -152,6 +153,46 @@ def is_running(sim: Simulation) -> bool:
     return thread_of(sim) is None and (sim.active_process is not None or sim.running)
 
 
+def waits_later(sim: Simulation) -> bool:
+    """Return whether a wait must be left to the caller's ``yield from`` or ``await``."""
+    loop = running_loop()
+    is_written_for_real_time = getattr(loop, "sim", None) is not sim or is_of_a_suite(sim)
+    if loop is not None and is_written_for_real_time:
+        # Such a coroutine may wait with or without `await`, so only its code tells what it needs.
+        return _is_awaited() or (is_running(sim) and not is_of_a_suite(sim))
+    return is_running(sim)
+
+
+def _is_awaited() -> bool:
+    """Return whether the test awaits the result of the running call of this package."""
+    frame = sys._getframe()
+    while frame.f_back is not None and str(frame.f_globals.get("__package__")).startswith(_OURS):
+        frame = frame.f_back
+    later = (step for step in get_instructions(frame.f_code) if step.offset > frame.f_lasti)
+    return next((step.opname == "GET_AWAITABLE" for step in later), False)
+
+
+_OURS = "foundation_lab.testing"
+
+
+def running_loop() -> Any:
+    """Return the event loop in which the caller runs, or ``None``."""
+    asyncio: Any = sys.modules.get("asyncio")
+    return None if asyncio is None else asyncio._get_running_loop()
+
+
+def is_on_the_clock(loop: Any, sim: Simulation) -> bool:
+    """Return whether a loop is the simulation's, or an older one that waits in its time."""
+    owners = (loop, vars(loop).get("_selector") if hasattr(loop, "__dict__") else None)
+    return any(getattr(owner, "sim", None) is sim for owner in owners)
+
+
+def is_of_a_suite(sim: Simulation) -> bool:
+    """Return whether a simulation runs tests that were written for real time."""
+    poller = sim._coroutines.poller
+    return poller is not None and poller.is_of_a_suite
+
+
 def thread_of(sim: Simulation) -> Any:
     """Return the function that blocks the running virtual thread, or ``None`` outside of one."""
     return blocker_of(sim.active_process)
@@ -205,10 +246,9 @@ def require_no_driven_loop(sim: Simulation, what: str) -> None:
     Raises:
         RuntimeError: The caller is such a coroutine, and would block its loop.
     """
-    asyncio: Any = sys.modules.get("asyncio")
-    loop = None if asyncio is None else asyncio._get_running_loop()
-    if getattr(getattr(loop, "_selector", None), "sim", None) is sim:
-        require_its_loop(sim, what)
+    loop = running_loop()
+    if is_on_the_clock(loop, sim) and getattr(loop, "sim", None) is not sim:
+        raise RuntimeError(f"{what} would block the event loop of this coroutine: await it")
 
 
 # -- Limits of a run -------------------------------------------------------------------------------

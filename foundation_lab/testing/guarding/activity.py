@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import gc
 import math
-import threading
 from functools import partial
 from types import CellType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final
@@ -13,7 +12,7 @@ from foundation_lab.services import Service
 from foundation_lab.simulation.ending.call_watch import is_unstarted
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import STARTING
-from foundation_lab.testing.guarding.other_clocks import why_on_another_clock
+from foundation_lab.testing.following.application import Application
 from foundation_lab.testing.guarding.subject import INTRODUCTIONS, is_of_this_package
 
 if TYPE_CHECKING:
@@ -30,11 +29,11 @@ frame, function, closure, cell and bound method."""
 class Period:
     """The time during which a check listens to a simulation; it begins at the construction."""
 
-    def __init__(self, sim: Simulation) -> None:
+    def __init__(self, sim: Simulation, application: Application | None = None) -> None:
         self._sim = sim
         self._began = (sim._runs, sim.now)
         self._sequence = sim.telemetry.sequence
-        self._threads = set(threading.enumerate())
+        self._application = application or Application(sim)
         self._had_work = sim.peek() < math.inf
         self._unstarted = set(map(id, unstarted(sim)))
         self._under_way = {id(each) for each in sim._living if each._target is not STARTING}
@@ -91,7 +90,9 @@ class Period:
         """Return a reason if time has passed, but not for the code that emits some events."""
         if self._sim.now == self._began[1]:
             return None
-        return why_on_another_clock(self._sim, absent, self._threads, has_waited=True)
+        self._application.wanted = list(absent)
+        self._application.end_block()
+        return self._application.why_unseen()
 
     @property
     def _has_events(self) -> bool:

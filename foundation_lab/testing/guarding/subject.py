@@ -10,7 +10,13 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import Event
 from foundation_lab.telemetry.near_names import family_of
-from foundation_lab.testing.expecting.history import plain_rows
+from foundation_lab.telemetry.record import Record, stamped_fields
+from foundation_lab.testing.expecting.history import (
+    counts_since,
+    first_sequence,
+    past_records,
+    plain_rows,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -76,6 +82,8 @@ class Subject:
         """The names of the events so far."""
         if not self.keeps_events and isinstance(self._run, Simulation):
             return list(self._run.aggregates.counts)
+        if isinstance(self._run, Simulation) and first_sequence(self._run):
+            return list(counts_since(self._run, 0))
         return list((self._rows or self._recording).counts)
 
     @cached_property
@@ -132,17 +140,28 @@ class Subject:
         """Return the fields of the recorded events with these names, also those of the bus."""
         if not self.keeps_events:
             return []
+        if (records := self._records_of_one_test(names)) is not None:
+            return list({field: None for record in records for field in stamped_fields(record)})
         if self._rows:
             return [field for name in names for field in self._rows.fields(name)]
         return [field for name in names for field in self._recording.frame(name).columns]
 
     def values(self, names: list[str], field: str) -> list[Any]:
         """Return the distinct values that a field had in the events with these names."""
+        if (records := self._records_of_one_test(names)) is not None:
+            values = (record.get(field) for record in records if field in stamped_fields(record))
+            return list({repr(value): value for value in values}.values())
         having = [name for name in names if field in self.fields([name])]
         if self._rows:
             return [value for name in having for value in self._rows.distinct(name, field)]
         columns = [self._recording.frame(name)[field] for name in having]
         return [value for each in columns for value in each.unique(maintain_order=True).to_list()]
+
+    def _records_of_one_test(self, names: list[str]) -> list[Record] | None:
+        """Return the events with some names, if the simulation also has those of other tests."""
+        if isinstance(self._run, Simulation) and first_sequence(self._run):
+            return past_records(self._run, names.__contains__)
+        return None
 
     @cached_property
     def _rows(self) -> PlainRows | None:

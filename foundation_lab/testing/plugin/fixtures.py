@@ -13,6 +13,7 @@ import pytest
 
 from foundation_lab.testing.plugin.hanging import watch
 from foundation_lab.testing.plugin.name_conflicts import uses_our_fixture
+from foundation_lab.testing.plugin.plan import BOUND, runs_unchanged
 from foundation_lab.testing.plugin.repetitions import bench_of
 
 if TYPE_CHECKING:
@@ -20,18 +21,48 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.clock_and_events import Clock, Events
+    from foundation_lab.testing.monitoring.monitors import Monitor
+    from foundation_lab.testing.plugin.repetitions import Bench
 
 
 @pytest.fixture
 def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
     """A new simulation; after a passed test, its invariants, leaks and monitors are checked."""
+    # With --lab-virtual, a test that has this fixture only for its assertions stays on the clock of
+    # the suite, where its application is.
+    bench = bench_of(request.node)
+    if runs_unchanged(request.node) and bench.clock is not None:
+        yield from _shared_simulation(request, bench, bench.clock)
+    else:
+        yield from _own_simulation(request, bench)
+
+
+def _shared_simulation(
+    request: pytest.FixtureRequest, bench: Bench, simulation: Simulation
+) -> Iterator[Simulation]:
+    from foundation_lab.testing.expecting.history import forget_the_past  # noqa: PLC0415  (heavy)
+    from foundation_lab.testing.expecting.pending import collecting_monitors  # noqa: PLC0415  (as the others)
+
+    forget_the_past(simulation)
+    older = {handler.id for handler in simulation.telemetry.handlers()}
+    with collecting_monitors(simulation) as monitors:
+        yield simulation
+    try:
+        if bench.passed:
+            _conclude(monitors, request, bench)
+    finally:
+        for handler in simulation.telemetry.handlers():
+            if handler.id not in older:  # it would go on listening in later tests
+                simulation.telemetry.detach(handler.id)
+
+
+def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Simulation]:
     from foundation_lab.simulation.asyncio_loop.blocking import refuse_blocking_clients  # noqa: PLC0415  (as the others)
     from foundation_lab.simulation.ending.ending import warn_of_defects  # noqa: PLC0415  (as the others)
     from foundation_lab.telemetry.application import receiving  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.expecting.pending import collecting_monitors  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.guarding.calls import CallLedger  # noqa: PLC0415  (as the others)
 
-    bench = bench_of(request.node)
     order = None if bench.run is None else bench.run.order
     name, failures = request.node.nodeid, bench.plan.failures
     simulation = bench.trial.simulation(order=order, name=name, failures=failures)
@@ -52,10 +83,7 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
         yield simulation
     try:
         if bench.passed:
-            for monitor in monitors:
-                monitor.conclude()
-                if not bench.is_a_round and request.config.getoption("--lab-replay") is None:
-                    monitor.warn_of_unseen()
+            _conclude(monitors, request, bench)
             simulation.check_invariants()
             poller = simulation._coroutines.poller
             if poller is not None and poller.network is not None:
@@ -70,6 +98,13 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
                 warn_of_defects(simulation._ending.conclude())
     finally:
         simulation.telemetry.seal()
+
+
+def _conclude(monitors: list[Monitor], request: pytest.FixtureRequest, bench: Bench) -> None:
+    for monitor in monitors:
+        monitor.conclude()
+        if not bench.is_a_round and request.config.getoption("--lab-replay") is None:
+            monitor.warn_of_unseen()
 
 
 def _clocks_of(item: pytest.Item) -> AbstractContextManager[None]:
@@ -128,34 +163,6 @@ def virtual_time(request: pytest.FixtureRequest, sim: Simulation) -> Iterator[An
 
 
 # -- Functions bound to `sim` ----------------------------------------------------------------------
-
-
-BOUND = (
-    "assert_any",
-    "assert_condition",
-    "assert_count",
-    "assert_event",
-    "assert_sequence",
-    "assert_telemetry_any",
-    "assert_telemetry_event",
-    "assert_telemetry_sequence",
-    "capture_events",
-    "capture_telemetry",
-    "monitor",
-    "refute_event",
-    "refute_telemetry_event",
-    "wait_for",
-    "wait_for_agent_registration",
-    "wait_for_connection_pool_ready",
-    "wait_for_coordination_completion",
-    "wait_for_health_improvement",
-    "wait_for_metric_threshold",
-    "wait_for_process_restart",
-    "wait_for_resource_cleanup",
-    "wait_for_service_health",
-    "wait_for_service_ready",
-)
-"""The functions of `foundation_lab.testing` that are also fixtures."""
 
 
 def bound_fixtures() -> dict[str, Any]:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     import pytest
 
 PLUGIN: Final = __name__.rpartition(".")[0]
@@ -50,6 +52,33 @@ def uses_our_fixture(item: Any, name: str) -> bool:
         if name not in definition.argnames:
             break
     return False
+
+
+def requested_fixtures(item: Any) -> set[str]:
+    """Return the fixtures that a test asks for, directly or not; autouse ones are left out."""
+    info = getattr(item, "_fixtureinfo", None)
+    marked = [name for marker in item.iter_markers("usefixtures") for name in marker.args]
+    pending = [*getattr(info, "argnames", ()), *marked]
+    found: set[str] = set()
+    while pending:
+        if (name := pending.pop()) not in found:
+            found.add(name)
+            definitions = getattr(info, "name2fixturedefs", {}).get(name, ())
+            pending += [other for definition in definitions for other in definition.argnames]
+    return found
+
+
+def is_needed_only_by(item: Any, name: str, users: Collection[str]) -> bool:
+    """Return whether a test has a fixture only because some fixtures of the plugin request it."""
+    info = getattr(item, "_fixtureinfo", None)
+    if info is None or name in info.initialnames or name not in info.name2fixturedefs:
+        return False
+    return all(
+        requester in users and getattr(definition.func, "__module__", None) == f"{PLUGIN}.fixtures"
+        for requester, definitions in info.name2fixturedefs.items()
+        for definition in definitions
+        if name in definition.argnames
+    )
 
 
 def let_other_fixtures_win(config: pytest.Config) -> None:

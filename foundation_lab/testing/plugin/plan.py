@@ -12,6 +12,7 @@ import pytest
 
 from foundation_lab.testing.plugin.name_conflicts import (
     is_declared_by_others,
+    is_needed_only_by,
     setting,
     uses_our_fixture,
 )
@@ -28,6 +29,33 @@ KEYS = ("seed", "seeds", "schedule", "jitter", "leaks", "failures", "search", "w
 
 LAB = ("sim", "virtual_time")
 """The fixtures whose tests the plugin runs itself."""
+
+BOUND = (
+    "assert_any",
+    "assert_condition",
+    "assert_count",
+    "assert_event",
+    "assert_sequence",
+    "assert_telemetry_any",
+    "assert_telemetry_event",
+    "assert_telemetry_sequence",
+    "capture_events",
+    "capture_telemetry",
+    "monitor",
+    "refute_event",
+    "refute_telemetry_event",
+    "wait_for",
+    "wait_for_agent_registration",
+    "wait_for_connection_pool_ready",
+    "wait_for_coordination_completion",
+    "wait_for_health_improvement",
+    "wait_for_metric_threshold",
+    "wait_for_process_restart",
+    "wait_for_resource_cleanup",
+    "wait_for_service_health",
+    "wait_for_service_ready",
+)
+"""The functions of `foundation_lab.testing` that are also fixtures."""
 
 RUNS = 500
 """Default number of runs of a search. Most races of small tests show in the first 100."""
@@ -63,14 +91,23 @@ class Plan:
 
 
 def uses_simulation(item: pytest.Item) -> bool:
-    """Return whether a test uses a simulation of the plugin."""
-    return any(uses_our_fixture(item, name) for name in LAB)
+    """Return whether a test has a simulation of its own from the plugin."""
+    return _has_our_fixtures(item) and not runs_unchanged(item)
 
 
 def runs_unchanged(item: pytest.Item) -> bool:
-    """Return whether a test runs in virtual time without a fixture of the plugin."""
+    """Return whether a test runs on the clock that all tests share.
+
+    Assertions and waits do not take a test off that clock, because its application is on it.
+    """
     is_wanted = item.config.getoption("--lab-virtual") or is_marked_for_search(item)
-    return bool(is_wanted) and not (uses_simulation(item) or asks_for_real_time(item))
+    if not is_wanted or asks_for_real_time(item):
+        return False
+    return not _has_our_fixtures(item) or is_needed_only_by(item, "sim", BOUND)
+
+
+def _has_our_fixtures(item: pytest.Item) -> bool:
+    return any(uses_our_fixture(item, name) for name in LAB)
 
 
 def is_marked_for_search(item: pytest.Item) -> bool:
@@ -118,7 +155,7 @@ def _is_ours(item: pytest.Item, marker: pytest.Mark) -> bool:
         return False
     if not is_declared_by_others(item.config, marker.name):
         return True
-    is_in_use = item.config.getoption("--lab-virtual") or uses_simulation(item)
+    is_in_use = item.config.getoption("--lab-virtual") or _has_our_fixtures(item)
     return marker.name == "lab" and is_in_use and _has_our_keys(marker)
 
 

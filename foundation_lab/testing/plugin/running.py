@@ -10,7 +10,7 @@ import pytest
 from foundation_lab.testing import thread_origins
 from foundation_lab.testing.expecting.pending import Attempt, begin_attempt
 from foundation_lab.testing.plugin.long_tracebacks import put_reason_first
-from foundation_lab.testing.plugin.name_conflicts import uses_our_fixture
+from foundation_lab.testing.plugin.name_conflicts import requested_fixtures, uses_our_fixture
 from foundation_lab.testing.plugin.plan import (
     asks_for_real_time,
     budget_of,
@@ -109,7 +109,7 @@ def _needs_a_round(item: pytest.Item, plan: Plan) -> bool:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Fail a test with invalid markers."""
     item.stash[_ATTEMPT] = begin_attempt()
-    thread_origins.begin_test()
+    thread_origins.begin_test(requested_fixtures(item))
     try:
         if is_virtual(item):
             bench_of(item)

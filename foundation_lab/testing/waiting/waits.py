@@ -28,7 +28,7 @@ from foundation_lab.testing.expecting.conditions import ConditionExpectation
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.history import Mark, past_records, sequence_at
 from foundation_lab.testing.expecting.listener import free_id
-from foundation_lab.testing.expecting.run_until import is_running, require_no_driven_loop
+from foundation_lab.testing.expecting.run_until import require_no_driven_loop, waits_later
 from foundation_lab.testing.formatting import describe_wanted
 from foundation_lab.testing.guarding.activity import services_in, unstarted_users
 
@@ -161,12 +161,12 @@ def until(
     """Wait at once in the main program, else return an expectation that waits; see `wait_for`.
 
     Raises:
-        RuntimeError: The caller is a coroutine on an event loop that is not the simulation's.
+        RuntimeError: The caller is a coroutine whose event loop the wait would block.
     """
     if since is not None:
         wait = msgspec.structs.replace(wait, held_before=unchanged(sim, wait.predicate, since))
     expectation = ConditionExpectation(sim, call, wait, block=block)
-    if is_running(sim):
+    if waits_later(sim):
         return expectation
     require_no_driven_loop(sim, call)
     return (expectation if block is not None else expectation.wait_only()).waited()

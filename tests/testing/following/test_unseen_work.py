@@ -9,12 +9,18 @@ import pytest
 from anyio.from_thread import start_blocking_portal
 
 from foundation_lab import Backend, Simulation, telemetry, testing
-from foundation_lab.testing import VacuousWait
+from foundation_lab.testing import VacuousWait, thread_origins
 from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]
 
 EVENT = "shop.card.charged"
+
+
+@pytest.fixture(autouse=True)
+def _short_real_waits():
+    with testing.settings(real_wait=0.01):
+        yield
 
 
 async def charge_later():
@@ -66,7 +72,7 @@ def test_check_in_a_coroutine_of_a_real_loop_warns_if_work_waits_there(check, st
     async def test():
         check(Simulation())
         work = start(asyncio.get_running_loop())
-        with pytest.warns(VacuousWait, match=r"\(\) waits on another event loop.*virtual_time"):
+        with pytest.warns(VacuousWait, match=r"\(\) (waits on another|could not run).*async with"):
             check(Simulation())
         work.cancel()
 
@@ -79,16 +85,16 @@ def test_check_beside_a_loop_in_another_thread_warns(check, block):
     with (
         application_in_a_thread(),
         block(Simulation()) as sim,
-        pytest.warns(VacuousWait, match=r"charge_later\(\) waits in real time"),
+        pytest.warns(VacuousWait, match=r"charge_later\(\) in the thread .* still runs"),
     ):
         check(sim)
 
 
 def test_failures_name_the_other_loop(sim):
     with application_in_a_thread():
-        with pytest.raises(AssertionError, match="waits in real time"):
+        with pytest.raises(AssertionError, match="still runs after 0.01 s.*--lab-real-wait"):
             testing.assert_event(sim, EVENT, block=int)
-        with pytest.raises(AssertionError, match="waits in real time"):
+        with pytest.raises(AssertionError, match="still runs after 0.01 s.*--lab-real-wait"):
             testing.wait_for(sim, bool)
 
 
@@ -112,7 +118,7 @@ def test_timer_that_the_test_started_before_the_check_warns(sim):
     timer = threading.Timer(500, telemetry.emit, [EVENT])
     timer.start()
     try:
-        with pytest.warns(VacuousWait, match="still runs, in real time"):
+        with pytest.warns(VacuousWait, match="still runs after 0.01 s of real time"):
             refutation(sim)
     finally:
         timer.cancel()
@@ -173,7 +179,7 @@ def test_busy_worker_of_a_pool_warns(sim):
         pool.submit(lambda: (began.set(), stop.wait()))
         began.wait()
         try:
-            with pytest.warns(VacuousWait, match="still runs, in real time"):
+            with pytest.warns(VacuousWait, match="still runs after 0.01 s of real time"):
                 refutation(sim)
         finally:
             stop.set()
@@ -215,3 +221,122 @@ def test_wait_on_the_clock_leaves_no_timer_behind():
         end = time.monotonic() + 0.5
         testing.wait_for(sim, lambda: time.monotonic() > end, within=1000)
         assert sim.peek() == float("inf")
+
+
+@contextmanager
+def heartbeat(beat=int):
+    """Run a thread that never rests, and that is older than the checks in the block."""
+    stop = threading.Event()
+
+    def keep_beating():
+        while not stop.wait(0.001):
+            beat()
+
+    thread = threading.Thread(target=keep_beating, name="heart", daemon=True)
+    thread.start()
+    thread_origins.begin_test([])
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join()
+
+
+def report_a_beat():
+    telemetry.emit("heart.beaten")
+
+
+def with_a_component(sim):
+    Backend(sim, "db", service_time=1)
+
+
+def with_a_process(sim):
+    sim.process(seconds for seconds in [1])
+
+
+def with_a_virtual_thread(sim):
+    threading.Thread(target=time.sleep, args=[1]).start()
+
+
+@pytest.mark.parametrize("beat", [int, report_a_beat])
+@pytest.mark.parametrize(
+    ("block", "build"),
+    [
+        (nullcontext, with_a_component),
+        (nullcontext, with_a_process),
+        (testing.virtual_time, with_a_process),
+        (testing.virtual_time, with_a_virtual_thread),
+    ],
+)
+def test_simulated_subject_never_waits_for_another_thread(block, build, beat, recwarn):
+    with heartbeat(beat), block(Simulation()) as sim:
+        testing.refute_event(sim, EVENT, block=lambda: build(sim))
+        with pytest.raises(AssertionError, match="nothing is left to run") as failure:
+            testing.assert_event(sim, EVENT, block=lambda: sim.components or build(sim))
+    assert "heart'" not in str(failure.value)
+    assert not recwarn  # a wait in real time would have been cut short, with a warning
+
+
+def test_refutation_waits_for_an_older_thread_only_if_that_can_emit(recwarn):
+    with heartbeat():
+        refutation(Simulation())
+    assert not recwarn
+    with heartbeat(report_a_beat), pytest.warns(VacuousWait, match="'heart' still runs after"):
+        refutation(Simulation())
+
+
+def test_refutation_that_has_waited_for_its_whole_time_is_quiet(recwarn):
+    with heartbeat(report_a_beat):
+        testing.refute_event(sim := Simulation(), EVENT, within=0.01, block=int)
+    assert sim.now > 0
+    assert not recwarn
+
+
+def test_refutation_ends_when_the_real_work_does(recwarn):
+    with testing.settings(real_wait=600), ThreadPoolExecutor(1) as pool:
+        with testing.refute_event(Simulation(), EVENT, within=600):
+            job = pool.submit(time.sleep, 0.05)
+        assert job.done()
+    assert not recwarn
+
+
+def test_events_of_real_threads_have_their_real_distance():
+    def pay():
+        for step in ("placed", "paid"):
+            time.sleep(0.05)
+            telemetry.emit(f"shop.{step}")
+
+    steps, start = ["shop.placed", "shop.paid"], lambda: threading.Thread(target=pay).start()
+    with testing.settings(real_wait=60), pytest.raises(AssertionError, match="step 2 of 2"):
+        testing.assert_sequence(Simulation(), steps, total=1e-9, block=start)
+
+
+def test_test_on_the_clock_of_the_suite_sees_only_its_own_events(pytester):
+    pytester.makepyfile(
+        """
+        import asyncio, pytest
+        from foundation_lab import telemetry
+
+        def test_first():
+            telemetry.emit("mabeam.agent.registered", agent_id="ann", capabilities=())
+            telemetry.emit("shop.payed", colour="blue")
+
+        def test_second(wait_for_agent_registration, refute_event):
+            with pytest.raises(AssertionError, match="no event happened at all"):
+                wait_for_agent_registration("ann")
+            refute_event("shop.paid", block=int)
+            refute_event("shop.payed", colour="bleu", block=int)
+
+        def test_coroutine_that_does_not_await(wait_for, refute_event):
+            async def test():
+                async with asyncio.timeout(1):
+                    assert wait_for(lambda: 7) == 7
+                    with refute_event("shop.paid"):
+                        pass
+            asyncio.run(test())
+
+        def test_with_sim_has_its_own_clock(sim, assert_event):
+            assert sim.name.endswith("own_clock")
+        """
+    )
+    run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=4)
