@@ -137,6 +137,7 @@ def test_asynchronous_{place}({fixtures}{place}, checks, wait_for, assert_event)
 
 WIDER = ["worker_of_a_module", "polling_worker", "pool_of_a_session", "loop_in_a_thread"]
 THREADS = ["own_thread", "timer", "own_worker", *WIDER]
+EVERYWHERE = [*THREADS, "own_task"]
 
 
 @pytest.mark.parametrize("fixtures", ["", "virtual_time, "], ids=["plain", "virtual_time"])
@@ -144,8 +145,6 @@ THREADS = ["own_thread", "timer", "own_worker", *WIDER]
 def test_every_check_follows_the_application_wherever_it_lives(pytester, fixtures, options):
     parts = [APPLICATION, CHECKS.format(place=", ".join(WIDER)).replace("earlier", "test_earlier")]
     parts += [SYNCHRONOUS.format(place=place, fixtures=fixtures) for place in THREADS]
-    parts += [
-        ASYNCHRONOUS.format(place=place, fixtures=fixtures) for place in [*THREADS, "own_task"]
-    ]
+    parts += [ASYNCHRONOUS.format(place=place, fixtures=fixtures) for place in EVERYWHERE]
     pytester.makepyfile("".join(parts))
     run_pytest(pytester, *options).assert_outcomes(passed=len(parts) - 1)

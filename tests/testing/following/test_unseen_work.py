@@ -92,9 +92,9 @@ def test_check_beside_a_loop_in_another_thread_warns(check, block):
 
 def test_failures_name_the_other_loop(sim):
     with application_in_a_thread():
-        with pytest.raises(AssertionError, match="still runs after 0.01 s.*--lab-real-wait"):
+        with pytest.raises(AssertionError, match=r"still runs after 0\.01 s.*--lab-real-wait"):
             testing.assert_event(sim, EVENT, block=int)
-        with pytest.raises(AssertionError, match="still runs after 0.01 s.*--lab-real-wait"):
+        with pytest.raises(AssertionError, match=r"still runs after 0\.01 s.*--lab-real-wait"):
             testing.wait_for(sim, bool)
 
 
@@ -118,7 +118,7 @@ def test_timer_that_the_test_started_before_the_check_warns(sim):
     timer = threading.Timer(500, telemetry.emit, [EVENT])
     timer.start()
     try:
-        with pytest.warns(VacuousWait, match="still runs after 0.01 s of real time"):
+        with pytest.warns(VacuousWait, match=r"still runs after 0\.01 s of real time"):
             refutation(sim)
     finally:
         timer.cancel()
@@ -176,10 +176,10 @@ def test_wait_sees_an_entry_expire_although_nothing_is_scheduled(block):
 def test_busy_worker_of_a_pool_warns(sim):
     began, stop = threading.Event(), threading.Event()
     with ThreadPoolExecutor(1) as pool:
-        pool.submit(lambda: (began.set(), stop.wait()))
+        pool.submit(lambda: (began.set(), stop.wait(500)))
         began.wait()
         try:
-            with pytest.warns(VacuousWait, match="still runs after 0.01 s of real time"):
+            with pytest.warns(VacuousWait, match=r"still runs after 0\.01 s of real time"):
                 refutation(sim)
         finally:
             stop.set()
