@@ -51,10 +51,11 @@ def hide_our_frames_in_ipython() -> None:
     the callbacks of widgets do not reach it.
     """
     get_ipython = getattr(sys.modules.get("IPython"), "get_ipython", lambda: None)
-    formatter: Any = getattr(get_ipython(), "InteractiveTB", None)
+    shell: Any = get_ipython()
+    formatter: Any = getattr(shell, "InteractiveTB", None)
     if formatter is None:
         return
-    original = formatter.structured_traceback
+    original, original_show = formatter.structured_traceback, shell.showtraceback
 
     @wraps(original)
     def structured_traceback(*arguments: Any, **options: Any) -> Any:
@@ -65,7 +66,18 @@ def hide_our_frames_in_ipython() -> None:
                     return original(*arguments, **options)
         return original(*arguments, **options)
 
-    formatter.structured_traceback = structured_traceback
+    @wraps(original_show)
+    def showtraceback(*arguments: Any, **options: Any) -> Any:
+        """IPython leaves exception groups to Python's formatter, which knows no hidden frames."""
+        error = sys.exception()
+        if error is not None and getattr(formatter, "skip_hidden", False):
+            has_group = any(isinstance(each, BaseExceptionGroup) for each in chain_of(error))
+            if has_group and hide_our_frames(error):
+                with _without_hidden_frames(error):
+                    return original_show(*arguments, **options)
+        return original_show(*arguments, **options)
+
+    formatter.structured_traceback, shell.showtraceback = structured_traceback, showtraceback
 
 
 def chain_of(error: BaseException) -> Iterator[BaseException]:
@@ -194,6 +206,23 @@ def _without_hidden_ends(error: BaseException) -> Iterator[None]:
     finally:
         for owner, name, end in links:
             setattr(owner, name, end)
+
+
+@contextmanager
+def _without_hidden_frames(error: BaseException) -> Iterator[None]:
+    """Replace each traceback by a copy that lacks the hidden frames."""
+    originals = [(each, each.__traceback__) for each in chain_of(error)]
+    try:
+        for exception, _ in originals:
+            hidden, shown = set(_our_entries(exception)), None
+            for entry in reversed(_entries(exception)):
+                if entry not in hidden:
+                    shown = TracebackType(shown, entry.tb_frame, entry.tb_lasti, entry.tb_lineno)
+            exception.__traceback__ = shown
+        yield
+    finally:
+        for exception, traceback in originals:
+            exception.__traceback__ = traceback
 
 
 # -- Parts of exceptions ---------------------------------------------------------------------------

@@ -18,6 +18,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from foundation_lab import Event, Label, Recording, Seconds, Simulation, formats, lab
+from tests.released import members
 from tests.released.interface import described
 from tests.released.recordings import fingerprints
 from tests.released.releases import parts
@@ -35,6 +36,8 @@ def add(release: Path) -> None:
     copy_changed_scenarios(release / "scenarios")
     interface = json.dumps(described(), sort_keys=True).encode()
     (release / "interface.json.gz").write_bytes(gzip.compress(interface, mtime=0))
+    reachable = json.dumps(members.described(), sort_keys=True).encode()
+    (release / "members.json.gz").write_bytes(gzip.compress(reachable, mtime=0))
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
         save_samples(release, folder)

@@ -43,7 +43,7 @@ def reduced(cls: Any) -> tuple[Any, ...]:
 
     Methods and annotations follow as its state, because they may refer to the class itself.
     """
-    identifier = _IDENTIFIERS.setdefault(cls, os.urandom(16).hex())
+    identifier = _IDENTIFIERS.setdefault(cls, os.urandom(16).hex())  # noqa: TID251  (no run sees it)
     _CLASSES[identifier] = cls
     annotations = _own_annotations(cls)
     fields = {name: field for name, field in _fields(cls).items() if name in annotations}

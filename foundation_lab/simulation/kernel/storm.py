@@ -31,7 +31,7 @@ just as long."""
 
 
 class Doubling(NamedTuple):
-    """The state of a run when the number of its waiting events had doubled.
+    """The state of a run when the number of its waiting events had passed a further power of two.
 
     Attributes:
         free: The bytes that the process could still get, if that is known.
@@ -56,7 +56,7 @@ class StormWatch:
         self._steps += steps
         if waiting < self._next:
             return
-        self._next = 2 * waiting
+        self._next = 2 ** waiting.bit_length()
         doublings = self._doublings
         if doublings and self._steps - doublings[-1].steps > _MOST_STEPS_PER_EVENT * waiting:
             doublings.clear()
