@@ -67,6 +67,7 @@ class About:
         seconds: The columns of the result that hold seconds.
         groups: The columns of `by`.
         main_columns: Those that a notebook shows of a wide result; by default all.
+        main_rows: Likewise, the condition of the rows that it shows, if any row meets it.
         time: The name of the time column that was analysed.
         series: The analysed rows, if they are the background of the result: the groups, `column`,
             and `time` with the type of the result's times.
@@ -90,6 +91,7 @@ class About:
     seconds: Collection[str] = ()
     groups: tuple[str, ...] = ()
     main_columns: tuple[str, ...] = ()
+    main_rows: pl.Expr | None = field(default=None, compare=False, repr=False)
     time: str = "time"
     series: pl.DataFrame | None = field(default=None, compare=False, repr=False)
     start: str | None = None
@@ -208,8 +210,13 @@ def described(result: Result, about: About) -> Result:
         rows = dataframes.to_polars(computed)
         is_wide = about.main_columns and rows.width > _MOST_COLUMNS
         hidden = set(rows.columns) - set(about.main_columns) if is_wide else ()
+        main = rows if about.main_rows is None else rows.filter(about.main_rows)
+        caption = about.caption
+        if 0 < len(main) < len(rows):
+            caption += f" The table shows {len(main):,} of the {len(rows):,} rows."
+            rows = main
         cell = overview.cells().frame_cell
-        return str(cell(rows, kinds, sample, about.caption, hidden=hidden, **options))
+        return str(cell(rows, kinds, sample, caption, hidden=hidden, **options))
 
     # Unlike a subclass, an attribute changes neither the type nor what is pickled or derived.
     object.__setattr__(frame, "_about", if_unchanged)

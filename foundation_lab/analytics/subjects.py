@@ -24,6 +24,7 @@ from foundation_lab.recording.dataframes import (
     leaves_out_consumers,
     like,
     overdue_beside,
+    to_polars,
 )
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
@@ -39,7 +40,7 @@ if TYPE_CHECKING:
 
 TAKE_RUNS: Final = (
     "percentiles", "trend", "trends", "correlations", "lag_correlation", "anomalies", "cdf",
-    "red_metrics", "tumbling", "resource_usage",
+    "red_metrics", "tumbling", "resource_usage", "time_series",
 )  # fmt: skip
 """The analyses that take a dict of runs; see `foundation_lab.analytics.runs`."""
 
@@ -58,8 +59,8 @@ _ELSEWHERE: Final = {
         "analytics.messages(recording) gives the messages of its agents"
     ),
     SAMPLE: (
-        "its metrics are in recording.frame('metric.sample'); analyse that frame, with "
-        "by=['metric', 'labels']"
+        "analytics.time_series(recording) gives its metrics, with the columns 'series' and "
+        "'value', and recording.frame('metric.sample') their samples"
     ),
     "log.record": (
         "analytics.investigate(recording) finds new errors in its log messages, and "
@@ -280,6 +281,12 @@ def in_model_time(source: object, rows: pl.DataFrame) -> bool:
 def are_samples(rows: pl.DataFrame) -> bool:
     """Return whether some rows are samples of imported metrics."""
     return {"sequence", "metric", "labels", "value"} <= set(rows.columns)
+
+
+def are_named_series(frame: Any) -> bool:
+    """Return whether a frame has rows of `time_series`, also after a filter."""
+    columns = to_polars(frame.head(0)).columns
+    return {"time", "series", "subject", "measure", "role", "unit", "value", "count"} <= {*columns}
 
 
 def warn_of_metrics(rows: pl.DataFrame, groups: Sequence[str]) -> tuple[str, ...]:

@@ -417,8 +417,9 @@ def read_series(
     Columns that share a heading are distinguished by the label ``column``. Cells such as ``12 ms``
     are converted to seconds, and cells such as ``1.1 GiB`` to bytes.
 
-    `time` is the heading of the time column; by default a common time heading is used, or else the
-    first column. If a column is headed ``value``, the metric's name comes from the column
+    `time` is the heading of the time column; by default a common time heading is used, or else a
+    column of dates, or the first column if its numbers can be times.
+    If a column is headed ``value``, the metric's name comes from the column
     ``metric`` or ``series``, or else from `name` or the file name. Other arguments and errors are
     as in `read_calls`.
 

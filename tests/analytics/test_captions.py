@@ -18,7 +18,7 @@ def names(pairs):
 
 
 def test_a_client_is_not_correlated_with_what_it_calls():
-    pairs = analytics.correlations(kinds.nested())
+    pairs = analytics.correlations(kinds.nested().calls)
     assert names(pairs) == {"api", "db", "index"}
     assert "Left out: readers" in caption(pairs)
 

@@ -81,9 +81,9 @@ def test_step_is_found_beside_huge_values(rows, sentinel, deviation):
 def test_huge_value_without_a_partner_does_not_change_a_correlation(sentinel, gap):
     log = LOG.clone()
     log[50, "other"] = gap
-    expected = analytics.correlations(log).row(0)
+    expected = analytics.correlations(log).drop("unshifted").row(0)
     log[599, "duration"] = sentinel
-    assert analytics.correlations(log).row(0) == pytest.approx(expected)
+    assert analytics.correlations(log).drop("unshifted").row(0) == pytest.approx(expected)
 
 
 def test_huge_first_value_does_not_hide_the_warm_up():

@@ -129,6 +129,7 @@ OF_CALLS = {
     "quantile_difference": lambda f, x: f(x, other_run(), q=0.5),
     "red_metrics": lambda f, x: f(x, window=1, by="service"),
     "steady_state": lambda f, x: f(x, by="service"),
+    "time_series": lambda f, x: f(x, 1, by="service"),
     "trend": lambda f, x: f(x, "duration"),
     "trends": lambda f, x: f(x, "duration", "service"),
     "tumbling": lambda f, x: f(x, 1, "duration", by="outcome", start=0.5),

@@ -133,14 +133,14 @@ def test_default_window_is_round_and_has_several_rows(span, rows, length):
     assert windows["end"][0] == length
 
 
-def test_correlations_of_a_recording_are_those_of_durations_between_services():
+def test_correlations_of_a_recording_begin_with_those_of_durations_between_services():
     recording = kinds.nested()
     windows = recording.calls.group_by("service", window=pl.col("time") // 2).agg(
         pl.mean("duration")
     )
     means = windows.pivot("service", index="window", values="duration").drop_nulls()
     for found in (analytics.correlations(recording), analytics.correlations(recording.calls)):
-        together = found.filter(pl.col("p_value") < 0.05)
+        together = found.head(3).filter(pl.col("p_value") < 0.05)
         assert {*together["first"], *together["second"]} == {"api", "db"}
         pair = together.filter(first="db", second="api")
         assert pair["correlation"][0] == pytest.approx(np.corrcoef(means["db"], means["api"])[0, 1])

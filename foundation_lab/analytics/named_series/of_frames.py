@@ -15,7 +15,7 @@ import polars as pl
 
 from foundation_lab.analytics.floats import tolerance, usual_step
 from foundation_lab.analytics.named_series.grid import METRIC, NUMBER, PER_SECOND, SCHEMA
-from foundation_lab.analytics.named_series.of_services import ERRORS, OWN_TIME
+from foundation_lab.analytics.named_series.of_services import ERRORS, LOSSES, OWN_ERRORS, OWN_TIME
 from foundation_lab.analytics.named_series.of_work import FAILURES, LATENCY
 from foundation_lab.analytics.series.counters import levels
 from foundation_lab.analytics.series.windows import every_window, numbered, round_window
@@ -26,6 +26,9 @@ if TYPE_CHECKING:
 LABELS: Final = ("series", "subject", "measure", "role", "unit")
 """The columns that are the same in all rows of a series."""
 
+_PER_EVENT: Final = (LATENCY, FAILURES, OWN_TIME, ERRORS, OWN_ERRORS, LOSSES)
+"""The measures that are means over the events of a window, and not over its time."""
+
 _TEXT: Final = (pl.String, pl.Categorical, pl.Enum)
 
 _FEWEST_VALUES: Final = 3
@@ -35,11 +38,6 @@ Otherwise it holds identifiers or messages."""
 _JITTER: Final = 0.25
 """The share of the usual step by which the distance of regular samples may differ from it. Of the
 distances between random events, fewer than a fifth are so close to their median."""
-
-
-def is_table(rows: pl.DataFrame) -> bool:
-    """Return whether some rows are of a result of `time_series`, also after a filter."""
-    return SCHEMA.keys() <= set(rows.columns)
 
 
 def values_of_samples(samples: pl.DataFrame) -> pl.DataFrame:
@@ -132,7 +130,7 @@ def averaged(
     every = every_window(windows if count is None else pl.Series([0, count - 1]))
     is_known = pl.col("value").is_finite()
     # A rate or a level stands for its window, however few events it rests on.
-    is_per_event = pl.col("measure").is_in([LATENCY, FAILURES, OWN_TIME, ERRORS])
+    is_per_event = pl.col("measure").is_in(_PER_EVENT)
     weight = pl.when(is_per_event).then("count").otherwise(1)
     means = (
         values.with_columns(windows)

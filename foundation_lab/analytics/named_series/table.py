@@ -20,9 +20,10 @@ from foundation_lab.analytics.named_series.of_services import series_of_services
 from foundation_lab.analytics.named_series.of_work import series_of_stream
 from foundation_lab.analytics.named_series.streams import streams_of
 from foundation_lab.analytics.replays.ledger import Pieces
-from foundation_lab.analytics.runs import Runs, for_each_run
+from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.series.windows import round_window
 from foundation_lab.analytics.subjects import (
+    are_named_series,
     are_samples,
     measures_of,
     refuse_several,
@@ -30,7 +31,7 @@ from foundation_lab.analytics.subjects import (
     rows_text,
 )
 from foundation_lab.analytics.usage.reading import period_of
-from foundation_lab.formatting import count_text
+from foundation_lab.formatting import count_text, nice_width
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import requests_among
 from foundation_lab.recording.recording import Recording
@@ -41,13 +42,23 @@ from foundation_lab.telemetry.events.simpy import is_simpy_model
 _IN_MODEL_TIME: Final = {SECONDS: "model time", PER_SECOND: "1/model time"}
 """The units of a SimPy model, which does not say what its unit of time is."""
 
+_ROWS_IN_WINDOW: Final = 5
+_MANY_ROWS: Final = 1_000
+"""`round_window` wants five rows in each window, and so has all its windows with this many."""
+
+_FEWEST_FILLED: Final = 12
+"""The windows in which work should end; a correlation needs ten."""
+
+_PARTS: Final = (1, 2, 5, 10)
+"""The parts into which a window is divided at most, so that the table of a burst stays small."""
+
 _MOST_NAMED: Final = 3
 """The streams that a caption lists."""
 
 
 @explains_keywords
 def time_series(
-    source: Rows[Frame] | Runs[Frame],
+    source: Rows[Frame] | Runs[Frame] | Sweep,
     window: float | str | None = None,
     *,
     column: str | Sequence[str] | None = None,
@@ -69,8 +80,12 @@ def time_series(
       simulation, the wait for a worker is left out, too.
     - ``load``: the calls that arrived, per second
     - ``errors``: the share of its calls that did not succeed
+    - ``own errors``: the same without the calls that failed together with one that they made. Only
+      a service that has such calls has this series.
     - ``refusals``: the calls that a breaker, limiter or pool did not pass on, per second
     - ``utilisation``, ``queue``: the means of `resource_usage`
+
+    Beside sessions, the ``agent messages`` have an ``own time`` and a share of ``losses``.
 
     Each metric with its labels is a series, too; a counter gives its rate, and a histogram its
     mean. A wide frame has a series for each column of numbers. A long frame has a column `value`,
@@ -80,7 +95,8 @@ def time_series(
         source: A recording, or a frame of polars or pandas, also a result of this function.
             A dict of runs gives the result of each, with its key in a first column `run`.
         window: Length of a window in seconds, or as text: ``"5m"``. The default is the step of
-            regular samples, or else a round length that gives at most 120 windows.
+            regular samples, or else a round length that gives at most 120 windows, or more if
+            all work comes in a burst.
         column: The columns of a frame to take; by default all with numbers, except identifiers.
         by: The columns of a frame whose values name its series.
         time: The time column of a frame: seconds, dates, durations, or dates as text.
@@ -105,7 +121,7 @@ def time_series(
         >>> table.filter(role="stream")["series"].unique(maintain_order=True).to_list()
         ['rate of shop', 'failures of shop', 'latency of shop', 'open work of shop']
     """
-    if isinstance(source, Mapping):
+    if isinstance(source, Mapping | Sweep):
         of_runs = for_each_run(time_series, source, window, column=column, by=by, time=time)
         return cast("Frame", of_runs)
     table = series_of(source, window, column=column, by=by, time=time)
@@ -145,12 +161,16 @@ def series_of(
     column: str | Sequence[str] | None = None,
     by: str | Sequence[str] | None = None,
     time: str = "time",
+    is_fine: bool = False,
 ) -> SeriesTable[Frame]:
-    """Return the series of one source; arguments and errors are those of `time_series`."""
+    """Return the series of one source; arguments and errors are those of `time_series`.
+
+    With `is_fine`, the default windows of a recording need only one piece of work, not several.
+    """
     refuse_several(source)
     length = None if window is None else positive_seconds("window", window)
     if isinstance(source, Recording) and column is None and by is None:
-        table = _of_recording(source, length)
+        table = _of_recording(source, length, is_fine=is_fine)
     else:
         require_calls(source)
         table = _of_frame(source, length, column, by, time)
@@ -162,7 +182,7 @@ def series_of(
     return replace(table, rows=rows, timed=replace(table.timed, about=about))
 
 
-def holds_series(source: object) -> bool:
+def holds_series(source: Any) -> bool:
     """Return whether a source is a set of series rather than of calls or other work.
 
     These are a result of `time_series`, a recording that has only metrics, and their samples.
@@ -171,15 +191,14 @@ def holds_series(source: object) -> bool:
         return SAMPLE in source.counts and not streams_of(source)
     if not dataframes.is_frame(source):
         return False
-    rows = dataframes.to_polars(cast("Any", source).head(0))
-    return of_frames.is_table(rows) or are_samples(rows)
+    return are_named_series(source) or are_samples(dataframes.to_polars(source.head(0)))
 
 
 def _has_model_units(rows: pl.DataFrame) -> bool:
     return rows["unit"].is_in(list(_IN_MODEL_TIME.values())).any()
 
 
-def _of_recording(recording: Recording, length: float | None) -> SeriesTable[Any]:
+def _of_recording(recording: Recording, length: float | None, *, is_fine: bool) -> SeriesTable[Any]:
     streams = streams_of(recording)
     if not streams:
         if SAMPLE not in recording.counts:
@@ -192,7 +211,7 @@ def _of_recording(recording: Recording, length: float | None) -> SeriesTable[Any
         last = max(stream.pieces.start.max() for stream in streams)
     if length is None:
         main = [stream.pieces for stream in streams if stream.kind.name == streams[0].kind.name]
-        length = _window_for(main, first, last)
+        length = _window_for(main, first, last, is_fine=is_fine)
     grid = Grid.over(first, last, length)
     series = [one for its in streams for one in series_of_stream(its.name, its.pieces, grid)]
     rows = grid.rows([*series, *series_of_services(recording, grid)])
@@ -209,10 +228,23 @@ def _of_recording(recording: Recording, length: float | None) -> SeriesTable[Any
     return SeriesTable(rows, length, ", ".join(counted), replace(timed, about=about))
 
 
-def _window_for(streams: Sequence[Pieces], first: float, last: float) -> float:
-    """Return the `round_window` for a period in which a typical one of the streams is spread."""
+def _window_for(
+    streams: Sequence[Pieces], first: float, last: float, *, is_fine: bool = False
+) -> float:
+    """Return the `round_window` for a period, as if a typical stream were spread over it.
+
+    Work that comes in one burst would fill only a few such windows. It gets shorter ones.
+    """
     usual = int(np.median([len(pieces) for pieces in streams]))
-    return round_window(pl.DataFrame({"time": np.linspace(first, last, max(usual, 2))}))
+    rows = int(np.clip(usual * (_ROWS_IN_WINDOW if is_fine else 1), 2, _MANY_ROWS))
+    length = round_window(pl.DataFrame({"time": np.linspace(first, last, rows)}))
+    ends = np.concatenate([pieces.end[~pieces.is_open] for pieces in streams])
+    for part in _PARTS:
+        shorter = length if part == 1 else nice_width(length, part)
+        filled = pl.Series((ends - first) // shorter).n_unique()
+        if filled >= min(_FEWEST_FILLED, len(ends) // 2):
+            return shorter
+    return length
 
 
 def _of_frame(
@@ -229,7 +261,7 @@ def _of_frame(
         return _of_work(Timed.of(frame, time, "duration"), length, keys)
 
     basis = rows_text(rows)
-    if of_frames.is_table(rows):
+    if are_named_series(rows):
         values = rows.with_columns(pl.col(of_frames.LABELS).cast(pl.String))
         about = about_of(frame)
         basis = basis if about is None else about.rows.rpartition("; ")[0]
@@ -247,7 +279,7 @@ def _of_frame(
     if length is None:
         length = of_frames.natural_window(values)
         start = of_frames.start_of_samples(values, length)
-    elif of_frames.is_table(rows) and timed.start_of_windows(length) is None:
+    elif are_named_series(rows) and timed.start_of_windows(length) is None:
         start = cast("float | None", rows["time"].min())
     else:
         start = timed.start_of_windows(length)

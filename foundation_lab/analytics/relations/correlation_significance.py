@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
@@ -16,6 +16,15 @@ from foundation_lab.analytics.autocorrelation import (
 from foundation_lab.analytics.floats import RELATIVE_ROUNDING, Numbers, magnitude, without_mean
 from foundation_lab.analytics.permutations import evidence_by_row, is_about_normal
 from foundation_lab.analytics.ranks import ranked
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.relations.best_lags import Lagged
+
+SIGNIFICANT: Final = 0.05
+"""The p-value below which two series are said to move together."""
+
+_CLEAR_SCORE: Final = 1.96
+"""The standard errors by which a correlation with a lag must exceed that without one."""
 
 _VALUES_AT_ONCE: Final = 2**15
 """Pairs are compared in blocks of this many values, which fit into the processor's cache."""
@@ -78,6 +87,23 @@ def p_values(
         # Among many lags, neither test gets its own best one, which makes up for using two.
         chances[is_skewed] = lowest * (len(views) if tried == len(correlations) else 1)
     return np.asarray(np.minimum(tried * chances, 1))
+
+
+def clear_lags(values: Numbers, found: Lagged, chances: Numbers) -> Numbers:
+    """Return for each pair whether its best lag is significant, and clearly better than none.
+
+    Smooth series correlate about as much at neighbouring lags, so chance picks the best one. The
+    two correlations are compared by Fisher's z. That test is too strict for a weak correlation,
+    whose lag is also clear if less than half of it remains without the lag.
+    """
+    strength = np.abs(found.correlation)
+    without_lag = np.nan_to_num(found.unshifted) * np.sign(found.correlation)
+    gain = np.arctanh(strength.clip(max=1 - 1e-12)) - np.arctanh(without_lag.clip(0, 1 - 1e-12))
+    sizes = found.count * _effective_shares(values, found.pairs)
+    is_better = (gain * np.sqrt((sizes - 3).clip(0) / 2) > _CLEAR_SCORE) | (
+        without_lag < strength / 2
+    )
+    return np.asarray((found.pairs.lag != 0) & (chances < SIGNIFICANT) & is_better)
 
 
 def deviations(values: Numbers) -> Numbers:

@@ -15,6 +15,7 @@ import polars as pl
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.contents import name_of
 from foundation_lab.formats.metrics.prometheus_names import label_name
+from foundation_lab.formats.metrics.time_columns import TIME_HEADINGS, dated_heading, time_heading
 from foundation_lab.formats.samples.parts import Source
 from foundation_lab.formats.tabular.call_tables import (
     has_number,
@@ -22,7 +23,7 @@ from foundation_lab.formats.tabular.call_tables import (
     texts_of,
     without_gaps,
 )
-from foundation_lab.formats.tabular.columns import HEADINGS, TIMES, choose, find, letters
+from foundation_lab.formats.tabular.columns import TIMES, choose, find, letters
 from foundation_lab.formats.tabular.dialects import TABLE
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.tables.headings import DATES, words
@@ -31,8 +32,6 @@ if TYPE_CHECKING:
     from foundation_lab.formats.contents import Contents
     from foundation_lab.formats.options import Options
     from foundation_lab.tables.table import Table
-
-TIME_HEADINGS: Final = (*HEADINGS["time"], "date", "time (utc)", "timebucket")
 
 _NAMES = ("__name__", "metric", "metric_name", "series")
 _VALUES = ("value", "metric_value")
@@ -57,8 +56,11 @@ _SELECTOR = re.compile(r"([^{]*)\{(.*=.*)\}\s*")
 def holds_series(table: Table) -> bool:
     """Return whether a table has times, and neither durations nor other columns of calls."""
     found = choose(table.headings, TABLE, {})
-    if sum(role in found for role in TIMES) == 2 or not find(table.headings, TIME_HEADINGS):
+    if sum(role in found for role in TIMES) == 2:
         return False
+    if not find(table.headings, TIME_HEADINGS):
+        has_values = "duration" not in found and find(table.headings, _VALUES) is not None
+        return has_values and dated_heading(table) is not None
     of_calls = found.keys() & {"outcome", "operation", "correlation_id"}
     lengths = any(_DURATION.fullmatch(letters(each)) for each in table.headings)
     return not (of_calls or lengths) or find(table.headings, _VALUES) is not None
@@ -68,7 +70,7 @@ def read_metric_table(table: Table, options: Options, contents: Contents) -> Non
     """Read the series in a table.
 
     Raises:
-        InvalidFile: There is no column of numbers, or a value is ambiguous.
+        InvalidFile: There is no column of times or of numbers, or a value is ambiguous.
     """
     # Only headings with labels show that a table has the series of Prometheus.
     has_selectors = any(map(_SELECTOR.fullmatch, table.headings))
@@ -80,7 +82,7 @@ def read_metric_table(table: Table, options: Options, contents: Contents) -> Non
         for number, each in enumerate(table.headings, 1)
     ]
     table = _with_pairs_apart(replace(table, headings=headings))
-    time = options.headings.get("time") or find(table.headings, TIME_HEADINGS) or table.headings[0]
+    time = options.headings.get("time") or time_heading(table)
     table = without_gaps(table, {"time": time}, contents)
     if table.frame.is_empty():
         return

@@ -265,10 +265,13 @@ def _may_be_samples(rows: pl.DataFrame, found: Mapping[str, str]) -> bool:
 
 def _require_times(table: Table, found: Mapping[str, str], *, timed: bool) -> None:
     if "start" not in found and "time" not in found:
-        missing = "times; name it with time= or start="
+        missing = "times; name it with time= or start= of read_calls"
     elif timed and sum(role in found for role in TIMES) < 2:
         other = "the ends with time=" if "start" in found else "the starts with start="
-        missing = f"durations; name it with duration=, or {other}, or set duration={NO_COLUMN}"
+        missing = (
+            f"durations; name it with duration=, or {other}, or set duration={NO_COLUMN}, all of "
+            "which are arguments of read_calls"
+        )
     else:
         return
     headings = ", ".join(table.headings)[:1000]

@@ -23,6 +23,7 @@ _ADDING: Final = {
 """The analyses that add columns to a frame, which may be the result of another analysis."""
 
 _TABLES: Final = {
+    "time series subject measure role unit value": "time_series",
     "caller service errors": "service_map",
     "first second lag": "correlations",
     "lag pearson": "lag_correlation",

@@ -10,7 +10,9 @@ import polars as pl
 
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import Timed
-from foundation_lab.analytics.relations.correlation_matrix import SIGNIFICANT
+from foundation_lab.analytics.relations.correlation_significance import SIGNIFICANT
+from foundation_lab.analytics.relations.pairs import as_stated
+from foundation_lab.analytics.relations.what_users_see import IS_OF_A_STREAM
 from foundation_lab.analytics.runs import RUN
 from foundation_lab.formatting import (
     duration_text,
@@ -26,8 +28,9 @@ from foundation_lab.reporting.drawing.marks import (
     Marker,
     Points,
 )
-from foundation_lab.reporting.drawing.texts import call_name, shortened
+from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, call_name, shortened
 from foundation_lab.reporting.drawing.timeline import TimeColumn
+from foundation_lab.reporting.of_results.named_series_plots import one_above_another
 from foundation_lab.reporting.of_results.parts import (
     MOST_ROWS,
     PANEL_HEIGHT,
@@ -52,19 +55,14 @@ _CORRELATION_COLOURS: Final = (
 
 
 def correlations(pairs: pl.DataFrame, about: About) -> Chart:
-    """Return the matrix of correlations; only the significant ones have a colour."""
-    if RUN in pairs.columns:
-        return _correlations_by_run(pairs, about)
-    names = list(dict.fromkeys([*pairs["first"], *pairs["second"]]))
-    places = {name: place for place, name in enumerate(names)}
-    cells = {(place, place): _Cell() for place in places.values()}
-    for pair in pairs.drop_nulls("correlation").iter_rows(named=True):
-        first, second = pair["first"], pair["second"]
-        mirrored = pair | {"first": second, "second": first, "lag": -(pair["lag"] or 0)}
-        cells[places[first], places[second]] = _cell(pair, about)
-        cells[places[second], places[first]] = _cell(mirrored, about)
-    shown = [shortened(name) for name in names]
-    return _grid(pairs, shown, shown, cells).finish()
+    """Return the leading pair over time; without one, the matrix of all correlations."""
+    if RUN not in pairs.columns and about.series is not None:
+        return one_above_another(_capitalised(about.lead[0]), about.series, about)
+    if len(of_streams := pairs.filter(IS_OF_A_STREAM)):
+        pairs = of_streams
+    draw = _correlations_by_run if RUN in pairs.columns else _matrix
+    chart = draw(as_stated(pairs), about)
+    return replace(chart, title=shortened(about.title or chart.title, LONGEST_TITLE))
 
 
 def lags(rows: pl.DataFrame, about: About) -> Chart:
@@ -148,12 +146,32 @@ class _Cell(NamedTuple):
     tooltip: str = ""
 
 
+def _capitalised(sentence: str) -> str:
+    """Return a sentence as a title; the name of a series keeps its spelling."""
+    return f"The {sentence[4:]}" if sentence.startswith("the ") else sentence
+
+
+def _matrix(pairs: pl.DataFrame, about: About) -> Chart:
+    """Return the matrix of correlations; only the significant ones have a colour."""
+    names = list(dict.fromkeys([*pairs["first"], *pairs["second"]]))
+    places = {name: place for place, name in enumerate(names)}
+    cells = {(place, place): _Cell() for place in places.values()}
+    for pair in pairs.drop_nulls("correlation").iter_rows(named=True):
+        first, second = pair["first"], pair["second"]
+        mirrored = pair | {"first": second, "second": first, "lag": -(pair["lag"] or 0)}
+        cells[places[first], places[second]] = _cell(pair, about)
+        cells[places[second], places[first]] = _cell(mirrored, about)
+    shown = [shortened(name) for name in names]
+    return _grid(pairs, shown, shown, cells).finish()
+
+
 def _correlations_by_run(pairs: pl.DataFrame, about: About) -> Chart:
     """Return a row for each pair, the most significant first, and a column for each run."""
     runs = pairs[RUN].unique(maintain_order=True).to_list()
     places: dict[tuple[str, ...], int] = {}
     cells = {}
-    for pair in pairs.sort("p_value", nulls_last=True, maintain_order=True).iter_rows(named=True):
+    order = [name for name in ("is_repeat", "p_value") if name in pairs.columns]
+    for pair in pairs.sort(order, nulls_last=True, maintain_order=True).iter_rows(named=True):
         # The order within a pair is that of first appearance, which differs among runs.
         row = places.setdefault(tuple(sorted([pair["first"], pair["second"]])), len(places))
         if pair["correlation"] is not None:
@@ -169,6 +187,8 @@ def _cell(pair: dict[str, Any], about: About) -> _Cell:
     value, lag = pair["correlation"], pair["lag"] or 0
     order = f"{shortened(pair['second'])} follows {shortened(pair['first'])}"
     tooltip = f"{order} by {lag:.3g} {_unit(about)}: {value:.2f}"
+    if not lag:
+        tooltip = f"{shortened(pair['second'])} with {shortened(pair['first'])}: {value:.2f}"
     if pair["p_value"] < SIGNIFICANT:
         return _Cell(value, f"{value:.2f}", tooltip)
     return _Cell(0.0, f"({value:.2f})", tooltip)
@@ -189,7 +209,7 @@ def _grid(
     canvas = Canvas("Correlations", x, y, panel_height=80 + 36 * len(rows))
     canvas.notes.append(f"in brackets: may be chance (p ≥ {SIGNIFICANT})")
     if pairs["lag"].ne(0).any():
-        canvas.notes.append("each pair at its best lag")
+        canvas.notes.append("pairs with a clear lag are compared at that lag")
     heat = Heat("", columns, rows, shades, _CORRELATION_COLOURS, lowest=-1, highest=1)
     canvas.add(replace(heat, labels=labels, cell_texts=tooltips))
     return canvas

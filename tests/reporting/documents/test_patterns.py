@@ -51,10 +51,11 @@ def of_rows(*frames):
 def test_healthy_services_have_no_finding():
     found, *others = of_rows(requests(np.ones_like), requests(np.ones_like, 2, "db"))
     assert found.sentence.startswith("Nothing unusual")
-    assert [each.sentence for each in others] == [
-        "Latency has no clear trend.",
-        "No two services clearly become slow and fast together.",
-    ]
+    trend, correlations = (each.sentence for each in others)
+    assert trend == "Latency has no clear trend."
+    assert re.fullmatch(
+        r"No series goes with the latency of \w+ more than by chance\.", correlations
+    )
 
 
 def test_noise_is_no_drift():
@@ -113,11 +114,13 @@ def test_only_services_that_share_their_course_are_named():
 
     frames = requests(wave), requests(wave, 2, "db"), requests(np.ones_like, 3, "cache")
     _, _, correlations = of_rows(*frames)
-    assert "api with db (0." in correlations.sentence.replace("db with api", "api with db")
+    assert re.match(
+        r"The latency of (api|db) goes with the latency of \w+ \(0\.", correlations.sentence
+    )
     assert "cache" not in correlations.sentence
 
 
-def test_caller_and_callee_are_no_finding():
+def test_the_queue_behind_a_caller_is_named():
     sim = Simulation(seed=1)
     db = Backend(sim, "db", concurrency=1, service_time=exponential(0.07))
     api = Server(sim, "api", workers=32)
@@ -125,7 +128,7 @@ def test_caller_and_callee_are_no_finding():
     Workload(sim, "users", poisson(10), lambda: api.request("get"))
     sim.run(until=100)
     _, _, correlations, _ = patterns(Evidence(sim.recording))
-    assert correlations.sentence.endswith("unless one calls the other.")
+    assert correlations.sentence.startswith("The latency of users goes with the queue of db (0.")
 
 
 def test_few_requests_give_no_claim():
@@ -150,7 +153,7 @@ def test_incident_does_not_hide_failed_votes_or_an_open_breaker():
     assert first.startswith("During the errors of db from 40")
     assert "of agents failed" in also
     assert "an open breaker (guard)" in also
-    assert "fewer than two services" in page.text
+    assert "The failures of users go with the " in page.text
 
 
 def test_a_trend_that_the_mix_of_clients_hides_is_named_with_its_client():

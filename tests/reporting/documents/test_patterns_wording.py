@@ -10,8 +10,6 @@ from foundation_lab import (
     Backend,
     Simulation,
     Workload,
-    analytics,
-    formats,
     poisson,
 )
 from foundation_lab.analytics.series.latency_drift import Drift
@@ -40,49 +38,12 @@ def test_sessions_are_compared_with_their_lost_messages(do_losses_delay):
         script += [(start, c.PeerStarted(name, "probe", "ada", ()))]
         for route in ((name, f"{name}-{each}", "ada", "bela", "ping") for each in range(lost)):
             script += [(start, c.MessageSent(*route)), (start, c.MessageDropped(*route, "loss"))]
+        answer = (name, f"{name}-answer", "bela", "ada", "pong")
+        script += [(start, c.MessageSent(*answer)), (start, c.MessageHandled(*answer, 0.0, 0))]
         script += [(start + took, c.PeerCompleted(name, "up", took))]
     _, _, found, _ = patterns(Evidence(play(script, until=300)))
-    ending = r"correlated with lost messages \(0\.9\d\)" if do_losses_delay else "not clearly .*"
-    assert re.fullmatch(rf"The duration of sessions is {ending}\.", found.sentence)
-
-
-def test_only_the_busiest_services_are_compared_and_opposite_courses_are_named():
-    dice, times = np.random.default_rng(1), np.arange(300) + 0.5
-    wave = dice.random(60).repeat(5)
-    courses = {"a": wave, "b": 1 - wave} | {name: dice.random(300) for name in "cdefghi"}
-    calls = [
-        pl.DataFrame({"time": times, "duration": 0.1 + each / 10, "service": name})
-        for name, each in courses.items()
-    ]
-    evidence = Evidence(formats.read_calls(pl.concat(calls), unit="s"))
-    evidence.passing_periods = []
-    _, trend, found, _ = patterns(evidence)
-    assert trend.sentence.startswith("Latency has no ")
-    assert re.search(r"among the 8 busiest of 9: [ab] against [ab] \(-1\.00\)\.$", found.sentence)
-
-
-@pytest.mark.parametrize(
-    ("correlation", "p_value", "named"),
-    [
-        (0.5, 0.009, "a with b (0.50)"),
-        (-0.5, 0.009, "a against b (-0.50)"),
-        (0.49, 0, None),
-        (0.9, 0.01, None),
-    ],
-)
-def test_correlation_is_named_if_it_is_large_and_significant(
-    monkeypatch, correlation, p_value, named
-):
-    pair = {"first": "a", "second": "b", "correlation": correlation, "p_value": p_value}
-    monkeypatch.setattr(analytics, "correlations", lambda *_, **__: pl.DataFrame([pair]))
-    calls = pl.DataFrame({"time": range(8), "duration": 0.1, "service": [*"abcdefgh"]})
-    evidence = Evidence(formats.read_calls(calls, unit="s"))
-    evidence.passing_periods = [(0, 1)]
-    assert patterns(evidence)[2].sentence == (
-        f"The mean durations of services are correlated: {named}."
-        if named
-        else "No two services clearly become slow and fast together."
-    )
+    linked = "The latency of probe goes with the losses of agent messages (0."
+    assert found.sentence.startswith(linked if do_losses_delay else "No series goes with")
 
 
 def patterns_of(durations, outcome="ok"):

@@ -27,9 +27,9 @@ def test_only_significant_pairs_are_coloured_on_a_scale_from_minus_one_to_one(la
     np.testing.assert_equal(heat.cells[0], [np.nan, 0.8, 0])
     assert (heat.lowest, heat.highest) == (-1, 1)
     assert heat.labels[2].tolist() == ["(0.30)", "—", ""]
-    assert f"b follows a by {lag} s" in heat.cell_texts[0, 1]
-    assert f"a follows b by {-lag} s" in heat.cell_texts[1, 0]
-    assert ("best lag" in chart.subtitle) == bool(lag)
+    assert ("b follows a by 1 s" if lag else "b with a") in heat.cell_texts[0, 1]
+    assert ("a follows b by -1 s" if lag else "a with b") in heat.cell_texts[1, 0]
+    assert ("clear lag" in chart.subtitle) == bool(lag)
     assert [(each.scale, each.grid) for each in (panel.x, panel.y)] == [("category", None)] * 2
     assert panel.y.is_reversed
 

@@ -127,7 +127,7 @@ def test_bars_of_tables_have_their_values():
 
 
 def test_correlation_that_may_be_chance_has_no_colour():
-    (heat,) = plot(analytics.correlations(kinds.nested())).marks
+    (heat,) = plot(analytics.correlations(kinds.nested().calls).clone()).marks
     api, db, index = (list(heat.x).index(name) for name in ("api", "db", "index"))
     assert heat.cells[api][db] > 0.9
     assert (heat.cells[api][index], heat.labels[api][index][0]) == (0, "(")
@@ -167,9 +167,3 @@ def test_alerts_are_shown_as_a_table_with_their_rule_as_text():
         assert "&lt;b&gt;slow" in shown
     assessed = alerting.assess({"mine": replayed.alerts}, [(40, 55)])
     assert "100 %" in assessed._repr_html_()
-
-
-@pytest.mark.parametrize("max_lag", [0, 5])
-def test_correlations_say_that_they_are_shifted_even_if_they_may_be_chance(max_lag):
-    chart = plot(analytics.correlations(kinds.nested(), max_lag=max_lag))
-    assert ("best lag" in " ".join(chart.notes)) == bool(max_lag)

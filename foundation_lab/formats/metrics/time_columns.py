@@ -1,0 +1,119 @@
+"""Which column of a table of metrics holds the times, by its heading and by its content."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.tabular.columns import HEADINGS, find
+
+if TYPE_CHECKING:
+    from foundation_lab.tables.table import Table
+
+TIME_HEADINGS: Final = (*HEADINGS["time"], "date", "time (utc)", "timebucket")
+
+_DATE: Final = r"^\s*(?:\d{4}[-/.]\d\d?[-/.]\d\d?|\d\d?[-/.]\d\d?[-/.]\d{4})(?:$|[ T,])"
+
+_MOSTLY: Final = 0.8
+"""The share of a column that must look like times. The times of a long table start again for each
+series, and half of the steps between measured values go down."""
+
+_EPOCH_YEARS: Final = (1e9, 2.2e9)
+"""The Unix timestamps from 2001 to 2039, in seconds."""
+
+
+def time_heading(table: Table) -> str:
+    """Return the heading of the times, if the user has named none.
+
+    That is a usual heading such as ``timestamp``, or else the first. A column of dates comes before
+    it if its numbers are evidently measured, or if only its place speaks for it.
+
+    Raises:
+        InvalidFile: No column looks like times.
+    """
+    named = find(table.headings, TIME_HEADINGS)
+    candidate = named or table.headings[0]
+    numbers = _numbers(table.column(candidate, "time"))
+    if numbers is None:
+        first = table.column(candidate, "time")
+        # Times have many other forms, which only their reader knows; all begin with a digit or
+        # contain a colon. A label, such as the name of a host, rarely does.
+        is_label = first.dtype == pl.String and not first.str.contains(r"^\s*\d|\d:\d").any()
+        if is_label and not named:
+            return dated_heading(table) or _timestamp_heading(table) or candidate
+        return candidate
+    if _are_timestamps(numbers) or (named and _count_time(numbers)):
+        return candidate
+    if found := dated_heading(table) or named or _timestamp_heading(table):
+        return found
+    if _count_time(numbers):
+        return candidate
+    raise InvalidFile(
+        f"{table.path}: no column with times; the numbers in the first one, {candidate!r}, rise "
+        f"and fall. Name them with time= of read_series. There are: {', '.join(table.headings)}"
+    )
+
+
+def dated_heading(table: Table) -> str | None:
+    """Return the heading of the column with the most different dates, if any column has several."""
+    counts = {
+        heading: column.n_unique()
+        for heading, column in zip(table.headings, table.frame, strict=True)
+        if _are_dates(column)
+    }
+    best = max(counts, key=counts.__getitem__, default=None)
+    return best if best is not None and counts[best] > 1 else None
+
+
+def _timestamp_heading(table: Table) -> str | None:
+    """Return the heading of a column of Unix timestamps; a size in bytes may be as large."""
+    for heading, column in zip(table.headings, table.frame, strict=True):
+        numbers = _numbers(column)
+        if numbers is not None and _are_timestamps(numbers) and _are_regular(numbers):
+            return heading
+    return None
+
+
+def _are_dates(column: pl.Series) -> bool:
+    if column.dtype in (pl.Datetime, pl.Date):
+        return True
+    return column.dtype == pl.String and column.str.contains(_DATE).sum() > _MOSTLY * len(column)
+
+
+def _numbers(column: pl.Series) -> np.ndarray | None:
+    """Return the values of a column of plain numbers; ``None`` for any other column."""
+    if not (column.dtype.is_numeric() or column.dtype == pl.String):
+        return None
+    cells = column.str.strip_chars() if column.dtype == pl.String else column
+    numbers = cells.cast(pl.Float64, strict=False).drop_nulls().to_numpy()
+    return numbers if len(numbers) > _MOSTLY * len(column) else None
+
+
+def _are_timestamps(numbers: np.ndarray) -> bool:
+    """Return whether numbers count seconds since 1970, or milli-, micro- or nanoseconds."""
+    earliest, latest = _EPOCH_YEARS
+    return any(
+        earliest * scale <= numbers.min() and numbers.max() < latest * scale
+        for scale in (1, 1e3, 1e6, 1e9)
+    )
+
+
+def _count_time(numbers: np.ndarray) -> bool:
+    """Return whether numbers are mostly in order, or else are the times of regular samples."""
+    steps = np.diff(numbers)
+    steps = steps[steps != 0]
+    rising = np.mean(steps > 0) if len(steps) else 1.0
+    return bool(max(rising, 1 - rising) >= _MOSTLY) or _are_regular(numbers)
+
+
+def _are_regular(numbers: np.ndarray) -> bool:
+    """Return whether numbers lie at equal distances, and each is about as frequent."""
+    values, counts = np.unique(numbers, return_counts=True)
+    gaps = np.diff(values)
+    if not len(gaps):
+        return False
+    is_usual = np.isclose(gaps, np.median(gaps), rtol=0.05)
+    return bool(is_usual.mean() >= _MOSTLY and np.mean(counts == np.median(counts)) >= 1 / 2)
