@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from numbers import Real
 from typing import Any, Final, Protocol, TypeAlias, runtime_checkable
 
@@ -43,6 +43,21 @@ class Sweep(Protocol):
 
     def _analysed(self, analysis: Callable[..., object], *arguments: Any, **keywords: Any) -> Any:
         """Return what an analysis finds across the seeds, given its arguments after the first."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class AcrossSeeds(About):
+    """What a result of a sweep is about, with what its plot needs.
+
+    Attributes:
+        settings: For each row, the name of its setting; empty names if there is only one.
+        lines: Means across seeds over time: `series`, `unit`, `setting`, `time`, `value`, the ends
+            `low` and `high` of its interval, and for a trend also the line that is `fitted`.
+            If the rows are findings, `group` has the values of their `groups`.
+    """
+
+    settings: tuple[str, ...] = ()
+    lines: pl.DataFrame | None = field(default=None, compare=False, repr=False)
 
 
 def for_each_run(

@@ -44,6 +44,12 @@ TAKE_RUNS: Final = (
 )  # fmt: skip
 """The analyses that take a dict of runs; see `foundation_lab.analytics.runs`."""
 
+TAKE_SWEEPS: Final = (
+    "percentiles", "trend", "trends", "correlations", "anomalies", "change_points", "time_series",
+    "what_changed",
+)  # fmt: skip
+"""The analyses that take the results of a sweep."""
+
 _NOT_OF_REQUESTS: Final = "so the figures are not those of the requests"
 
 _LEVELS: Final = frozenset({"kind", "operation"})
@@ -169,7 +175,8 @@ def refuse_several(source: object) -> None:
     if callable(getattr(type(source), "recording", None)):
         raise TypeError(
             "these are the results of many runs; results.summary() compares them, and "
-            "results.recording(0) gives one run to analyse"
+            "results.recording(0) gives one run to analyse. These analyses answer across seeds: "
+            f"{', '.join(TAKE_SWEEPS)}"
         )
 
 

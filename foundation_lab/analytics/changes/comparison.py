@@ -25,9 +25,10 @@ from foundation_lab.analytics.changes.populations import (
 from foundation_lab.analytics.changes.result import GROSS_MOVE, Change, Changes
 from foundation_lab.analytics.changes.search import LEAST_RATIO, MAX_CONDITIONS, Estimate, Search
 from foundation_lab.analytics.changes.settings import replay_of
+from foundation_lab.analytics.runs import Sweep
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.formatting import share_text
-from foundation_lab.recording.recording import Recording, opened
+from foundation_lab.recording.recording import Recording, opened_result
 
 MEASURES: Final[tuple[Measure, ...]] = get_args(Measure)
 
@@ -44,7 +45,7 @@ _INSTANTS: Final = 1e6
 @explains_keywords
 def what_changed(
     before: Any,
-    after: Any,
+    after: Any = None,
     *,
     by: str | Sequence[str] | None = None,
     measures: str | Sequence[str] = MEASURES,
@@ -83,13 +84,18 @@ def what_changed(
     | `wait` | `latency` | the mean wait, in which open work counts with its age |
     | `begun` | `traffic` | the rate of work that stopped, or that a fault held back |
 
+    Of two sweeps, each run is compared with the run of the same seed, stream by stream; of one
+    sweep, each setting with the first. Every change of 1 % or more that Student's test proves over
+    these pairs is a finding, and a large one that it does not prove is `undecided`.
+
     Args:
         before: A recording, or a frame of polars or pandas with a row for each request: `duration`
             (s) or `outcome`, and `time`, without which the order of the rows counts. Routes come
             from `route`, or else from a column such as `operation`, `endpoint` or `path`. Filters
             of `Recording.with_attributes` are such frames, and so is `Recording.sessions`, for
-            which a recording without requests stands.
-        after: The same for the later period, the canary, or the slow requests.
+            which a recording without requests stands. Or the results of `lab.sweep`.
+        after: The same for the later period, the canary, or the slow requests. A sweep with several
+            settings needs none.
         by: The columns whose values make slices. By default they are the route and all columns of
             labels, but not those with numbers, unique ids or results such as a status, nor those
             named as clients' addresses, cookies or credentials.
@@ -107,9 +113,19 @@ def what_changed(
         >>> print(what_changed(before, after).findings[0])
         route = /pay: latency ×3 (3 to 3), median 300 ms instead of 100 ms in 100 requests.
     """
-    before, after = opened(before), opened(after)
+    before, after = opened_result(before), opened_result(after)
     wanted = _measures(measures)
     confidence = require_confidence(confidence)
+    if isinstance(before, Sweep) and (after is None or isinstance(after, Sweep)):
+        across_seeds: Changes = before._analysed(
+            what_changed, after, by=by, measures=wanted, confidence=confidence
+        )
+        return across_seeds
+    if after is None or isinstance(before, Sweep) or isinstance(after, Sweep):
+        raise TypeError(
+            "what_changed compares two recordings or frames, two sweeps, or the settings of one "
+            "sweep; results.recording(0) gives one run of a sweep"
+        )
     if _is_whole_run(before) and _is_whole_run(after):
         return _of_runs(before, after, by, wanted, confidence)
     found = _searched(populations_of(before, after, by), wanted, confidence)

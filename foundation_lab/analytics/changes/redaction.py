@@ -30,7 +30,7 @@ def for_pages(result: Changes) -> Changes:
 
 def without_values(change: Change, private: Collection[str]) -> Change:
     """Return a change whose texts lack the values of some columns."""
-    if not change.conditions:
+    if not change.conditions or not private:
         return change
     conditions = {
         name: HIDDEN if name in private else value for name, value in change.conditions.items()

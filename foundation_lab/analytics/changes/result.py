@@ -5,16 +5,16 @@ from __future__ import annotations
 import html
 import math
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final, Literal
 
 import polars as pl
 
 from foundation_lab.analytics.changes.search import LEAST_RATIO
 from foundation_lab.analytics.changes.settings import Replay
-from foundation_lab.analytics.changes.verdict import verdict
-from foundation_lab.analytics.display import Redirecting
-from foundation_lab.formatting import duration_text, share_text
+from foundation_lab.analytics.changes.verdict import across_seeds, verdict
+from foundation_lab.analytics.display import About, Redirecting
+from foundation_lab.formatting import count_text, duration_text, share_text
 
 _FEW_FAILURES: Final = 0.01
 """A share of failures that is not worth a sentence while it may be chance."""
@@ -29,6 +29,7 @@ _TABLE: Final = {
     "requests": pl.Int64(),
     "same_as": pl.List(pl.String),
 }
+_OF_SEEDS: Final = {"setting": pl.String(), "agreeing": pl.Int64(), "seeds": pl.Int64()}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,8 +52,12 @@ class Change:
         same_as: Other conditions that select nearly the same requests.
         blocks: The measure over time: `side`, `block`, `slice` and `others`. If the sides share a
             clock, `time` is the middle of each block in seconds since their start, and else null.
+            Across seeds, `low` and `high` are the interval of `slice`.
         noun: What is counted: a ``request``, or other work such as a ``message`` or a ``vote``.
         in_model_time: Whether the times are those of a SimPy model, and not seconds.
+        setting: For a sweep with several settings, the name of the later one.
+        seeds: For sweeps, the number of pairs of runs; the figures are their means.
+        agreeing: The number of those pairs in which the measure moved in this direction.
     """
 
     measure: Literal["latency", "tail", "errors", "traffic", "rate", "unfinished", "wait", "begun"]
@@ -68,6 +73,9 @@ class Change:
     blocks: pl.DataFrame = field(repr=False, compare=False)
     noun: str = "request"
     in_model_time: bool = field(default=False, repr=False)
+    setting: str = field(default="", repr=False)
+    seeds: int = field(default=0, repr=False)
+    agreeing: int = field(default=0, repr=False)
 
     @property
     def is_regression(self) -> bool:
@@ -95,7 +103,16 @@ class Change:
 
     def __str__(self) -> str:
         same = f" (the same {self.noun}s as {' or '.join(self.same_as)})" if self.same_as else ""
-        return f"{self.slice}{same}: {self.summary}."
+        seeds = f"; {self._in_seeds}" if self.agreeing else ""
+        return f"{self._subject}{same}: {self.summary}{seeds}."
+
+    @property
+    def _subject(self) -> str:
+        return f"{self.slice} with {self.setting}" if self.setting else self.slice
+
+    @property
+    def _in_seeds(self) -> str:
+        return f"in {self.agreeing:,} of {count_text(self.seeds, 'seed')}"
 
     @property
     def _hides_in_median(self) -> bool:
@@ -139,6 +156,7 @@ class Changes(Redirecting):
         noun: As in `Change`.
         private_columns: The columns that are not known labels; pages and figures hide their values.
         replay: For two simulations with the same seed: that seed, and what was changed.
+        across_seeds: For sweeps: what the answer rests on, its outcome and its cautions.
     """
 
     findings: tuple[Change, ...]
@@ -151,6 +169,7 @@ class Changes(Redirecting):
     noun: str = "request"
     private_columns: tuple[str, ...] = field(default=(), kw_only=True)
     replay: Replay | None = field(default=None, kw_only=True)
+    across_seeds: About | None = field(default=None, kw_only=True)
 
     @property
     def regressions(self) -> tuple[Change, ...]:
@@ -174,14 +193,20 @@ class Changes(Redirecting):
 
     @property
     def table(self) -> pl.DataFrame:
-        """The findings: measure, slice, before, after, ratio, low, high, requests and same_as."""
-        columns = {name: [getattr(each, name) for each in self.findings] for name in _TABLE}
+        """The findings: measure, slice, before, after, ratio, low, high, requests and same_as.
+
+        For sweeps, setting, agreeing and seeds follow.
+        """
+        schema = _TABLE | _OF_SEEDS if self.across_seeds else _TABLE
+        columns = {name: [getattr(each, name) for each in self.findings] for name in schema}
         columns["same_as"] = [list(each) for each in columns["same_as"]]
-        return pl.DataFrame(columns, schema=_TABLE)
+        return pl.DataFrame(columns, schema=schema)
 
     @property
     def sentences(self) -> list[str]:
         """The answer as plain text: the findings, the notes, and what was compared."""
+        if self.across_seeds is not None:
+            return self._sentences_across_seeds(self.across_seeds)
         if not self.measures:
             return list(self.notes)
         lines = [str(each) for each in self.findings]
@@ -205,8 +230,21 @@ class Changes(Redirecting):
         basis = f"The comparison covers {counts}{by}. Its measures are: {', '.join(self.measures)}."
         return [*lines, *self.notes, basis]
 
+    def _sentences_across_seeds(self, about: About) -> list[str]:
+        lines = [str(change) for change in self.findings]
+        lines += [f"Undecided: {change}" for change in self.undecided]
+        lines = lines or [str(change) for change in self.overall if change.before or change.after]
+        basis = f"the comparison covers {about.rows}"
+        measures = [f"its measures are: {', '.join(self.measures)}"] if self.measures else []
+        return [*lines, *self.notes, About(lead=(basis, *measures)).caption]
+
+    def _about(self) -> About | None:
+        """Return what `analytics.conclusion` says of the result."""
+        return self.across_seeds and replace(self.across_seeds, lead=(across_seeds(self)[:-1],))
+
     def __repr__(self) -> str:
-        opening = [verdict(self)] if self.replay and self.measures else []
+        has_verdict = self.across_seeds or (self.replay and self.measures)
+        opening = [verdict(self)] if has_verdict else []
         return "\n".join(
             "".join(each if each.isprintable() else repr(each)[1:-1] for each in line)
             for line in [*opening, *self.sentences]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.display import About
 from foundation_lab.formatting import count_text, value_text
 
 if TYPE_CHECKING:
@@ -28,6 +29,10 @@ _VERBS: Final = {
 
 def verdict(result: Changes) -> str:
     """Return the main findings without factors and intervals."""
+    if result.across_seeds is not None:
+        return (
+            f"{across_seeds(result)} {About(cautions=result.across_seeds.cautions).caption}".strip()
+        )
     if not result.measures:
         return " ".join(["The two sides cannot be compared.", *result.notes])
     with_mean = {each.slice for each in result.findings if each.measure == "wait"}
@@ -54,6 +59,26 @@ def verdict(result: Changes) -> str:
     )
 
 
+def across_seeds(result: Changes) -> str:
+    """Return the verdict on sweeps, without their cautions."""
+
+    def clause(change: Change) -> str:
+        setting = f"with {change.setting}, " if change.setting else ""
+        verb = _VERBS[change.measure][change.ratio > 1]
+        return f"{setting}the {change.slice} {verb} {change._in_seeds}: {_size(change)}"
+
+    if not result.measures:
+        return "The two sides cannot be compared."
+    clauses = [clause(change) for change in result.findings[:_NAMED]]
+    if others := result.findings[_NAMED:]:
+        clauses.append(f"the evidence has {count_text(len(others), 'further change')}")
+    clauses += [
+        f"undecided: {clause(change)}, but that may be chance; to decide, give more seeds"
+        for change in result.undecided[:_NAMED]
+    ]
+    return About(lead=tuple(clauses)).caption or "Nothing changed by more than it varies by seed."
+
+
 def _of_replay(result: Changes, replay: Replay, findings: list[str]) -> str:
     """Return the verdict on two runs with the same seed, whose differences are facts of it."""
     if findings:
@@ -76,10 +101,14 @@ def _finding(change: Change) -> str:
     subject = change.slice.removeprefix("all ").capitalize()
     if change.conditions:
         subject = f"{change.noun.capitalize()}s with {change.slice}"
-    figures = _figures(change)
+    return f"{subject} {_VERBS[change.measure][change.ratio > 1]}: {_size(change)}."
+
+
+def _size(change: Change) -> str:
     if change._hides_in_median:
-        figures = f"their geometric mean is {change.ratio:.2g} times the earlier one"
-    return f"{subject} {_VERBS[change.measure][change.ratio > 1]}: {figures}."
+        digits = 3 if change.seeds else 2  # pairs of runs prove small changes
+        return f"their geometric mean is {change.ratio:.{digits}g} times the earlier one"
+    return _figures(change)
 
 
 def _figures(change: Change) -> str:

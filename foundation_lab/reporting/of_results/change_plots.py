@@ -16,6 +16,8 @@ from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker, period
 from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.of_results.parts import floats
+from foundation_lab.reporting.of_results.seed_plots import BANDS, add_with_band
 from foundation_lab.reporting.palette import BLACK, BLUE, GREY, RED, translucent
 
 if TYPE_CHECKING:
@@ -25,6 +27,7 @@ if TYPE_CHECKING:
 MAX_PANELS: Final = 8
 
 _LONGEST_HEADING: Final = 125
+_ENDS: Final = ("low", "high")
 _TITLE: Final = "What changed, and for whom"
 _SHARES: Final = {
     "tail": "slow outliers",
@@ -54,7 +57,11 @@ def changes(result: Changes) -> Chart:
     if has_one_clock:
         time = Axis("time (model units)" if shown[0].in_model_time else "time (s)", from_zero=True)
     canvas = Canvas(_TITLE, time, headings=[""] * len(shown), panel_height=150, gap=55)
-    if not changed:
+    if result.across_seeds is not None:
+        canvas.notes += [caution.partition(";")[0] for caution in result.across_seeds.cautions]
+        canvas.notes += [] if changed else ["nothing changed by more than it varies by seed"]
+        canvas.notes += [result.across_seeds.rows, BANDS]
+    elif not changed:
         canvas.notes.append("no group changed by more than it varies over time")
     canvas.notes.append(f"each side in {half:g} blocks of time")
     if len(changed) > MAX_PANELS:
@@ -65,13 +72,18 @@ def changes(result: Changes) -> Chart:
         if not has_one_clock:
             canvas.annotate(period(half, blocks, translucent(GREY, 0.1), panel=panel))
         lines = _over_each_other if has_one_clock else _one_after_the_other
-        for line in lines(change, is_regression=change in result.regressions):
+        for side, line in enumerate(lines(change, is_regression=change in result.regressions)):
             values = np.asarray(line.y, dtype=np.float64) * factor
-            canvas.add(replace(line, y=values, panel=panel, unit=unit, marker=Marker(4)))
+            scaled = replace(line, y=values, panel=panel, unit=unit, marker=Marker(4))
+            if change.seeds:
+                ends = change.blocks.partition_by("side", maintain_order=True)[side]
+                add_with_band(canvas, scaled, *(floats(ends[end]) * factor for end in _ENDS))
+            else:
+                canvas.add(scaled)
     chart = canvas.finish()
     # A sentence is longer than the headings of a canvas may be.
     texts = [
-        f"{'undecided: ' if each in result.undecided else ''}{each.slice}: {each.summary}"
+        f"{'undecided: ' if each in result.undecided else ''}{each._subject}: {each.summary}"
         for each in shown
     ]
     headings = [shortened(text, _LONGEST_HEADING) for text in texts]

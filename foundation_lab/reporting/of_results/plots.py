@@ -23,7 +23,7 @@ from foundation_lab.analytics.frames import (
     time_column,
     time_index,
 )
-from foundation_lab.analytics.runs import RUN, stacked
+from foundation_lab.analytics.runs import RUN, AcrossSeeds, stacked
 from foundation_lab.analytics.subjects import TAKE_RUNS, in_model_time, refuse_several, unmixed
 from foundation_lab.clock import Clock
 from foundation_lab.errors import warn
@@ -47,6 +47,7 @@ from foundation_lab.reporting.of_results import (
     last_window,
     period_plots,
     relation_plots,
+    seed_plots,
     series_plots,
     service_map,
     usage_plots,
@@ -200,6 +201,10 @@ def _has_mainly_requests(run: object) -> bool:
 
 def _of_frame(result: Any, about: About, series: Any, column: str | None, time: str) -> Chart:
     rows, _ = as_polars(result)
+    if isinstance(about, AcrossSeeds):
+        return seed_plots.plot(rows, about)
+    if column is None and seed_plots.are_series(rows):
+        return seed_plots.series(rows)
     about = replace(about, in_model_time=in_model_time(result, rows))
     if rows.is_empty() and series is None and (about.series is None or about.series.is_empty()):
         return _without_values(about, "The result has no rows.")
