@@ -81,7 +81,8 @@ def trend(
     at the latest.
 
     The trend is *undecided* if the test finds none, although the median of the last third of the
-    values is twice or half that of the first; see `conclusion`.
+    values is twice or half that of the first, or the whole second half lies that far from the
+    beginning; see `conclusion`.
 
     The figures are those of all rows together. If these are of several streams or series, the
     caption and the plot give the trend of each, and `confidence` holds for all of them together.
@@ -238,7 +239,8 @@ def _about_pooled(source: object, timed: Timed[Any], whole: _Tested, confidence:
     whole = whole._replace(subject=f"{whole.subject} of all {noun} together")
     # The rows may be those of just one stream, such as the requests beside a queue's messages.
     is_repeated = any(one.finding.trend.count == whole.finding.trend.count for one in every)
-    together = [] if is_repeated else [whole]
+    # The swings of the streams explain that of their mixture.
+    together = [] if is_repeated else [whole._replace(finding=whole.finding._replace(swing=None))]
     about = _weighed(timed.about, [*every, *together], source)
     if len(chosen) < len(pooled):
         note = f"only the {len(chosen)} largest of {len(pooled):,} were tested on their own"
@@ -308,13 +310,13 @@ def _findings_first(every: Sequence[_Tested]) -> list[_Tested]:
 def _weighed(about: About, every: Sequence[_Tested], source: object) -> About:
     """Return an `About` with the outcome of some tests, and with what may mislead in them."""
     cautions, notes = [], []
-    if unproven := [one for one in every if one.finding.outcome is Outcome.UNDECIDED]:
-        effects = [
-            f"the median {one.subject} went from {one.figure(one.finding.ends[0])} to "
-            f"{one.figure(one.finding.ends[1])}"
-            for one in unproven
-        ]
-        cautions.append(undecided(_listed(effects), source))
+    unproven = [
+        f"the median {one.subject} went from {one.figure(shift[0])} to {one.figure(shift[1])}"
+        for one in every
+        if one.finding.outcome is Outcome.UNDECIDED and (shift := one.finding.shift)
+    ]
+    if unproven:
+        cautions.append(undecided(_listed(unproven), source))
     if weak := [one.subject for one in every if one.finding.is_weak]:
         cautions.append(f"the run is too short to be sure of the trend in {_listed(weak)}")
     if any(one.finding.is_correlated for one in every):
@@ -325,7 +327,9 @@ def _weighed(about: About, every: Sequence[_Tested], source: object) -> About:
         if one.finding.outcome is Outcome.NOT_FOUND and (swing := one.finding.swing)
     ]
     if swings:  # an incident that ends is no trend, but the series was not calm either
-        notes.append(f"over the run, {_listed(swings)}; analytics.anomalies finds unusual periods")
+        notes.append(
+            f"between sections of the run, {_listed(swings)}; analytics.anomalies finds unusual periods"
+        )
     return replace(
         about,
         outcome=Outcome.of_all(one.finding.outcome for one in every),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass, replace
-from typing import Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
 
@@ -18,6 +18,8 @@ from foundation_lab.analytics.floats import DURATION_DIGITS, RELATIVE_ROUNDING, 
 from foundation_lab.analytics.outcomes import Outcome, is_large_change
 from foundation_lab.analytics.ranks import kendall_test, median_slope
 from foundation_lab.formatting import value_text
+
+Levels: TypeAlias = tuple[float, float]
 
 FEWEST_VALUES: Final = 5
 """Four points in perfect order still have p = 2 / 4! = 0.083."""
@@ -64,18 +66,17 @@ class Finding(NamedTuple):
 
     Attributes:
         trend: The test and the slope.
-        outcome: Undecided if the test finds nothing, although `ends` differ widely.
-        ends: The medians of the first and the last third of the values.
-        swing: The lowest and the highest median of a section, if the series leaves its line for
-            long and they differ widely.
+        outcome: Undecided if the test finds nothing, although there is a `shift`.
+        shift: The medians at the beginning and at the end, if they differ widely.
+        swing: The lowest and the highest median of a section, if they differ widely.
         is_correlated: Whether successive values are clearly alike.
         is_weak: Whether the trend is significant only if the run shows all its autocorrelation.
     """
 
     trend: Trend
     outcome: Outcome
-    ends: tuple[float, float]
-    swing: tuple[float, float] | None = None
+    shift: Levels | None = None
+    swing: Levels | None = None
     is_correlated: bool = False
     is_weak: bool = False
 
@@ -89,21 +90,21 @@ def tested(times: Numbers, values: Numbers, confidence: float, *, is_seconds: bo
     """Return the trend of finite values in time order; `analytics.trend` describes the method."""
     count = len(values)
     levels = values.round(DURATION_DIGITS) if is_seconds else values
-    first, _, last = (float(np.median(third)) for third in np.array_split(levels, 3))
     rounding = RELATIVE_ROUNDING * float(np.abs(values).max())
     if np.ptp(levels) <= rounding:
-        return Finding(
-            Trend("none", 1.0, 0.0, 0.0, 0.0, 0.0, count), Outcome.NOT_FOUND, (first, last)
-        )
+        return Finding(Trend("none", 1.0, 0.0, 0.0, 0.0, 0.0, count), Outcome.NOT_FOUND)
 
     tau, *plain = kendall_test(times, levels)
     inflation = inflation_of_tau(levels)
     p_value = _corrected(*plain, count, inflation)
     is_significant = p_value < 1 - confidence
-    is_correlated = inflation > CLEARLY_CORRELATED
     is_certain = _corrected(*plain, count, _UNDERSTATED * inflation) < 1 - confidence
+    sections = Sections.of(times, levels, np.median)
+    is_correlated = inflation > CLEARLY_CORRELATED or sections.wander()
+    shift, swing = _large_changes(levels, sections.levels, is_correlated=is_correlated)
+    outcome = Outcome.of(is_significant=is_significant, is_large=shift is not None)
 
-    *figures, swing = _slope(times, values, inflation, confidence)
+    figures = _slope(times, values, inflation, confidence, may_grow=outcome != Outcome.NOT_FOUND)
     # A line that rises by less than the rounding of its values is level.
     least_slope = max(rounding, 10.0**-DURATION_DIGITS * is_seconds) / (times[-1] - times[0])
     slope, low, high = (0.0 if abs(figure) < least_slope else figure for figure in figures)
@@ -115,16 +116,9 @@ def tested(times: Numbers, values: Numbers, confidence: float, *, is_seconds: bo
         direction, low = "increasing", max(low, min(slope, 0.0))
     else:
         direction, high = "decreasing", min(high, max(slope, 0.0))
-
-    step = float(np.median(np.abs(np.diff(levels))))
-    return Finding(
-        Trend(direction, p_value, tau, slope, low, high, count),
-        Outcome.of(is_significant=is_significant, is_large=_differ_widely(first, last, step)),
-        (first, last),
-        swing if swing and _differ_widely(*swing, step) else None,
-        is_correlated or swing is not None,
-        is_significant and is_correlated and not is_certain,
-    )
+    trend = Trend(direction, p_value, tau, slope, low, high, count)
+    is_weak = is_significant and is_correlated and not is_certain
+    return Finding(trend, outcome, shift, swing, is_correlated, is_weak)
 
 
 def course_text(found: Trend, about: About) -> str:
@@ -171,9 +165,9 @@ def _corrected(p_value: float, z_score: float, count: int, inflation: float) -> 
 
 
 def _slope(
-    times: Numbers, values: Numbers, inflation: float, confidence: float
-) -> tuple[float, float, float, tuple[float, float] | None]:
-    """Return the slope and its interval, and the range of the sections if they wander."""
+    times: Numbers, values: Numbers, inflation: float, confidence: float, *, may_grow: bool
+) -> tuple[float, float, float]:
+    """Return the slope and the ends of its interval."""
     from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
 
     block = -(-len(values) // _MOST_PAIRED)
@@ -183,16 +177,13 @@ def _slope(
         times, values = (np.add.reduceat(column, starts) / sizes for column in (times, values))
         inflation = inflation_of_tau(values)
     sections = Sections.of(times, values, np.median)
-    if not sections.wander():
-        return *median_slope(
-            times, values, _critical_score(len(values), inflation, confidence)
-        ), None
+    if not (may_grow and sections.wander()):
+        return median_slope(times, values, _critical_score(len(values), inflation, confidence))
     # Sen's interval assumes that the series returns to its line, which a growing queue never does.
     slope = median_slope(times, values, 0)[0]
     error, degrees = sections.error_of_slope(slope)
     room = float(stdtrit(degrees, (1 + confidence) / 2)) * error
-    swing = float(sections.levels.min()), float(sections.levels.max())
-    return slope, slope - room, slope + room, swing
+    return slope, slope - room, slope + room
 
 
 def _critical_score(count: int, inflation: float, confidence: float) -> float:
@@ -210,9 +201,23 @@ def _degrees_of_freedom(count: int, inflation: float) -> float:
     return max(count / inflation - 2, 1)
 
 
-def _differ_widely(first: float, second: float, step: float) -> bool:
-    """Return whether two levels differ widely, given the usual step between neighbours.
+def _large_changes(
+    values: Numbers, sections: Numbers, *, is_correlated: bool
+) -> tuple[Levels | None, Levels | None]:
+    """Return the `shift` and the `swing` of a `Finding`, given the medians of its sections."""
+    step = float(np.median(np.abs(np.diff(values))))
 
-    In noise around 0, or among small counts, one median is often twice the other.
-    """
-    return is_large_change(first, second) and abs(second - first) > step
+    def if_large(one: float, other: float) -> Levels | None:
+        # In noise around 0, or among small counts, one median is often twice the other.
+        is_large = is_large_change(one, other) and abs(other - one) > step
+        return (float(one), float(other)) if is_large else None
+
+    first, _, last = (float(np.median(third)) for third in np.array_split(values, 3))
+    shift = if_large(first, last)
+    if not is_correlated:  # single sections then differ only by chance
+        return shift, None
+    # A system that collapses early has ended its good time long before a third has passed.
+    later = sections[len(sections) // 2 :]
+    if shift is None and if_large(sections[0], np.clip(sections[0], later.min(), later.max())):
+        shift = float(sections[0]), last
+    return shift, if_large(sections.min(), sections.max())
