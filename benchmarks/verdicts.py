@@ -1,4 +1,4 @@
-"""How often healthy runs have overdue work, with events and with aggregates.
+"""How often healthy runs have overdue work, by the guess and after a look ahead.
 
 ``python benchmarks/verdicts.py [FIRST_SEED [RUNS]]``. Each run is one queue at a load of 20 to
 80 %, with 1 to 16 servers and a length of 5 s to 5 minutes. Half of them have heavy tails.
@@ -24,7 +24,7 @@ SERVICE_TIMES = {
 }
 
 
-def healthy_run(seed: int, distribution: str) -> fl.Recording:
+def healthy_queue(seed: int, distribution: str) -> fl.Simulation:
     sim = fl.Simulation(seed)
     draw = sim.stream("system")
     servers, load = draw.choice([1, 2, 4, 16]), draw.uniform(0.2, 0.8)
@@ -35,18 +35,20 @@ def healthy_run(seed: int, distribution: str) -> fl.Recording:
     else:
         fl.Workload(sim, "web", fl.poisson(RATE), db.request)
     sim.run(until=draw.choice([5, 20, 60, 300]))
-    return sim.recording
+    return sim
 
 
 def main(first: int = 0, runs: int = 500) -> None:
-    of_events, of_aggregates = Counter[str](), Counter[str]()
+    alarms_of = {way: Counter[str]() for way in ("events", "aggregates", "look ahead")}
     for seed in range(first, first + runs):
         distribution = list(SERVICE_TIMES)[seed % len(SERVICE_TIMES)]
-        run = healthy_run(seed, distribution)
-        of_events[distribution] += total(run).overdue > 0
-        of_aggregates[distribution] += requests_of(Aggregates.of(run))[0].overdue > 0
-    for kept, alarms in {"events": of_events, "aggregates": of_aggregates}.items():
-        print(f"{kept}: {alarms.total()} of {runs} runs have overdue work", dict(+alarms))
+        run = healthy_queue(seed, distribution).recording
+        alarms_of["events"][distribution] += total(run).overdue > 0
+        alarms_of["aggregates"][distribution] += requests_of(Aggregates.of(run))[0].overdue > 0
+        looked = fl.lab.run(healthy_queue, seed=seed, overrides={"distribution": distribution})
+        alarms_of["look ahead"][distribution] += total(looked).overdue > 0
+    for way, alarms in alarms_of.items():
+        print(f"{way}: {alarms.total()} of {runs} runs have overdue work", dict(+alarms))
 
 
 if __name__ == "__main__":

@@ -360,7 +360,8 @@ class Watch:
                 about.rule, about.alert_id, step.level, step.notifier, duration
             )
             cause = self._emit(escalated, cause)
-        delivered = self._dispatcher.deliver(step, self._rules)
+        is_after_the_run = self._ending is not None and self._ending.has_looked_ahead
+        delivered = is_after_the_run or self._dispatcher.deliver(step, self._rules)
         sequence = self._emit(
             events.Notified(about.rule, about.alert_id, step.notifier, about.state, delivered),
             cause,

@@ -15,7 +15,7 @@ from foundation_lab.recording.aggregates.aggregates import (
     merged,
     recount,
 )
-from foundation_lab.recording.work.counted import open_messages, open_work
+from foundation_lab.recording.work import counted
 from foundation_lab.recording.work.kinds import MESSAGES, Work
 from foundation_lab.summary.measures import latency_of
 from foundation_lab.summary.requests import Account, Client, client_of
@@ -64,9 +64,9 @@ def consumers_of(
     server, queue, warm_up = events.server, events.queue, run.facts.warm_up
     aggregates = whole = run if isinstance(run, Aggregates) else Aggregates.of(run)
     # No event ties the end of a server's job to its start, so their ages are always estimated.
-    of_servers = open_work(whole, [server.Called], [server.Finished], layout.name_of)
+    of_servers = counted.open_jobs(whole, layout.name_of)
     if isinstance(run, Aggregates):
-        of_queues = open_messages(run)
+        of_queues = counted.open_work_of(run, counted.MESSAGES)
     else:
         queues = Account(Work(MESSAGES, run), warm_up).groups
         of_queues = {each.name: each.open_work for each in queues}
@@ -83,7 +83,10 @@ def consumers_of(
     def consumer(
         service: str, started: int, ended: Counter[str], timed: type[Event], field: str
     ) -> Consumer:
-        sketch, moments = merged([each.measurements[field] for each in groups(timed, service)])
+        durations = [each.measurements[field] for each in groups(timed, service)]
+        if timed is queue.Acknowledged:
+            durations += counted.late_durations(run.facts, MESSAGES.name, service)
+        sketch, moments = merged(durations)
         jobs = client_of(
             consumer_name(service, clients),
             started,

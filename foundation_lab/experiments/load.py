@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
+import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.autocorrelation import correlation_time
 from foundation_lab.analytics.samples.intervals import FEWEST_INDEPENDENT, is_too_short
 from foundation_lab.experiments.resources import Rows
+from foundation_lab.instants import passed
 from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.work.counted import MESSAGES, REQUESTS, trails_with_open_work
 from foundation_lab.summary.spans import with_service
 from foundation_lab.telemetry import events
 
@@ -21,12 +24,17 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.layout import Layout
     from foundation_lab.recording.aggregates.sketch import Floats
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.work.kinds import Work
 
 _QUIET: Final = 0.6
 """Below this utilisation, a single server forgets its empty start within 15 requests."""
 
 _LAST_ARRIVALS: Final = 10
 """So many pieces of work may arrive together just before the end of a healthy run."""
+
+_BETWEEN_BATCHES: Final = 20
+"""A time without arrivals separates batches if it lasts for this many mean intervals. Among a
+million exponential intervals, the longest is about 14 times the mean."""
 
 _PREFIXES: Final = {
     "server": "workers of ",
@@ -44,10 +52,12 @@ class Load(msgspec.Struct, frozen=True):
             Of replicas, the busiest counts.
         in_progress: The number of requests in each server, or in all replicas of a set, without
             those that had not ended.
+        without_queue: The resources of `utilisation` for which nothing had to wait.
     """
 
     utilisation: dict[str, float]
     in_progress: dict[str, float]
+    without_queue: tuple[str, ...] = ()
 
 
 class Backlog(NamedTuple):
@@ -73,15 +83,54 @@ def load_of(run: Recording | Aggregates, usage: Rows, layout: Layout) -> Load:
     if seconds <= 0:
         return Load({}, {})
     utilisation: dict[str, float] = defaultdict(float)
+    with_queue = set()
     for row in usage:
         if row["utilisation"]:
             resource = _PREFIXES.get(row["kind"], "") + layout.name_of(row["service"])
             utilisation[resource] = max(utilisation[resource], row["utilisation"])
+            if row["mean_queue"] is None or passed(0, now=row["mean_queue"] * seconds):
+                with_queue.add(resource)
 
     in_progress: dict[str, float] = defaultdict(float)
     for service, duration in _seconds_in_servers(run):
         in_progress[layout.name_of(service)] += duration / seconds
-    return Load(dict(utilisation), dict(in_progress))
+    without_queue = tuple(resource for resource in utilisation if resource not in with_queue)
+    return Load(dict(utilisation), dict(in_progress), without_queue)
+
+
+def comes_in_batches(work: Work, group: str | None = None) -> bool:
+    """Return whether a batch of work was finished long before any more arrived, late in the run.
+
+    The latencies within a batch rise by design, and a longer run would only repeat them.
+    """
+    ended, unfinished = work.timings.drop_nulls("duration"), work.unfinished
+    if group is not None:
+        ended = ended.filter(ended["group"] == group)
+        unfinished = unfinished.filter(work.groups_of(unfinished) == group)
+    begin, end = work.recording.horizon
+    times, durations = ended["time"].to_numpy(), ended["duration"].to_numpy()
+    starts = np.concatenate([times - durations, unfinished["start"].to_numpy()])
+    ends = np.concatenate([times, np.full(len(unfinished), np.inf)])
+    order = np.argsort(starts, kind="stable")
+    next_starts = np.append(starts[order][1:], end)
+    is_finished = np.maximum.accumulate(ends[order]) < next_starts
+    is_long = _is_between_batches(next_starts - starts[order], len(starts), end - begin)
+    return bool((is_finished & is_long & (next_starts > (begin + end) / 2)).any())
+
+
+def has_only_batches(run: Recording | Aggregates) -> bool:
+    """Return whether all requests and messages of a run have ended, and none arrived lately."""
+    trails = [trail for trail in (REQUESTS, MESSAGES) if trail.starts[0] in run.counts]
+    if not trails or trails_with_open_work(run.counts):
+        return False
+    begin, end = run.facts.since, run.facts.until
+    starts = [trail.starts[0] for trail in trails]
+    if isinstance(run, Aggregates):
+        last_start = max(group.last for event in starts for group in run.groups(event))
+    else:
+        last_start = max(run.frame(event, ["time"])["time"][-1] for event in starts)
+    count = sum(run.counts[event] for event in starts)
+    return bool(_is_between_batches(end - last_start, count, end - begin))
 
 
 def has_not_settled(durations: Floats) -> bool:
@@ -95,8 +144,14 @@ def has_not_settled(durations: Floats) -> bool:
 
 def cannot_have_settled(load: Load, finished: int) -> bool:
     """Estimate `has_not_settled` for aggregates, from the correlation time of an M/M/1 queue."""
-    busiest = max(load.utilisation.values(), default=0)
+    queued = load.utilisation.keys() - load.without_queue
+    busiest = max((load.utilisation[resource] for resource in queued), default=0)
     return busiest > _QUIET and finished * (1 - busiest) ** 2 < FEWEST_INDEPENDENT * 4 * busiest
+
+
+def _is_between_batches(pause: Any, arrivals: int, seconds: float) -> Any:
+    """Return whether a pause, or each of an array, is too long for random arrivals."""
+    return pause * arrivals > _BETWEEN_BATCHES * seconds
 
 
 def _seconds_in_servers(run: Recording | Aggregates) -> Iterator[tuple[str, float]]:

@@ -460,11 +460,12 @@ def limits_of(at_most: Limits | None, at_least: Limits | None) -> list[Limit]:
     return limits
 
 
-def why_no_limit_is_met(metric: Metric, outcome: Outcome) -> str | None:
-    """Return why a run does not support a metric, whatever its value is."""
+def why_no_limit_is_met(metric: Metric, outcome: Outcome, limit: Limit | None = None) -> str | None:
+    """Return why a run does not support a metric, although its value may be within a limit."""
     if too_few_granted(metric.name, outcome.all_figures):
         return _NOT_GRANTED
-    return objection(_reading(metric, outcome))
+    at_least = None if limit is None or limit.is_upper else limit.value
+    return objection(_reading(metric, outcome), at_least)
 
 
 def _reading(metric: Metric, outcome: Outcome) -> Reading:

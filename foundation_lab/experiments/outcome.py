@@ -24,7 +24,9 @@ from foundation_lab.experiments.load import (
     Backlog,
     Load,
     cannot_have_settled,
+    comes_in_batches,
     has_not_settled,
+    has_only_batches,
     load_of,
 )
 from foundation_lab.experiments.resources import resource_figures, service_figures, usage_of
@@ -33,7 +35,7 @@ from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sketch
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Defect
-from foundation_lab.recording.work.counted import counted_work
+from foundation_lab.recording.work.counted import counted_work, successful_requests
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
     KINDS,
@@ -171,6 +173,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         is_too_short: Whether its latencies had no time to settle.
         final_overdue: The overdue requests of each client that count in the `FINAL_WINDOWS`.
         usage: The figures of services with slots, such as ``db.utilisation``.
+        is_batch: Whether all its work had arrived long before the end, and was finished.
         stored_backlog: The `backlog` of an outcome that version 0.4.0 stored without a `total`.
     """
 
@@ -196,6 +199,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     is_too_short: bool = False
     final_overdue: dict[str, int] = {}
     usage: dict[str, float | int | None] = {}
+    is_batch: bool = False
     stored_backlog: Backlog | None = msgspec.field(default=None, name="backlog")
 
     @property
@@ -405,7 +409,7 @@ def _add_aggregates(outcome: Outcome, aggregates: Aggregates) -> None:
     _add_requests(outcome, aggregates, total, verdicts)
 
     def latencies(client: str | None) -> Sample:
-        sketch, moments = aggregates.successful(client)
+        sketch, moments = successful_requests(aggregates, client)
         return Sample.of_sketch(sketch, moments.low, moments.high)
 
     outcome.samples[LATENCY] = latencies(None)
@@ -439,16 +443,15 @@ def _add_recording(outcome: Outcome, recording: Recording) -> None:
         return
     # Arrays are filtered here, because each query of polars costs as much as 50 requests.
     finished = account.work.timings
-    times, durations = finished["time"].to_numpy(), finished["duration"].to_numpy()
+    times = finished["time"].to_numpy()
     is_ok = finished["outcome"].eq_missing("ok").to_numpy()
-    is_timed = is_ok & (np.arange(len(finished)) >= len(finished) - len(account.ended))
-    outcome.samples[LATENCY] = Sample.of(durations[is_timed])
+    outcome.samples[LATENCY] = Sample.of(account.successful().to_numpy())
     for client in outcome.clients:
         is_own = finished["group"].eq_missing(client.name).to_numpy()
-        own = durations[is_own & is_timed]
+        own = account.successful(client.name).to_numpy()
         outcome.samples[f"{client.name}.{LATENCY}"] = Sample.of(own)
         outcome.windows[client.name] = _windows(times[is_own], times[is_own & is_ok], edges)
-        outcome.is_too_short |= has_not_settled(own)
+        outcome.is_too_short |= _is_unsettled(own, client, account.work, client.name)
     if total.overdue:
         for client in requests.clients(recording, start=edges[-FINAL_WINDOWS - 1]):
             # Users who hang begin no more requests, but are not served either.
@@ -468,7 +471,7 @@ def _kinds(run: Recording) -> list[_KindOfWork]:
     found = []
     for work in [*first, *(each for name, each in every.items() if name not in left_out)]:
         account = requests.Account(work, run.facts.warm_up)
-        durations = account.ended.filter(outcome="ok")["duration"].drop_nulls().to_numpy()
+        durations = account.successful().to_numpy()
         total = account.total if work.has_outcomes else _without_success(account.total)
         found.append(_KindOfWork(work.kind, total, Sample.of(durations), durations))
     return found
@@ -534,13 +537,25 @@ def _add_load(
 ) -> None:
     """Add how busy the resources were, and whether the run was long enough for their queues."""
     outcome.load = load
-    if fault.Injected.event_name in run.counts:  # such a run is not about a steady state
+    outcome.is_batch = has_only_batches(run)
+    if outcome.is_batch or fault.Injected.event_name in run.counts:  # there is no steady state
         outcome.is_too_short = False
     elif isinstance(run, Recording):
-        series = (each.durations for each in kinds if each.kind != AGENT_MESSAGES)
-        outcome.is_too_short |= any(has_not_settled(each) for each in series if each is not None)
+        outcome.is_too_short |= any(
+            _is_unsettled(work.durations, work.total, Work(work.kind, run))
+            for work in kinds
+            if work.kind != AGENT_MESSAGES and work.durations is not None
+        )
     elif outcome.total is not None:
         outcome.is_too_short = cannot_have_settled(outcome.load, outcome.total.finished)
+
+
+def _is_unsettled(
+    durations: Floats, figures: requests.Client, work: Work, group: str | None = None
+) -> bool:
+    """Return whether work needs a longer run, given the durations of its successes."""
+    within_the_run = durations[: len(durations) - figures.late]  # the late ones come last
+    return has_not_settled(within_the_run) and not comes_in_batches(work, group)
 
 
 def _windows(

@@ -192,7 +192,7 @@ class Found:
         """Why a value was rejected although its estimate is within a limit, if one was."""
         for limit, metric in self.results._limited:
             for label, runs in self.results._by_label.items():
-                reasons = (why_no_limit_is_met(metric, each) for each in runs if not each.error)
+                reasons = (why_no_limit_is_met(metric, run, limit) for run in runs if not run.error)
                 reason = next(filter(None, reasons), None)
                 if reason and limit.allows(metric.estimate(runs).estimate):
                     return f"{label} counts as a miss, because {reason}"
@@ -470,12 +470,12 @@ class _Search:
         error = error_of_look(len(outcomes), self.max_runs, self.confidence)
         interval = metric.estimate(outcomes, confidence=1 - 2 * error)
         met = sum(limit.judge(metric, each).met for each in outcomes)
-        verdict = _verdict_on_runs(metric, outcomes) or _verdict_on_interval(limit, interval)
+        verdict = _verdict_on_runs(limit, metric, outcomes) or _verdict_on_interval(limit, interval)
         return _Check(limit, metric, interval, len(outcomes), met, verdict)
 
     def _holds(self, limit: Limit, outcomes: list[Outcome]) -> bool:
         (metric,) = self.experiment.so_far().metrics(limit.metric)
-        is_complete = _verdict_on_runs(metric, outcomes) is None
+        is_complete = _verdict_on_runs(limit, metric, outcomes) is None
         return is_complete and limit.allows(metric.estimate(outcomes).estimate)
 
     def _count(self, at: int) -> int:
@@ -499,11 +499,11 @@ class _Search:
         return self._undecided().stop < len(self.values)
 
 
-def _verdict_on_runs(metric: Metric, outcomes: list[Outcome]) -> str | None:
+def _verdict_on_runs(limit: Limit, metric: Metric, outcomes: list[Outcome]) -> str | None:
     """Return a verdict if an estimate would leave out some runs, which may be the worst."""
     if any(each.error for each in outcomes):
         return FAILED
-    if any(why_no_limit_is_met(metric, each) for each in outcomes):
+    if any(why_no_limit_is_met(metric, each, limit) for each in outcomes):
         return MISSED
     return NO_VALUE if metric.missing(outcomes) else None
 

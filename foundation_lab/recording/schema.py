@@ -112,6 +112,28 @@ class Defect(msgspec.Struct, frozen=True):
     text: str
 
 
+class LaterWork(msgspec.Struct, frozen=True):
+    """What became of some work that was open at the end of a run, when its simulation went on.
+
+    Attributes:
+        kind: The kind of work, as `Recording.work` takes it.
+        group: The client or the queue; empty if this is all work of its kind.
+        overdue: The number of pieces that count as failed.
+        standstill: The time from which none of this work ended any more, if it stood still.
+        late: The start and the duration of each piece that was unusually old, and succeeded.
+        too_long: The starts of those that needed more than the length of the run to succeed.
+        cut_off: The starts of the other pieces that are not overdue; empty if none is overdue.
+    """
+
+    kind: str
+    group: str
+    overdue: int = 0
+    standstill: float | None = None
+    late: tuple[tuple[float, float], ...] = ()
+    too_long: tuple[float, ...] = ()
+    cut_off: tuple[float, ...] = ()
+
+
 NO_STATUSES: Final = "no column with statuses"
 """Words of the note on a file that does not say which calls failed; stored recordings have them."""
 
@@ -148,6 +170,7 @@ class Facts(msgspec.Struct, frozen=True):
         before_what_if: The sections of `scenario` that its what-ifs changed, as they were before.
         has_run: False for the snapshot of a simulation that was only built.
         defects: The mistakes in the model that make the figures of the run unreliable.
+        later_work: What became of open work that seemed to hang, if the simulation could go on.
         resources: The capacities of services, and the use of their slots that no event states.
         requesters: For each request to a SimPy resource, the number of the process on whose behalf
             it was made, or 0; packed as integers of four bytes.
@@ -183,6 +206,7 @@ class Facts(msgspec.Struct, frozen=True):
     requesters: bytes = b""
     stores: tuple[StoreFacts, ...] = ()
     handovers: bytes = b""
+    later_work: tuple[LaterWork, ...] = ()
 
     @property
     def parameters(self) -> dict[str, Any]:
@@ -198,6 +222,11 @@ class Facts(msgspec.Struct, frozen=True):
     def unknown_outcomes(self) -> tuple[str, ...]:
         """The `notes` on imported files that do not say which calls failed."""
         return tuple(note for note in self.notes if NO_STATUSES in note)
+
+    def later_work_of(self, kind: str, group: str) -> LaterWork | None:
+        """Return the entry of `later_work` for a group of one kind of work, if there is one."""
+        own = (later for later in self.later_work if (later.kind, later.group) == (kind, group))
+        return next(own, None)
 
     def for_aggregates(self) -> Facts:
         """Return the facts without those on single requests, which grow with the run."""

@@ -22,6 +22,7 @@ from foundation_lab.scenario.build import build
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.what_if.changes import before_what_ifs, remembering, with_what_ifs
 from foundation_lab.simulation.completion import complete
+from foundation_lab.simulation.ending.look_ahead import looked_ahead
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -79,7 +80,9 @@ def run_scenario(
         if error.recording is not None:
             signed(error.recording)
         raise
-    return signed(sim.recording) if keep == "events" else sim.aggregates
+    if keep == "events":
+        return signed(looked_ahead(sim, sim.recording))
+    return looked_ahead(sim, sim.aggregates)
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ import msgspec
 import polars as pl
 
 from foundation_lab.recording.aggregates.aggregates import latency_of_merged, merged
-from foundation_lab.recording.work.counted import open_work
+from foundation_lab.recording.work import counted
 from foundation_lab.summary.incidents import of_kind
 from foundation_lab.summary.measures import Latency, latency_of
 from foundation_lab.summary.objectives import Verdict, objectives_of_totals
@@ -124,7 +124,8 @@ def requests_of(aggregates: Aggregates) -> tuple[Client, tuple[Client, ...]]:
     """Return the requests of all clients together and of each, without using a data frame."""
     run = _run(aggregates)
     clients = _clients(aggregates, run.end - run.begin)
-    return total_of(clients, latency_of(aggregates.latency()), run.end - run.begin), clients
+    last_end = counted.last_end(aggregates, counted.REQUESTS)
+    return total_of(clients, _latency(aggregates), run.end - run.begin, last_end), clients
 
 
 def work_total_of(aggregates: Aggregates, work: CountedWork) -> Client:
@@ -169,18 +170,22 @@ def _clients(aggregates: Aggregates, seconds: float) -> tuple[Client, ...]:
         str(each.service): {**each.labels.get("outcome", {}), "finished": each.count}
         for each in ended
     }
-    still_open = open_work(aggregates, [events.request.Started], [events.request.Finished])
+    still_open = counted.open_work_of(aggregates, counted.REQUESTS)
     return tuple(
         client_of(
             name,
             started.get(name, 0),
             finished.get(name, {}),
-            latency_of(aggregates.latency(name)),
+            _latency(aggregates, name),
             seconds,
             open_work=still_open.get(name),
         )
         for name in dict.fromkeys((*started, *finished))
     )
+
+
+def _latency(aggregates: Aggregates, client: str | None = None) -> Latency:
+    return latency_of(latency_of_merged(*counted.successful_requests(aggregates, client)))
 
 
 def _services(frames: _Frames) -> tuple[CountedService, ...]:

@@ -22,6 +22,9 @@ NOTABLE_SHARE: Final = 0.1
 """The share of the work that a figure may leave out. The value is a convention; it is enough to
 hide all work beyond the true p90."""
 
+TOO_LONG: Final = "take too long for this run to judge"
+"""The words for work that outlasts the run, but does not fail."""
+
 _MAJORITY: Final = 0.5
 
 _LAST_ARRIVALS: Final = 10
@@ -62,7 +65,7 @@ def judge(reading: Reading, at_least: float | None, at_most: float | None) -> Ju
     >>> judge(Reading(0.95), at_least=0.99, at_most=None)
     Judgement(met=False, observed=0.95, undecided=None)
     """
-    value, reason = reading.value, objection(reading)
+    value, reason = reading.value, objection(reading, at_least)
     if value is None:
         return Judgement(met=False, undecided=reason or "no value")
     is_met = is_within(value, at_least, at_most)
@@ -81,8 +84,8 @@ def is_within(value: float, at_least: float | None, at_most: float | None) -> bo
     return is_enough and (at_most is None or value < at_most or is_at(at_most))
 
 
-def objection(reading: Reading) -> str | None:
-    """Return why a figure can meet no limit, whatever its value is; ``None`` if it can."""
+def objection(reading: Reading, at_least: float | None = None) -> str | None:
+    """Return why a figure does not show that a limit is met, although it may be within it."""
     work, plural = reading.work, reading.plural
     if reading.defects:
         is_violation = reading.defects[0].kind == "violation"
@@ -93,8 +96,8 @@ def objection(reading: Reading) -> str | None:
         return f"{plural} {stood_still(work.standstill)}"
     if not reading.is_success and reading.quantile is None:
         return None
-    if not work.finished and not work.overdue:
-        return f"no {plural.removesuffix('s')} finished"
+    if _rests_on_long_work(reading, work, at_least):
+        return f"{plural} {TOO_LONG}"
     return _too_much_open(reading, work) or _too_few_succeeded(reading)
 
 
@@ -112,13 +115,29 @@ def is_more_than(share: float, count: int, work: Client) -> bool:
     return count > share * work.started and count >= min(_LAST_ARRIVALS, work.started)
 
 
+def _rests_on_long_work(reading: Reading, work: Client, at_least: float | None) -> bool:
+    """Return whether work that outlasts the whole run could decide the verdict."""
+    if not work.too_long:
+        return False
+    if reading.quantile is not None:
+        return _hides_quantile(reading.quantile, work.too_long, work)
+    if work.success is None or is_more_than(_MAJORITY, work.too_long, work):
+        return True
+    worst = work.ok / (work.finished + work.overdue + work.too_long)
+    return is_within(work.success, at_least, None) and not is_within(worst, at_least, None)
+
+
+def _hides_quantile(quantile: float, left_out: int, work: Client) -> bool:
+    """Return whether a quantile may lie within work that is slower than any that ended."""
+    return left_out > min(1 - quantile, NOTABLE_SHARE) * (work.ok + work.late + left_out)
+
+
 def _too_much_open(reading: Reading, work: Client) -> str | None:
     """Return an objection if so much work is unfinished that the figure could be misleading."""
-    # Overdue work is slower than any that ended, so the true percentile may lie within it.
-    if reading.quantile is not None:
-        tolerated = min(1 - reading.quantile, NOTABLE_SHARE)
-        if work.overdue > tolerated * (work.ok + work.overdue):
-            return f"too many {reading.plural} never ended"
+    if not work.finished and not work.overdue:
+        return f"no {reading.plural.removesuffix('s')} finished"
+    if reading.quantile is not None and _hides_quantile(reading.quantile, work.overdue, work):
+        return f"too many {reading.plural} never ended"
     is_mostly_open = is_more_than(_MAJORITY, work.in_flight - work.overdue, work)
     if is_mostly_open or is_more_than(NOTABLE_SHARE, work.doubtful, work):
         return f"too many {reading.plural} never ended"

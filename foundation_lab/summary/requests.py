@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Sequence
@@ -44,13 +45,15 @@ class Client(msgspec.Struct, frozen=True):
         cancelled: Cancelled requests.
         success: Success rate: `ok` / (`finished` + `overdue`); ``None`` if there are none.
         throughput: Finished requests per second; ``None`` if the recording has a duration of 0.
-        latency: Latency of successful requests. Others are left out, because requests that are
-            rejected at once would make an outage look fast.
+        latency: Latency of successful requests, with the `late` ones. Others are left out, because
+            requests that are rejected at once would make an outage look fast.
         overdue: Requests in flight that should have ended long ago.
         doubtful: Requests in flight that are unusually old, but not clearly overdue.
-        standstill: The time from which no request ended any more, if the client stood still. For
-            several clients together, it is the earliest of any.
+        standstill: The time from which no request ended any more, if the client stood still.
+            Several clients together stood still only if no request of any ended after that.
         mean_age: The mean age of the requests in flight.
+        late: Requests in flight that were unusually old, and succeeded when the simulation went on.
+        too_long: Those that needed more than the length of the run for that; no figure counts them.
     """
 
     about: ClassVar = Description(
@@ -77,6 +80,8 @@ class Client(msgspec.Struct, frozen=True):
     doubtful: int = 0
     standstill: Time | None = None
     mean_age: float = 0.0
+    late: int = 0
+    too_long: int = 0
 
     @property
     def goodput(self) -> float | None:
@@ -87,7 +92,9 @@ class Client(msgspec.Struct, frozen=True):
     def open_work(self) -> OpenWork:
         """The verdict on the requests in flight."""
         total_age = self.mean_age * self.in_flight
-        return OpenWork(self.overdue, self.standstill, total_age, self.doubtful)
+        return OpenWork(
+            self.overdue, self.standstill, total_age, self.doubtful, self.late, self.too_long
+        )
 
 
 class Account:
@@ -122,6 +129,8 @@ class Account:
                 ended[name][outcome] = part.height
             if outcome == "ok":
                 latency[name] = Latency.of(part["duration"])
+        for name in dict.fromkeys(self._late["group"]):
+            latency[name] = Latency.of(self.successful(name))
         started = self._started({name: each["finished"] for name, each in ended.items()})
         still_open = self._open_work(latency)
         return tuple(
@@ -141,9 +150,24 @@ class Account:
         """The work of all groups together, with the name ``all``."""
         if len(self.groups) == 1:
             return msgspec.structs.replace(self.groups[0], name="all")
-        durations = self.ended.filter(outcome="ok")["duration"]
-        latency = Latency.of(durations) if len(durations) else Latency()
-        return total_of(self.groups, latency, self._seconds)
+        last_end = self.ended["time"][-1] if len(self.ended) else -math.inf
+        return total_of(self.groups, Latency.of(self.successful()), self._seconds, last_end)
+
+    def successful(self, group: str | None = None) -> pl.Series:
+        """Return the durations of the successful work of a group or of all, with the late work."""
+        # Series are filtered, because each query of polars costs as much as 50 requests.
+        is_wanted = self.ended["outcome"].eq_missing("ok")
+        late = self._late["duration"]
+        if group is not None:
+            is_wanted &= self.ended["group"].eq_missing(group)
+            late = late.filter(self._late["group"].eq_missing(group)) if len(late) else late
+        durations = self.ended["duration"].filter(is_wanted).drop_nulls()
+        return pl.concat([durations.cast(pl.Float64), late]) if len(late) else durations
+
+    @cached_property
+    def _late(self) -> pl.DataFrame:
+        """The `group`, `start` and `duration` of the late work of the period."""
+        return self._begun_within(self.work.late)
 
     def _within(self, rows: pl.DataFrame, column: str) -> pl.DataFrame:
         """Return the rows of the period, given the column of times by which they are sorted."""
@@ -153,10 +177,12 @@ class Account:
         )
         return rows[first:last]
 
-    def _counted(self, unfinished: pl.DataFrame) -> Counter[str]:
+    def _begun_within(self, unfinished: pl.DataFrame) -> pl.DataFrame:
         is_after_warm_up = self._end is None and self._start == self.work.recording.facts.warm_up
-        rows = unfinished if is_after_warm_up else self._within(unfinished, "start")
-        return Counter(self.work.groups_of(rows))
+        return unfinished if is_after_warm_up else self._within(unfinished, "start")
+
+    def _counted(self, unfinished: pl.DataFrame) -> Counter[str]:
+        return Counter(self.work.groups_of(self._begun_within(unfinished)))
 
     def _started(self, finished: dict[str, int]) -> Counter[str]:
         recording, is_whole = self.work.recording, self._start is None and self._end is None
@@ -169,6 +195,8 @@ class Account:
         if self._start is None and self._end is None:
             return self.work.open_work
         overdue, found = self._counted(self.work.overdue), {}
+        late = Counter(self._late["group"])
+        too_long = Counter(self._begun_within(self.work.too_long)["group"])
         for name, verdict in self.work.open_work.items():
             since = verdict.standstill
             if self._end is None:
@@ -178,6 +206,7 @@ class Account:
                 found[name] = OpenWork(overdue[name], since)
             else:
                 found[name] = OpenWork(overdue[name])
+            found[name] = found[name]._replace(late=late[name], too_long=too_long[name])
         return found
 
 
@@ -196,11 +225,13 @@ def total(recording: Recording) -> Client:
     return total_of((), Latency(), end - begin)
 
 
-def total_of(groups: Sequence[Client], latency: Latency, seconds: float) -> Client:
-    """Return several groups as one with the name ``all``, given their common latency."""
+def total_of(
+    groups: Sequence[Client], latency: Latency, seconds: float, last_end: float = -math.inf
+) -> Client:
+    """Return several groups as one named ``all``, given their common latency and last end."""
     ended = {name: sum(getattr(each, name) for each in groups) for name in ("finished", *OUTCOMES)}
     started = sum(each.started for each in groups)
-    still_open = together(each.open_work for each in groups)
+    still_open = together((each.open_work for each in groups), last_end)
     return client_of("all", started, ended, latency, seconds, open_work=still_open)
 
 
@@ -234,6 +265,8 @@ def client_of(
         doubtful=still_open.doubtful,
         standstill=still_open.standstill,
         mean_age=round(still_open.total_age / in_flight, 6) if in_flight else 0.0,
+        late=still_open.late,
+        too_long=still_open.too_long,
     )
 
 

@@ -10,7 +10,6 @@ from foundation_lab import (
     Simulation,
     TimedOut,
     Workload,
-    constant_rate,
     inject,
     lab,
     timestamps,
@@ -66,7 +65,7 @@ def test_run_with_a_fault_need_not_settle(has_fault, is_too_short):
     def model(seed):
         sim = Simulation(seed, keep="aggregates")
         db = Backend(sim, "db", service_time=0.8)
-        Workload(sim, "web", constant_rate(1), db.request)
+        Workload(sim, "web", timestamps([0, *range(20)]), db.request)
         if has_fault:
             inject(sim, db, Outage(start=5, duration=0.1))
         return sim
@@ -80,7 +79,9 @@ def test_only_requests_that_hang_from_the_last_tenth_count_against_the_end():
     def model(seed):
         sim = Simulation(seed)
         arrivals = timestamps(sorted([*hanging, *range(1, 100, 2)]))
-        Workload(sim, "web", arrivals, lambda: sim.sleep(1000 if sim.now in hanging else 0.001))
+        Workload(
+            sim, "web", arrivals, lambda: sim.event() if sim.now in hanging else sim.sleep(0.001)
+        )
         return sim
 
     assert outcome_of(model, 100).final_overdue == {"web": 2}

@@ -54,5 +54,5 @@ def test_all_clients_together_have_the_open_work_of_each():
         0,
         2,
         7.5,
-        1,
+        4,
     )

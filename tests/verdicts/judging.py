@@ -6,7 +6,7 @@ import json
 import re
 import warnings
 
-from foundation_lab import Recording, lab
+from foundation_lab import Aggregates, Recording, lab, reporting
 from tests.verdicts.case import LIMITS, NAMES, PERIODS, Case, Run, command, words
 from tests.verdicts.defects import DEFECTS
 from tests.verdicts.oracle import ENOUGH, LIMIT, LONG
@@ -25,6 +25,7 @@ def check_judgements(case: Case) -> None:
             _check_objectives(run)
         if case.is_thorough:
             _check_page_and_cell(run)
+            _check_files(run)
     if case.is_thorough:
         _check_sweep(case)
         _check_find(case)
@@ -80,16 +81,36 @@ def _check_gate(run: Run) -> None:
         elif truth.lost == 0 and truth.is_only_cut_off:
             case.expect("the gate is silent on other work that succeeds", not is_named, run, gate)
 
-    estimated = {"keep": "aggregates"}
-    if case.system.is_function:
-        estimated = {"overrides": run.overrides | estimated}
-    estimate = lab.gate(case.model, seeds=[case.seed], **run.options | estimated, **LIMITS)
-    _expect_verdict(run, "the gate on aggregates", estimate, right, estimate)
+    _check_aggregates(run)
     if run.main.stands_still:
         only_the_limit = {} if case.system.is_function else {"objectives": []}
         options = run.options | {"overrides": run.overrides | only_the_limit}
         gate = lab.gate(case.model, seeds=[case.seed], at_most={"p50": UNTIL}, workers=0, **options)
         case.expect("a standstill meets no limit on latency", not gate, run, gate)
+
+
+def _check_aggregates(run: Run) -> None:
+    case, kept = run.case, {"keep": "aggregates"}
+    if case.system.is_function:
+        kept = {"overrides": run.overrides | kept}
+    gate = lab.gate(case.model, seeds=[case.seed], **run.options | kept, **LIMITS)
+    _expect_verdict(run, "the gate on aggregates", gate, _should_pass(run), gate)
+    case.expect("the gates on events and aggregates agree", bool(gate) == bool(run.gate), run, gate)
+    shares = [each.results.frame["success"].item() or 0 for each in (gate, run.gate)]
+    case.expect("their success rates agree", abs(shares[0] - shares[1]) < 0.005, run, shares)
+
+
+def _check_files(run: Run) -> None:
+    """Check that a saved recording and saved aggregates keep the verdict on their open work."""
+    case, total = run.case, run.summary.requests
+    loaded = reporting.summarise(lab.load(run.saved))
+    agrees = (loaded.requests, loaded.objectives) == (total, run.summary.objectives)
+    case.expect("a saved recording has the same verdicts", agrees, loaded.requests, total)
+    counted = lab.aggregate(case.model, seed=case.seed, **run.options)
+    path = counted.save(case.folder / f"{run.name}.json")
+    stored = reporting.summarise_aggregates(Aggregates.load(path)).requests
+    agrees = abs((stored.success or 0) - (total.success or 0)) < 0.005
+    case.expect("saved aggregates have the same success", agrees, stored, total)
 
 
 def _check_objectives(run: Run) -> None:
@@ -138,6 +159,12 @@ def _check_exit_codes(run: Run) -> None:
         whole = run.summary.objectives[0]
         done = command("run", *setting, "--no-report", "--quiet", "--out", f"{run.saved}_again")
         case.expect("the exit code of run agrees", done.exit_code == int(not whole.met), run, whole)
+        done = command(
+            "run", *setting, "--keep", "aggregates", "--quiet", "--out", f"{run.saved}_counted.json"
+        )
+        case.expect(
+            "so does that with aggregates", done.exit_code == int(not whole.met), done.output
+        )
 
 
 def _check_sweep(case: Case) -> None:
@@ -147,6 +174,7 @@ def _check_sweep(case: Case) -> None:
     results = lab.sweep(case.model, vary, seeds=seeds, until=UNTIL, progress=False, **LIMITS)
     for run, row in zip(runs, results.frame.filter(seed=case.seed).to_dicts(), strict=True):
         _expect_verdict(run, "a sweep's limit", row["met"], _should_pass(run), row["success"])
+        case.expect("a sweep agrees with the gate", row["met"] == bool(run.gate), row, run.gate)
     text = words(lab.report(results, case.folder / "sweep.html").read_text(encoding="utf-8"))
     is_quiet = re.search("No metric changes|does not differ clearly", text)
     if any(truth.is_harmed and truth.lost >= 0.5 for truth in case.faulty.truths.values()):

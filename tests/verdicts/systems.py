@@ -46,6 +46,17 @@ FAULTS = (
     {"kind": "slow_down", "factor": 6},
     {"kind": "latency", "delay": 0.002},
 )
+FAILOVER = [
+    {"kind": "pause", "services": ["db"], "when": {"kind": "window", "start": 25, "duration": 50}},
+    {
+        "kind": "lost_response",
+        "probability": 0.3,
+        "services": ["db"],
+        "when": {"kind": "once", "at": 100},
+    },
+]
+"""An outage, whose long durations might hide the losses that follow it."""
+
 SESSIONS = (
     {"kind": "majority_vote", "question": "Restock?", "choices": ["yes", "no"]},
     {"kind": "assignment", "task": "restock"},
@@ -118,6 +129,10 @@ def draw_system(number: int) -> System:
         if draw.random() < 0.4:
             possible += _add_jobs(system, draw)
     system.faults = draw.sample(possible, min(draw.randint(1, 3), len(possible)))
+    if number % 10 == 4 and "db" in system.services:
+        system.faults = FAILOVER
+    if number % 3 == 0:
+        system.faults = list(map(_ending_after_the_run, system.faults))
     return system
 
 
@@ -136,6 +151,14 @@ def _schedule(draw):
             {"kind": "once", "at": draw.choice([start, start, start + 85])},
         ]
     )
+
+
+def _ending_after_the_run(fault):
+    """Let a permanent fault end soon after the run, which must not acquit the work that it held."""
+    if fault.get("when", {}).get("kind") != "once":
+        return fault
+    start = fault["when"]["at"]
+    return fault | {"when": {"kind": "window", "start": start, "duration": UNTIL + 5 - start}}
 
 
 def _crash(draw):

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
+from operator import attrgetter
 from typing import Final
 
 from foundation_lab.experiments.cautions.listing import Settings, by_work, in_runs, listed
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.resources import on_idle_workers
 from foundation_lab.formatting import share_text
-from foundation_lab.summary.judge import NOTABLE_SHARE, is_more_than, stood_still
+from foundation_lab.summary.judge import NOTABLE_SHARE, TOO_LONG, is_more_than, stood_still
 from foundation_lab.summary.requests import Client
 from foundation_lab.telemetry.events.coordination import PeerEndedAgain
 
@@ -36,13 +37,8 @@ def bad_news(settings: Settings) -> list[str]:
 def on_open_work(settings: Settings) -> Iterator[str]:
     """Yield a sentence on each client, consumer and kind of work that left much open."""
     for subject, by_setting in by_work(settings).items():
-        shares = {}
-        for label, runs in by_setting.items():
-            if any(run.overdue or is_more_than(NOTABLE_SHARE, run.in_flight, run) for run in runs):
-                still_open = sum(run.in_flight for run in runs)
-                started = still_open + sum(run.finished for run in runs)
-                shares[label] = share_text(still_open / max(started, 1))
         has_overdue = any(run.overdue for runs in by_setting.values() for run in runs)
+        shares = _shares(by_setting, _left_open, is_grave=lambda run: run.overdue > 0)
         if shares and not has_overdue:
             yield (
                 f"Of the {subject}, {listed(shares, settings)} were cut off by the end of the run. "
@@ -52,6 +48,16 @@ def on_open_work(settings: Settings) -> Iterator[str]:
             yield (
                 f"Of the {subject}, {listed(shares, settings)} never ended. The latencies leave "
                 "them out, and those long overdue count as failures."
+            )
+        if shares := _shares(by_setting, attrgetter("late")):
+            yield (
+                f"Of the {subject}, {listed(shares, settings)} were unusually slow, and succeeded "
+                "only after the end of the run. The latencies count their whole durations."
+            )
+        if shares := _shares(by_setting, attrgetter("too_long"), lambda run: run.too_long > 0):
+            yield (
+                f"Of the {subject}, {listed(shares, settings)} {TOO_LONG}. "
+                "The success rate and the latencies leave them out; make the run longer."
             )
 
 
@@ -74,6 +80,25 @@ def on_unjudged_work(runs: Collection[Outcome], limited: Collection[str]) -> Ite
                 f"Of the {subject}, {share_text(failed)} failed or were overdue. To judge them by "
                 f"themselves, set a limit on {own[0].name}.success."
             )
+
+
+def _left_open(work: Client) -> int:
+    """Return the number of open pieces, without those that have a sentence of their own."""
+    return work.in_flight - work.late - work.too_long
+
+
+def _shares(
+    by_setting: Mapping[str, list[Client]],
+    count: Callable[[Client], int],
+    is_grave: Callable[[Client], bool] = lambda _: False,
+) -> dict[str, str]:
+    """Return the share of some work in each setting in which a run has much of it."""
+    shares = {}
+    for label, runs in by_setting.items():
+        if any(is_grave(run) or is_more_than(NOTABLE_SHARE, count(run), run) for run in runs):
+            started = sum(run.in_flight + run.finished for run in runs)
+            shares[label] = share_text(sum(map(count, runs)) / max(started, 1))
+    return shares
 
 
 def _on_standstills(settings: Settings) -> Iterator[str]:

@@ -35,7 +35,9 @@ def cautions(settings: Settings) -> Iterator[str]:
     saturated: dict[str, dict[str, str]] = defaultdict(dict)
     growing, short = {}, {}
     for label, every in settings.items():
-        runs = [each for each in every if each.load is not None]
+        runs = [run for run in every if run.load is not None]
+        if all(run.is_batch for run in runs):  # a longer run would only be idle for longer
+            continue
         resource, utilisation = _busiest(runs)
         if utilisation >= _NEAR_SATURATION:
             saturated[resource][label] = share_text(utilisation)
@@ -62,12 +64,15 @@ def cautions(settings: Settings) -> Iterator[str]:
 
 
 def _busiest(runs: Sequence[Outcome]) -> tuple[str, float]:
-    """Return the resource with the highest mean utilisation, and that utilisation."""
+    """Return the resource with a queue that has the highest mean utilisation, and that mean."""
     means: dict[str, float] = defaultdict(float)
-    for load in (each.load for each in runs if each.load is not None):
+    with_queue = set()
+    for load in (run.load for run in runs if run.load is not None):
+        with_queue |= load.utilisation.keys() - load.without_queue
         for resource, utilisation in load.utilisation.items():
             means[resource] += utilisation / len(runs)
-    return max(means.items(), key=lambda item: item[1], default=("", 0.0))
+    queued = ((resource, mean) for resource, mean in means.items() if resource in with_queue)
+    return max(queued, key=lambda item: item[1], default=("", 0.0))
 
 
 def _count_if_common(runs: Sequence[Outcome], applies: Callable[[Outcome], bool]) -> int:

@@ -30,7 +30,7 @@ from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, print
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.formatting import count_text
 from foundation_lab.reporting.text_tables import Table, Tables
-from foundation_lab.summary.judge import Reading, objection
+from foundation_lab.summary.judge import TOO_LONG, Reading, objection
 from foundation_lab.summary.objectives import Verdict
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL
 
@@ -208,6 +208,9 @@ class Verdicts:
         objectives = count_text(len(self.objectives), "objective")
         if self:
             return f"passed: {objectives} met in {count_text(planned, 'run')}."
+        misses = [miss.text for each in self.objectives for miss in each.misses.values()]
+        if not self.errors and misses and all(text.endswith(TOO_LONG) for text in misses):
+            return f"has no verdict: {misses[0]}."
         reasons = self._breakdowns()[:1]
         if self.errors:
             reasons.append(f"{planned - complete} of {count_text(planned, 'run')} did not complete")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import inspect
 import math
-from contextlib import nullcontext, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from copy import copy, deepcopy
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
@@ -32,13 +32,15 @@ from foundation_lab.recording.origin import made_by
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, FunctionCall
 from foundation_lab.simulation.completion import complete
+from foundation_lab.simulation.ending.confinement import UserModel
 from foundation_lab.simulation.ending.ending import as_defects
+from foundation_lab.simulation.ending.look_ahead import look_ahead, looked_ahead
 from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling, notifying
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from foundation_lab.experiments.forecasts.basis import Basis
     from foundation_lab.experiments.settings import Overrides, Setting
@@ -272,7 +274,7 @@ class FunctionSource:
                 result, obstacle = self._run(
                     prepare, self.until if end is None else end, **watching
                 )
-                result = _concluded(result, call)
+                result = self._looked_ahead(_concluded(result, call), call)
         finally:
             if self.definition is not None:
                 self.definition.settle()
@@ -282,14 +284,37 @@ class FunctionSource:
             dates.compare_with_earlier_run(self, result.digest)
         return result, obstacle
 
-    def _run(
-        self, prepare: Callable[[Simulation], object] | None, end: float | None, **watching: Any
-    ) -> tuple[Any, str | None]:
-        obstacle: str | None = f"{self.name} runs its simulation itself, instead of returning it"
+    def _looked_ahead(self, result: Any, call: ModelCall) -> Any:
+        """Return a result with what becomes of the suspect work and tasks of its simulation."""
+        sim, package = call.last_run, package_of(self.function)
+        if sim is None:
+            return result
+        model = self.function, self.arguments
+        if isinstance(result, Recording | Aggregates):
+            return looked_ahead(sim, result, UserModel(model, package, self._surroundings))
+        if not isinstance(result, WithDefects):
+            return result
+        # The values that the function has returned may be lists to which its processes append.
+        known = set(sim._ending.defects)
+        look_ahead(sim, (), 0, UserModel((model, result.result), package, self._surroundings))
+        withdrawn = known - set(sim._ending.defects)
+        defects = tuple(defect for defect in result.defects if defect not in withdrawn)
+        return WithDefects(result.result, defects) if defects else result.result
+
+    @contextmanager
+    def _surroundings(self) -> Iterator[None]:
+        """Fix the date and the global random generators, which the function's code may read."""
         with (
             dates.at_a_fixed_time_of_day(self.function, *self.arguments.values()),
             seeded(self.effective_seed),
         ):
+            yield
+
+    def _run(
+        self, prepare: Callable[[Simulation], object] | None, end: float | None, **watching: Any
+    ) -> tuple[Any, str | None]:
+        obstacle: str | None = f"{self.name} runs its simulation itself, instead of returning it"
+        with self._surroundings():
             returned = self.build()
             if isinstance(returned, Simulation):
                 if not returned._runs:

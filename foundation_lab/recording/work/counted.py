@@ -6,21 +6,82 @@ beside the requests of clients, they show sessions, model calls, messages and ow
 
 from __future__ import annotations
 
+import math
 from collections import Counter, defaultdict
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
 
 from foundation_lab.recording.aggregates.aggregates import merged
+from foundation_lab.recording.aggregates.moments import Moments
+from foundation_lab.recording.aggregates.sketch import Sketch
+from foundation_lab.recording.aggregates.summaries import Measured
 from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.recording.work import kinds, overdue, own_events
 from foundation_lab.telemetry.event import catalogue
-from foundation_lab.telemetry.events import coordination, model, queue
+from foundation_lab.telemetry.events import coordination, model, queue, request, server
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from foundation_lab.recording.aggregates.aggregates import Aggregates
-    from foundation_lab.recording.aggregates.summaries import Measured, ServiceSummary
+    from foundation_lab.recording.aggregates.summaries import ServiceSummary
+    from foundation_lab.recording.schema import Facts
     from foundation_lab.telemetry.event import Event
+
+
+class Trail(NamedTuple):
+    """The events by which the pieces of one kind of work begin and end.
+
+    Attributes:
+        kind: The name of the kind.
+        starts: The events that begin a piece.
+        successes: Those that end it well, unless it `has_outcomes`.
+        failures: The other ends.
+        duration: The field of the ends that holds the seconds since the start.
+        group: The field that names the client or the queue; ``None`` if there is one group.
+        has_outcomes: Whether the field `outcome` tells how a piece ended.
+    """
+
+    kind: str
+    starts: tuple[str, ...]
+    successes: tuple[str, ...]
+    failures: tuple[str, ...] = ()
+    duration: str = "duration"
+    group: str | None = None
+    has_outcomes: bool = False
+
+    @property
+    def ends(self) -> tuple[str, ...]:
+        """All events that end a piece."""
+        return self.successes + self.failures
+
+
+def _names(*events: type[Event]) -> tuple[str, ...]:
+    return tuple(event.event_name for event in events)
+
+
+REQUESTS: Final = Trail(
+    kinds.REQUESTS.name,
+    _names(request.Started),
+    _names(request.Finished),
+    group="client",
+    has_outcomes=True,
+)
+MESSAGES: Final = Trail(
+    kinds.MESSAGES.name,
+    _names(queue.Published),
+    _names(queue.Acknowledged),
+    _names(queue.DeadLettered, queue.Dropped, queue.Redriven),
+    duration="age",
+    group="service_id",
+)
+SESSIONS: Final = Trail(
+    kinds.SESSIONS.name,
+    _names(coordination.Started, coordination.PeerStarted),
+    _names(coordination.Completed, coordination.PeerCompleted),
+    _names(coordination.Failed, coordination.PeerFailed),
+)
 
 
 class CountedWork(NamedTuple):
@@ -48,40 +109,98 @@ def counted_work(run: Aggregates) -> list[CountedWork]:
     return [*filter(None, [_sessions(run), _model_calls(run), _messages(run)]), *_own_events(run)]
 
 
-def open_work(
-    run: Aggregates,
-    starts: Sequence[type[Event] | str],
-    ends: Sequence[type[Event] | str],
-    group_of: Callable[[str], str] = str,
-    duration: str = "duration",
-) -> dict[str, overdue.OpenWork]:
-    """Return the verdict on the open work of each group.
+def trails_with_open_work(counts: Mapping[str, int]) -> list[Trail]:
+    """Return the trails of which more pieces began than ended, given the numbers of events."""
+    own_starts = [name for name in counts if own_events.is_own(name) and name.endswith(".start")]
+    spans = [_trail_of_span(name.removesuffix(".start")) for name in own_starts]
 
-    Args:
-        run: The aggregates.
-        starts: The events that begin a piece of the work.
-        ends: The events that end one.
-        group_of: Returns the group of the service that emitted an event.
-        duration: The field of the ends that holds the seconds since the start.
-    """
-    begun, ended = (_by_group(run, events, group_of) for events in (starts, ends))
-    horizon = run.facts.since, run.facts.until
+    def count(events: Sequence[str]) -> int:
+        return sum(counts.get(name, 0) for name in events)
+
+    trails = [REQUESTS, SESSIONS, MESSAGES, *spans]
+    return [trail for trail in trails if count(trail.starts) > count(trail.ends)]
+
+
+def totals_of(run: Aggregates, trail: Trail) -> dict[str, overdue.Counted]:
+    """Return the totals of each group of a kind of work whose open pieces can be judged."""
+    if trail.kind not in kinds.KINDS and not _labels(run.groups(trail.starts[0]), "span_id"):
+        return {}
+    group_of: Callable[[str], str] = str if trail.group else lambda _: ""
+    totals = _totals(run, trail.starts, trail.ends, group_of, trail.duration)
+    if trail == MESSAGES:
+        unread = _unread_queues(run)
+        for published in _groups(run, queue.Published):
+            first_due = published.first + published.measurements["delay"].moments.high
+            if published.service in unread or first_due > run.facts.until:
+                del totals[str(published.service)]  # its open messages may not be due yet
+    return totals
+
+
+def open_work_of(run: Aggregates, trail: Trail) -> dict[str, overdue.OpenWork]:
+    """Return the verdict on the open work of each group of a kind of work."""
     return {
-        name: overdue.estimate(
-            _counted(own, ended[name], duration, horizon[1]), horizon, len(begun)
-        )
-        for name, own in begun.items()
+        group: overdue.corrected(guess, run.facts.later_work_of(trail.kind, group))
+        for group, guess in _estimates(run, totals_of(run, trail)).items()
     }
 
 
-def open_messages(run: Aggregates) -> dict[str, overdue.OpenWork]:
-    """Return the verdict on the messages in each queue."""
-    ends = (queue.Acknowledged, queue.DeadLettered, queue.Dropped, queue.Redriven)
-    found = open_work(run, [queue.Published], ends, duration="age")
-    for each in _groups(run, queue.Published):
-        if each.first + each.measurements["delay"].moments.high > run.facts.until:
-            del found[str(each.service)]  # its open messages may not be due yet
-    return found
+def open_jobs(run: Aggregates, group_of: Callable[[str], str]) -> dict[str, overdue.OpenWork]:
+    """Return an estimate of the open jobs of each group of servers."""
+    starts, ends = _names(server.Called), _names(server.Finished)
+    return _estimates(run, _totals(run, starts, ends, group_of, "duration"))
+
+
+def late_durations(facts: Facts, kind: str, group: str | None = None) -> list[Measured]:
+    """Return the durations of the work that succeeded only after the run, for `merged`."""
+    own = [
+        later for later in facts.later_work if later.kind == kind and group in {None, later.group}
+    ]
+    durations = np.array([duration for later in own for _, duration in later.late])
+    return [Measured(Moments.of(durations), Sketch.of(durations))] if len(durations) else []
+
+
+def successful_requests(run: Aggregates, client: str | None = None) -> tuple[Sketch, Moments]:
+    """Return the durations of the successful requests of a client or of all, with late ones."""
+    sketch, moments = run.successful(client)
+    late = late_durations(run.facts, REQUESTS.kind, client)
+    return merged([Measured(moments, sketch), *late]) if late else (sketch, moments)
+
+
+def last_end(run: Aggregates, trail: Trail) -> float:
+    """Return the time at which the last piece of a kind of work ended."""
+    times = (group.last for name in trail.ends for group in run.groups(name))
+    return max(times, default=-math.inf)
+
+
+def _trail_of_span(name: str) -> Trail:
+    return Trail(name, (f"{name}.start",), (f"{name}.stop",), (f"{name}.exception",))
+
+
+def _totals(
+    run: Aggregates,
+    starts: Sequence[str],
+    ends: Sequence[str],
+    group_of: Callable[[str], str],
+    duration: str,
+) -> dict[str, overdue.Counted]:
+    begun, ended = (_by_group(run, events, group_of) for events in (starts, ends))
+    now = run.facts.until
+    return {group: _counted(own, ended[group], duration, now) for group, own in begun.items()}
+
+
+def _estimates(run: Aggregates, totals: dict[str, overdue.Counted]) -> dict[str, overdue.OpenWork]:
+    horizon = run.facts.since, run.facts.until
+    return {group: overdue.estimate(own, horizon, len(totals)) for group, own in totals.items()}
+
+
+def _open_work_together(run: Aggregates, trail: Trail) -> overdue.OpenWork:
+    return overdue.together(open_work_of(run, trail).values(), last_end(run, trail))
+
+
+def _unread_queues(run: Aggregates) -> set[str | None]:
+    """Return the queues of dead letters that no consumer reads."""
+    read = {delivered.service for delivered in _groups(run, queue.Delivered)}
+    return {*_labels(_groups(run, queue.DeadLettered), "to")} - read
 
 
 class _Events(NamedTuple):
@@ -92,11 +211,10 @@ class _Events(NamedTuple):
 
 
 def _by_group(
-    run: Aggregates, events: Sequence[type[Event] | str], group_of: Callable[[str], str]
+    run: Aggregates, events: Sequence[str], group_of: Callable[[str], str]
 ) -> defaultdict[str, list[_Events]]:
     found = defaultdict(list)
-    for event in events:
-        name = event if isinstance(event, str) else event.event_name
+    for name in events:
         for each in run.groups(name):
             service = each.service or ""
             found[group_of(service)].append(_Events(each, run._times.get(name, {}).get(service)))
@@ -127,12 +245,6 @@ def _counted(starts: list[_Events], ends: list[_Events], field: str, now: float)
     )
 
 
-def _as_one_group(
-    run: Aggregates, starts: Sequence[type[Event] | str], ends: Sequence[type[Event] | str]
-) -> overdue.OpenWork:
-    return overdue.together(open_work(run, starts, ends, lambda _: "").values())
-
-
 def _sessions(run: Aggregates) -> CountedWork | None:
     started = _groups(run, coordination.Started, coordination.PeerStarted)
     if not started:
@@ -141,10 +253,9 @@ def _sessions(run: Aggregates) -> CountedWork | None:
     failed = _groups(run, coordination.Failed, coordination.PeerFailed)
     kind = kinds.SESSIONS._replace(noun=noun_for(_labels(started, "protocol")))
     finished = _count(completed + failed)
-    ok, durations = _count(completed), _times(completed)
-    coordinated = [coordination.Started], [coordination.Completed, coordination.Failed]
-    of_peers = [coordination.PeerStarted], [coordination.PeerCompleted, coordination.PeerFailed]
-    still_open = overdue.together(_as_one_group(run, *each) for each in (coordinated, of_peers))
+    ok = _count(completed)
+    durations = _times(completed) + late_durations(run.facts, SESSIONS.kind)
+    still_open = _open_work_together(run, SESSIONS)
     return CountedWork(kind, _count(started), finished, ok, durations, still_open)
 
 
@@ -160,8 +271,7 @@ def _messages(run: Aggregates) -> CountedWork | None:
     """Return the messages of queues, without the dead letters that no consumer reads."""
     if queue.Published.event_name not in run.counts:
         return None
-    read = {each.service for each in _groups(run, queue.Delivered)}
-    unread = _labels(_groups(run, queue.DeadLettered), "to").keys() - read
+    unread = _unread_queues(run)
 
     def count(*events: type[Event]) -> int:
         return _count([each for each in _groups(run, *events) if each.service not in unread])
@@ -169,8 +279,8 @@ def _messages(run: Aggregates) -> CountedWork | None:
     started = count(queue.Published, queue.Refused) - count(queue.Redriven)
     finished = count(queue.Acknowledged, queue.DeadLettered, queue.Dropped, queue.Refused)
     ages = _times(_groups(run, queue.Acknowledged), "age")
-    by_queue = open_messages(run)
-    still_open = overdue.together(by_queue[name] for name in by_queue if name not in unread)
+    ages += late_durations(run.facts, MESSAGES.kind)
+    still_open = _open_work_together(run, MESSAGES)
     return CountedWork(
         kinds.MESSAGES, started, finished, count(queue.Acknowledged), ages, still_open
     )
@@ -198,8 +308,9 @@ def _own_work(run: Aggregates, name: str, work: own_events.OwnWork) -> CountedWo
     # Aggregates cannot separate the durations of failures, nor convert them from another unit.
     is_timed = not failed and run._units(work.end).get("duration") not in own_events.SECONDS_IN
     ok = max(0, count - failed) if has_outcomes else None
-    durations = _times(ends) if is_timed else []
-    still_open = _as_one_group(run, [work.start or ""], [work.end, work.failure or ""])
+    durations = _times(ends) + late_durations(run.facts, name) if is_timed else []
+    is_span = work.start is not None
+    still_open = _open_work_together(run, _trail_of_span(name)) if is_span else overdue.OpenWork()
     return CountedWork(kinds.kind_named(name), started, finished, ok, durations, still_open)
 
 

@@ -21,13 +21,13 @@ from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.dataframes import with_facts_of
 from foundation_lab.recording.sessions.table import are_sessions, ended_sessions, sessions_of
 from foundation_lab.recording.sessions.words import noun_for
-from foundation_lab.recording.work import own_events, rows, stores, traced_messages
-from foundation_lab.recording.work.overdue import Ended, OpenWork, judge
+from foundation_lab.recording.work import fates, own_events, rows, stores, traced_messages
+from foundation_lab.recording.work.overdue import Ended, OpenWork, judge, together
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.events import coordination, model, queue, request, simpy
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Mapping
 
     from foundation_lab.recording.recording import Recording
 
@@ -129,6 +129,16 @@ class Work:
         return self._account.overdue
 
     @property
+    def late(self) -> pl.DataFrame:
+        """The `group`, `start` and `duration` of the unusually old work that succeeded later."""
+        return self._account.late
+
+    @property
+    def too_long(self) -> pl.DataFrame:
+        """The `group` and `start` of the work that outlasted another run of this length."""
+        return self._account.too_long
+
+    @property
     def overdue_text(self) -> str | None:
         """The amount of overdue work in words, such as ``3 votes``; ``None`` if there is none."""
         return self.kind.counted(len(self.overdue)) if len(self.overdue) else None
@@ -141,9 +151,10 @@ class Work:
     @property
     def standstill(self) -> float | None:
         """The time from which none of this work ended any more, if it stood still as a whole."""
-        since = [each.standstill for each in self.open_work.values()]
-        latest = max((each for each in since if each is not None), default=None)
-        return None if latest is None or (self.timings["time"] > latest).any() else latest
+        if all(group.standstill is None for group in self.open_work.values()):
+            return None
+        last_end = self.timings["time"].to_numpy().max(initial=-np.inf)
+        return together(self.open_work.values(), last_end).standstill
 
     @property
     def timings(self) -> pl.DataFrame:
@@ -247,6 +258,20 @@ def has_clients(recording: Recording) -> bool:
     return bool(recording.counts.keys() & {request.Started.event_name, request.Finished.event_name})
 
 
+def has_spans(recording: Recording, name: str) -> bool:
+    """Return whether the own events with this prefix are the starts and ends of spans."""
+    events = own_events.own_work_of(recording).get(name)
+    return events is not None and events.start is not None
+
+
+def positions_of(groups: pl.Series) -> dict[str, np.ndarray]:
+    """Return the positions of the rows of each group."""
+    if groups.n_unique() == 1:  # a query would cost as much as 50 simulated requests
+        return {groups[0]: np.arange(len(groups))}
+    lists = groups.to_frame().with_row_index().group_by("group", maintain_order=True).agg("index")
+    return {name: index.to_numpy() for name, index in zip(*lists, strict=True)}
+
+
 def only_publish(fastest: Iterable[float], succeeded: int, published: int) -> bool:
     """Return whether the requests of a run do nothing but publish messages.
 
@@ -269,9 +294,16 @@ class _Rows(NamedTuple):
     unfinished: pl.DataFrame
 
 
+_NO_LATER_ENDS: Final = pl.DataFrame(
+    schema={"group": pl.String, "start": pl.Float64, "duration": pl.Float64}
+)
+
+
 class _Account(NamedTuple):
     groups: dict[str, OpenWork]
     overdue: pl.DataFrame
+    late: pl.DataFrame = _NO_LATER_ENDS
+    too_long: pl.DataFrame = _NO_LATER_ENDS
 
 
 # A `Work` refers to its recording, so keeping one here would keep the recording alive.
@@ -288,29 +320,37 @@ def _account_of(work: Work) -> _Account:
     timings = work.timings
     timings = timings.drop_nulls("duration") if timings["duration"].has_nulls() else timings
     of_kind = Ended(timings["time"].to_numpy(), timings["duration"].to_numpy())
-    ended_in = _positions(timings["group"])
+    ended_in = positions_of(timings["group"])
     starts = unfinished["start"].to_numpy()
     if work.kind == MESSAGES:  # nobody waits for a message before it is to be delivered
         starts = starts + rows.delays(work.recording, unfinished).to_numpy()
 
-    groups, overdue = {}, []
-    open_in = _positions(work.groups_of(unfinished))
+    groups, found = {}, fates.Fates()
+    open_in = positions_of(work.groups_of(unfinished))
+    looks = [later for later in work.recording.facts.later_work if later.kind == work.kind.name]
+    seen = fates.seen_in(looks, unfinished["start"].to_numpy(), open_in)
     for name, positions in open_in.items():
         oldest_first = positions[np.argsort(starts[positions], kind="stable")]
         due = oldest_first[starts[oldest_first] <= horizon[1]]
+        if name in seen:
+            groups[name] = seen[name].open_work(float((horizon[1] - starts[due]).sum()))
+            found.add(seen[name])
+            continue
         own = ended_in.get(name, positions[:0])
         ended = Ended(of_kind.times[own], of_kind.durations[own])
         groups[name] = judge(starts[due], ended, horizon, of_kind=of_kind, groups=len(open_in))
-        overdue += due[: groups[name].overdue].tolist()
-    return _Account(groups, unfinished[sorted(overdue)] if overdue else unfinished.clear())
+        found.overdue += due[: groups[name].overdue].tolist()
 
+    def later_ends(durations: Mapping[int, float | None]) -> pl.DataFrame:
+        if not durations:
+            return _NO_LATER_ENDS
+        chosen = unfinished[sorted(durations)]
+        lengths = pl.Series("duration", [durations[row] for row in sorted(durations)], pl.Float64)
+        return pl.DataFrame([work.groups_of(chosen), chosen["start"], lengths])
 
-def _positions(groups: pl.Series) -> dict[str, np.ndarray]:
-    """Return the positions of the rows of each group."""
-    if groups.n_unique() == 1:  # a query would cost as much as 50 simulated requests
-        return {groups[0]: np.arange(len(groups))}
-    lists = groups.to_frame().with_row_index().group_by("group", maintain_order=True).agg("index")
-    return {name: index.to_numpy() for name, index in zip(*lists, strict=True)}
+    overdue = unfinished[sorted(found.overdue)] if found.overdue else unfinished.clear()
+    too_long = later_ends(dict.fromkeys(found.too_long))
+    return _Account(groups, overdue, later_ends(found.late), too_long)
 
 
 def _kinds_in(recording: Recording) -> Iterator[Kind]:

@@ -1,4 +1,7 @@
-"""Decides whether unfinished work is overdue, or was merely cut off by the end of its run.
+"""Guesses whether unfinished work is overdue, or was merely cut off by the end of its run.
+
+If the simulation can go on, the guess only starts a look ahead, whose verdict replaces it; see the
+module `later`. It stands for imported telemetry, and for simulations that the user holds.
 
 Every verdict uses this module, mostly through `Work`. A *piece* of work is one request, message or
 session, and it is *open* until it ends. Pieces are judged in groups, such as the requests of one
@@ -32,6 +35,7 @@ from foundation_lab.instants import reached
 
 if TYPE_CHECKING:
     from foundation_lab.recording.aggregates.sketch import Floats
+    from foundation_lab.recording.schema import LaterWork
 
 _TOLERATED_SLOWDOWN: Final = 2
 """Healthy work may take this many times as long as earlier work. The value is a convention."""
@@ -83,12 +87,16 @@ class OpenWork(NamedTuple):
         standstill: The time from which nothing ended any more, if the group stood still.
         total_age: The sum of the ages of all open pieces.
         doubtful: The number of pieces that are unusually old, but not clearly overdue.
+        late: The number of unusually old pieces that a look ahead saw succeed.
+        too_long: The number of those that needed more than the length of the run for that.
     """
 
     overdue: int = 0
     standstill: float | None = None
     total_age: float = 0.0
     doubtful: int = 0
+    late: int = 0
+    too_long: int = 0
 
 
 class Ended(NamedTuple):
@@ -147,7 +155,7 @@ def judge(
     Examples:
         >>> ended = Ended(times=np.arange(1.0, 60), durations=np.full(59, 0.5))
         >>> judge(np.array([20, 59.75]), ended, (0, 60))
-        OpenWork(overdue=1, standstill=None, total_age=40.25, doubtful=0)
+        OpenWork(overdue=1, standstill=None, total_age=40.25, doubtful=0, late=0, too_long=0)
     """
     begin, now = horizon
     ages = now - open_starts
@@ -204,16 +212,48 @@ def estimate(work: Counted, horizon: tuple[float, float], groups: int = 1) -> Op
     return OpenWork(total_age=total_age, doubtful=surplus if is_old else 0)
 
 
-def together(groups: Iterable[OpenWork]) -> OpenWork:
-    """Return the verdict on several groups, with the earliest standstill of any of them."""
+def corrected(guess: OpenWork, later: LaterWork | None) -> OpenWork:
+    """Return the verdict of a look ahead, if there was one, and otherwise the guess."""
+    if later is None:
+        return guess
+    late, too_long = len(later.late), len(later.too_long)
+    return OpenWork(later.overdue, later.standstill, guess.total_age, 0, late, too_long)
+
+
+def together(groups: Iterable[OpenWork], last_end: float = -math.inf) -> OpenWork:
+    """Return the verdict on several groups, given the time at which any of their work last ended.
+
+    They stood still only if no work ended after the last of them had come to a standstill.
+    """
     every = list(groups)
-    standstills = (each.standstill for each in every if each.standstill is not None)
+    since = max((group.standstill for group in every if group.standstill is not None), default=None)
     return OpenWork(
-        sum(each.overdue for each in every),
-        min(standstills, default=None),
-        math.fsum(each.total_age for each in every),
-        sum(each.doubtful for each in every),
+        sum(group.overdue for group in every),
+        since if since is not None and reached(last_end, now=since) else None,
+        math.fsum(group.total_age for group in every),
+        sum(group.doubtful for group in every),
+        sum(group.late for group in every),
+        sum(group.too_long for group in every),
     )
+
+
+def count_unusually_old(ages: Floats, work: Counted, horizon: tuple[float, float]) -> int:
+    """Return how many of the oldest pieces are unusually old, given ages in descending order."""
+    tail = _tail_of_aggregates(work)
+    if tail is None:
+        begin, now = horizon
+        return int((ages > _SHARE_OF_RUN * (now - begin)).sum())
+    return int(_unusually_old(ages, tail).max(initial=-1)) + 1
+
+
+def silent_since(work: Counted, horizon: tuple[float, float]) -> float | None:
+    """Return the time since which open work has waited in vain, if that is long ago."""
+    begin, now = horizon
+    since = work.last_end if work.finished else work.first_start
+    mean_age = (work.total_age or 0) / work.open
+    is_blocked = work.open > 1 and reached(since, now=work.last_start)
+    is_long = min(now - since, 2 * mean_age) > _SHARE_OF_RUN * (now - begin)
+    return since if is_blocked and is_long else None
 
 
 # -- Private ---------------------------------------------------------------------------------------

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, SESSIONS, work_of
 from foundation_lab.reporting.answer.wording import listed
 from foundation_lab.reporting.of_agents import findings as of_agents
+from foundation_lab.summary.judge import NOTABLE_SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -15,6 +16,9 @@ if TYPE_CHECKING:
     from foundation_lab.recording.work.kinds import Work
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.summary import Summary
+
+_FEWEST_HELD_UP: Final = 10
+"""Fewer pieces of late work are long jobs, and not an outage that the end of the run has hidden."""
 
 
 def grave_trouble(evidence: Evidence, summary: Summary) -> list[str]:
@@ -43,9 +47,18 @@ def overdue_work(evidence: Evidence, stated: Collection[str] = ()) -> list[str]:
     for work in timed_work(evidence):
         # `other_trouble` describes open sessions, with their progress.
         if work.kind.name not in {*stated, SESSIONS.name} and len(overdue := work.overdue):
-            total = work.kind.counted(len(overdue) + len(work.timings))
+            judged = work.kind.counted(len(overdue) + len(work.timings))
             age = duration_text(until - overdue["start"][0])
-            clauses.append(f"{len(overdue):,} of {total} never ended (the oldest waited {age})")
+            clauses.append(f"{len(overdue):,} of {judged} never ended (the oldest waited {age})")
+        if len(work.late) < _FEWEST_HELD_UP:
+            continue
+        total = len(work.late) + len(work.timings)
+        if len(work.late) > NOTABLE_SHARE * total:
+            longest = duration_text(max(work.late["duration"]))
+            clauses.append(
+                f"{len(work.late):,} of {work.kind.counted(total)} were held up beyond the end "
+                f"of the run (the slowest took {longest})"
+            )
     return clauses
 
 

@@ -7,6 +7,7 @@ None of this emits an event, so it does not change the digest of the run.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
@@ -41,6 +42,7 @@ class Ending:
         monitors: The monitors that may have a violation to report.
         unsent: For each watch of alerts that is not finished, the function that sends them.
         defects: What `conclude` has found.
+        has_looked_ahead: Whether the simulation was continued beyond its run; see `look_ahead`.
     """
 
     def __init__(self, sim: Simulation) -> None:
@@ -49,7 +51,9 @@ class Ending:
         self.monitors: list[Checker] = []
         self.unsent: list[Callable[[], None]] = []
         self.defects: tuple[Defect, ...] = ()
+        self.has_looked_ahead = False
         self._sim = sim
+        self._dead: dict[Defect, list[Any]] = {}
         self._calls: CallWatch | None = None if call is None else call.calls
         self._has_searched_code = False
 
@@ -57,6 +61,21 @@ class Ending:
     def may_notify(self) -> bool:
         """Whether watches may send their alerts now; ``notify=False`` forbids that."""
         return may_notify()
+
+    @property
+    def has_unawaited_tasks(self) -> bool:
+        """Whether a defect rests only on failed tasks, which the model may still await."""
+        return any(map(_is_any_unawaited, self._dead.values()))
+
+    def withdraw_awaited_tasks(self) -> None:
+        """Take back the defects whose tasks have been awaited since `conclude`."""
+        awaited = {defect for defect, tasks in self._dead.items() if not _is_any_unawaited(tasks)}
+        self.defects = tuple(defect for defect in self.defects if defect not in awaited)
+        if (call := current_call()) is not None:
+            call.defects = [defect for defect in call.defects if defect not in awaited]
+        if (loop := self._sim._coroutines.loop) is not None:
+            for task in loop._unseen():  # those that failed after the run are not its defects
+                task.exception()
 
     def watch_calls(self) -> None:
         """Watch for unstarted calls in later runs, as the simulation of a model function does."""
@@ -79,7 +98,7 @@ class Ending:
     def conclude(self) -> tuple[Defect, ...]:
         """Look for defects and send the alerts; return the defects that were not known before."""
         found = [
-            *as_defects("bug", self._dead_tasks()),
+            *self._bugs(),
             *as_defects("violation", [*self._violated_rules(), *self._violated_invariants()]),
             *as_defects("unstarted", self._calls.unstarted() if self._calls else ()),
         ]
@@ -91,28 +110,38 @@ class Ending:
             self.unsent.pop(0)()
         return new
 
-    def _dead_tasks(self) -> Iterable[str]:
-        """Return a sentence on each line at which tasks or callbacks died of a bug."""
-        loop = self._sim._coroutines.loop
+    def _bugs(self) -> list[Defect]:
+        """Return a defect for each line at which tasks or callbacks died of a bug."""
+        loop, call = self._sim._coroutines.loop, current_call()
         if loop is None:
-            return ()
-        unhandled: list[tuple[Any, Any]] = [
-            (each.get("task") or each.get("future"), each.get("exception"))
-            for each in loop.unhandled
+            return []
+        reported: list[tuple[Any, Any]] = [
+            (context.get("task") or context.get("future"), context.get("exception"))
+            for context in loop.unhandled
         ]
-        unhandled += [(task, task._exception) for task in loop._unseen()]
-        sentences: dict[str, str] = {}
-        for task, error in unhandled:
+        unawaited = [(task, task._exception) for task in loop._unseen()]
+        defects: dict[str, Defect] = {}
+        tasks_at: dict[str, list[Any]] = defaultdict(list)
+        for task, error in [*reported, *unawaited]:
             bug = _bug_in(error, self._sim.endings)
             if bug is None:
                 continue
-            is_task = hasattr(task, "get_name")
-            if is_task:
+            is_task, where = hasattr(task, "get_name"), _where(bug)
+            tasks_at[where].append(task)
+            if is_task and call is None:
                 task.exception()  # otherwise asyncio reports it again, at some later time
-            who = f"The task {task.get_name()!r}" if is_task else "A callback"
-            where = _where(bug)
-            sentences.setdefault(where, f"{who} died of a bug{where}: {_error_text(bug)}")
-        return sentences.values()
+            elif is_task and call is not None:  # a look ahead must see who takes the exception
+                call.dead_tasks.append(task)
+            if where not in defects and len(defects) < _MOST_DEFECTS_PER_KIND:
+                who = f"The task {task.get_name()!r}" if is_task else "A callback"
+                sentence = f"{who} died of a bug{where}: {_error_text(bug)}"
+                (defects[where],) = as_defects("bug", [sentence])
+        self._dead = {
+            defect: tasks_at[where]
+            for where, defect in defects.items()
+            if all(map(_is_unawaited, tasks_at[where]))
+        }
+        return list(defects.values())
 
     def _violated_rules(self) -> Iterator[str]:
         while self.monitors:
@@ -152,6 +181,15 @@ def as_defects(kind: str, sentences: Iterable[str]) -> Iterator[Defect]:
 
         line = " ".join(sentence.encode(errors="replace").decode().split())
         yield Defect(kind, without_secrets(line).removesuffix(".") + ".")
+
+
+def _is_unawaited(task: object) -> bool:
+    """Return whether a task has failed, and its exception was neither taken nor reported."""
+    return getattr(task, "_log_traceback", False)
+
+
+def _is_any_unawaited(tasks: Iterable[object]) -> bool:
+    return any(map(_is_unawaited, tasks))
 
 
 def _bug_in(error: Any, failures: tuple[type[Exception], ...]) -> Exception | None:

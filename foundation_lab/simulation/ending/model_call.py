@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -32,12 +32,14 @@ class ModelCall:
         calls: The watch for its unstarted calls.
         last_run: The simulation that ran last; the function may return only its recording.
         defects: What the endings of its simulations have found.
+        dead_tasks: The tasks whose exceptions are among these defects.
     """
 
     purpose: Purpose
     calls: CallWatch
     last_run: Simulation | None = None
     defects: list[Defect] = field(default_factory=list)
+    dead_tasks: list[Any] = field(default_factory=list)
 
 
 @contextmanager
@@ -55,6 +57,8 @@ def calling(function: object, purpose: Purpose, package: str | None) -> Iterator
             yield call
     finally:
         _THREAD.call = outer
+        for task in call.dead_tasks:
+            task.exception()  # otherwise asyncio reports it again, at some later time
         if outer is not None:
             outer.defects += call.defects
 

@@ -182,3 +182,37 @@ def test_backlog_counts_although_its_callers_have_given_up(keep, duration, remai
 
     results = lab.sweep(impatient, seeds=1, until=60, workers=0)
     assert ("backlog" in " ".join(results.cautions)) == remains
+
+
+@KEEP
+@pytest.mark.parametrize(("until", "is_finished"), [(42, True), (38, False)])
+def test_finished_batch_needs_no_longer_run(until, is_finished, keep):
+    def backfill(seed):
+        sim = fl.Simulation(seed, keep=keep)
+        db = fl.Backend(sim, "db", service_time=fl.uniform(0.19, 0.21))
+        fl.Workload(sim, "rows", fl.timestamps([0] * 200), db.request)
+        return sim
+
+    assert bool(lab.sweep(backfill, seeds=1, until=until, workers=0).cautions) != is_finished
+
+
+def test_recurring_batches_beside_steady_work_need_no_steady_state():
+    def with_cron(seed):
+        sim = queue(seed, load=0.1)
+        disk = fl.Backend(sim, "disk", service_time=0.1)
+        fl.Workload(sim, "cron", fl.timestamps([0] * 50, period=20), disk.request)
+        return sim
+
+    assert not lab.sweep(with_cron, seeds=1, until=50, workers=0).cautions
+
+
+@KEEP
+@pytest.mark.parametrize(("workers", "is_saturated"), [(4, False), (5, True)])
+def test_busy_slots_are_saturated_only_if_work_waits_for_them(workers, is_saturated, keep):
+    def crunching(seed):
+        sim = fl.Simulation(seed, keep=keep)
+        cpu = fl.Backend(sim, "cpu", concurrency=4, service_time=fl.exponential(mean=1))
+        fl.ClosedLoop(sim, "workers", users=workers, call=cpu.request)
+        return sim
+
+    assert bool(lab.sweep(crunching, seeds=1, until=60, workers=0).cautions) == is_saturated

@@ -3,9 +3,8 @@
 import pytest
 
 import foundation_lab as fl
-from foundation_lab.recording.work.counted import open_messages, open_work
+from foundation_lab.recording.work.counted import MESSAGES, REQUESTS, open_work_of
 from foundation_lab.recording.work.overdue import Counted, estimate
-from foundation_lab.telemetry.events import request
 
 
 @pytest.mark.parametrize("until", [0.75, 9])
@@ -15,7 +14,7 @@ def test_the_age_of_a_request_that_was_overtaken_is_exact(until):
         sim, "web", fl.timestamps([0, 0.25, 0.5]), lambda: sim.sleep(0.125 if sim.now else 99)
     )
     sim.run(until=until)
-    found = open_work(sim.aggregates, [request.Started.event_name], [request.Finished])
+    found = open_work_of(sim.aggregates, REQUESTS)
     assert found["web"].total_age == pytest.approx(until)
 
 
@@ -25,7 +24,7 @@ def test_the_time_that_handled_messages_waited_is_no_part_of_the_age_of_open_one
     fl.Consumer(sim, "worker", queue, lambda _: sim.sleep(2))
     fl.Workload(sim, "web", fl.timestamps([0, 0, 1]), lambda: queue.publish("job"))
     sim.run(until=5)
-    assert open_messages(sim.aggregates)["jobs"].total_age == pytest.approx(5 - 1)
+    assert open_work_of(sim.aggregates, MESSAGES)["jobs"].total_age == pytest.approx(5 - 1)
 
 
 @pytest.mark.parametrize(("mean_age", "standstill"), [(49, None), (51, 800)])

@@ -15,7 +15,7 @@ from foundation_lab import (
 )
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.counted import open_messages
+from foundation_lab.recording.work.counted import MESSAGES, open_work_of
 from foundation_lab.recording.work.kinds import main_work, work_named
 from foundation_lab.recording.work.overdue import (
     Counted,
@@ -380,12 +380,14 @@ def test_a_hundred_pieces_that_kept_their_turn_show_that_one_was_left_behind(cou
 @pytest.mark.parametrize(("now", "overdue"), [(108, 0), (110, 5)])
 def test_without_ages_the_open_work_is_taken_to_be_the_latest(now, overdue):
     found = estimate(Counted(100, 95, 0, 100, 101, None, None), (0, now))
-    assert found == (overdue, None, sum(now - start for start in range(96, 101)), 0)
+    assert found == OpenWork(overdue, None, sum(now - start for start in range(96, 101)))
 
 
 def test_totals_without_open_work_have_no_verdict_and_groups_add_up():
-    assert estimate(Counted(5, 5, 0, 4, 5, None, None), (0, 100)) == (0, None, 0, 0)
-    assert together([OpenWork(1, 30, 5, 2), OpenWork(), OpenWork(2, 20, 6, 3)]) == (3, 20, 11, 5)
+    assert estimate(Counted(5, 5, 0, 4, 5, None, None), (0, 100)) == OpenWork()
+    groups = [OpenWork(1, 30, 5, 2, 1, 0), OpenWork(), OpenWork(2, 20, 6, 3, 1, 4)]
+    assert together(groups, last_end=30) == (3, 30, 11, 5, 2, 4)
+    assert together(groups, last_end=31).standstill is None
 
 
 def test_aggregates_take_a_queue_to_be_twice_as_old_as_its_mean():
@@ -458,4 +460,4 @@ def test_aggregates_do_not_call_a_message_overdue_before_its_time(delay, overdue
     sim = Simulation(1, keep="aggregates")
     Queue(sim, "jobs").offer("later", delay=delay)
     sim.run(until=100)
-    assert together(open_messages(sim.aggregates).values()).overdue == overdue
+    assert together(open_work_of(sim.aggregates, MESSAGES).values()).overdue == overdue

@@ -1,0 +1,98 @@
+"""Finds the rows of unfinished work to which the verdicts of a look ahead belong.
+
+A look knows the pieces only by their starts, because aggregates keep no ids.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from foundation_lab.instants import reached
+from foundation_lab.recording.work.overdue import OpenWork
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    import numpy as np
+
+    from foundation_lab.recording.schema import LaterWork
+
+
+@dataclass
+class Fates:
+    """The positions of some rows of unfinished work, by their verdict in `LaterWork`.
+
+    Attributes:
+        late: The duration of each late piece, by its position.
+    """
+
+    overdue: list[int] = field(default_factory=list)
+    late: dict[int, float] = field(default_factory=dict)
+    too_long: list[int] = field(default_factory=list)
+    standstill: float | None = None
+
+    def add(self, other: Fates) -> None:
+        """Add the rows of another group."""
+        self.overdue += other.overdue
+        self.late |= other.late
+        self.too_long += other.too_long
+
+    def among(self, positions: set[int]) -> Fates:
+        """Return the fates of some of the rows."""
+        overdue = [row for row in self.overdue if row in positions]
+        return Fates(
+            overdue,
+            {row: duration for row, duration in self.late.items() if row in positions},
+            [row for row in self.too_long if row in positions],
+            self.standstill if overdue else None,
+        )
+
+    def open_work(self, total_age: float) -> OpenWork:
+        """Return the verdict on these rows, given the sum of their ages."""
+        late, too_long = len(self.late), len(self.too_long)
+        return OpenWork(len(self.overdue), self.standstill, total_age, 0, late, too_long)
+
+
+def seen_in(
+    looks: Sequence[LaterWork], starts: np.ndarray, open_in: Mapping[str, np.ndarray]
+) -> dict[str, Fates]:
+    """Return the fates in each group that a look has followed.
+
+    Args:
+        looks: The verdicts on one kind of work.
+        starts: The starts of its unfinished rows, in ascending order.
+        open_in: The positions of the rows of each group.
+    """
+    seen = {}
+    for later in looks:
+        if not later.group:
+            of_kind = _matched(later, dict(enumerate(starts.tolist())))
+            seen |= {name: of_kind.among(set(own.tolist())) for name, own in open_in.items()}
+        elif later.group in open_in:
+            own = open_in[later.group].tolist()
+            seen[later.group] = _matched(later, dict(zip(own, starts[own].tolist(), strict=True)))
+    return seen
+
+
+def _matched(later: LaterWork, starts: dict[int, float]) -> Fates:
+    """Return the fates of rows, given their starts by position. An excerpt may lack some rows."""
+    fates = Fates(standstill=later.standstill)
+    late = _take(starts, [start for start, _ in later.late])
+    fates.late = {row: later.late[number][1] for number, row in late.items()}
+    fates.too_long = list(_take(starts, later.too_long).values())
+    _take(starts, later.cut_off)
+    fates.overdue = list(starts) if later.overdue else []
+    return fates
+
+
+def _take(starts: dict[int, float], wanted: Sequence[float]) -> dict[int, int]:
+    """Remove the rows with some starts, which ascend; return the row for the number of each."""
+    taken, rows = {}, list(reversed(starts))
+    for number, start in enumerate(wanted):
+        while rows and not reached(start, now=starts[rows[-1]]):
+            rows.pop()
+        if rows and reached(starts[rows[-1]], now=start):
+            taken[number] = rows.pop()
+            del starts[taken[number]]
+    return taken

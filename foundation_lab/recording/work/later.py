@@ -1,0 +1,247 @@
+"""Decides which open work is worth a look beyond the end of its run, and what that look shows.
+
+`simulation.ending.look_ahead` lets the simulation go on. A `Follower` is told of each piece of work
+that ends meanwhile, and returns a `LaterWork`, which replaces the guess of the module `overdue`.
+It needs only totals, so runs with events and with aggregates get the same verdict.
+
+A piece that was open at the end of the run has one of four fates:
+
+- It is *cut off* if it ends, and was not unusually old. It does not count.
+- It is *late* if it was unusually old, and succeeds. Its duration counts.
+- It is *too long* for the run to judge if it needs more than the length of the run to succeed.
+- It is *overdue* if it never ends, starves in a queue, waits for the end of a fault, or was
+  unusually old and fails.
+"""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.instants import reached
+from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.schema import LaterWork
+from foundation_lab.recording.work import counted, kinds, overdue, rows
+from foundation_lab.telemetry.events import queue
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.work.overdue import Counted, OpenWork
+
+_USUAL_AGE: Final = 3
+"""The mean age of healthy open work, in median durations, with a margin. It is 1.4 for exponential
+durations, and 2.2 for lognormal ones with a sigma of 1."""
+
+_ONE_SLOW_PIECE: Final = 10
+"""One open piece may be older by this many median durations; one in a thousand exponential ones
+is. A needless look is short, because it stops once the open work has ended."""
+
+_NEGLIGIBLE_AGE: Final = 0.01
+"""Open work whose ages add up to less than this share of the run gets no look for its totals.
+Otherwise most runs would get one in which the median duration is that of a cache hit."""
+
+
+class Suspect(NamedTuple):
+    """A group of work whose open pieces may hang.
+
+    Attributes:
+        trail: The events of its kind.
+        group: Its client or queue; empty if the kind is followed as a whole.
+        totals: Its totals at the end of the run.
+        guess: The verdict without a look.
+    """
+
+    trail: counted.Trail
+    group: str
+    totals: Counted
+    guess: OpenWork
+
+
+def suspects_in(run: Recording | Aggregates) -> list[Suspect]:
+    """Return the groups that have unusually old work, by the guess or by their totals."""
+    length = run.facts.until - run.facts.since
+    groups = _of_aggregates(run) if isinstance(run, Aggregates) else _of_recording(run)
+    return [
+        group
+        for group in groups
+        if group.guess.overdue or group.guess.doubtful or _is_old_in_total(group.totals, length)
+    ]
+
+
+class Cause(Enum):
+    """What it took for a piece of work to end."""
+
+    TIME = auto()
+    """At most the length of the run."""
+    LONG_TIME = auto()
+    """More than that."""
+    END_OF_ARRIVALS = auto()
+    """It still waited in a queue after that time."""
+    END_OF_FAULT = auto()
+    """The end of a fault that had been on for most of its age."""
+
+
+class Follower:
+    """Collects what becomes of the open work of a suspect group.
+
+    Args:
+        suspect: The group.
+        horizon: The start and the end of the run.
+
+    Attributes:
+        has_moved: Whether any of its work has succeeded since, without a change of the model.
+        is_overtaken: Whether work that began after the run is among that.
+    """
+
+    def __init__(self, suspect: Suspect, horizon: tuple[float, float]) -> None:
+        self.suspect = suspect
+        self.has_moved = self.is_overtaken = False
+        self._horizon = horizon
+        self._ends: list[_End] = []
+
+    @property
+    def still_open(self) -> int:
+        """The number of pieces that were open at the end of the run, and have not ended since."""
+        return max(self.suspect.totals.open - len(self._ends), 0)
+
+    def was_open(self, start: float) -> bool:
+        """Return whether a piece that ends after the run had begun in it."""
+        return reached(start, now=self.suspect.totals.last_start)
+
+    def note_end(self, start: float, duration: float, cause: Cause, *, is_ok: bool) -> None:
+        """Note the end of a piece that was open."""
+        self._ends.append(_End(start, duration, cause, is_ok))
+
+    def verdict(self, now: float) -> LaterWork | None:
+        """Return what the look has shown by its end; ``None`` if that decides nothing."""
+        if self.still_open and self._is_slow_queue(now):
+            return None
+        ends = sorted(self._ends, key=lambda end: end.start)
+        ages = self._horizon[1] - np.array([end.start for end in ends])
+        old = overdue.count_unusually_old(ages, self.suspect.totals, self._horizon)
+        # The last pieces of a queue are already being served when the arrivals stop.
+        has_queue = any(end.cause is Cause.END_OF_ARRIVALS for end in ends)
+        fates: dict[_Fate, list[_End]] = {fate: [] for fate in _Fate}
+        for rank, end in enumerate(ends):
+            fate = self._fate(end, is_old=rank < old, is_any_old=old > 0, has_queue=has_queue)
+            fates[fate].append(end)
+        lost = self.still_open + len(fates[_Fate.OVERDUE])
+        return LaterWork(
+            self.suspect.trail.kind,
+            self.suspect.group,
+            overdue=lost,
+            standstill=self._standstill() if lost and not self.has_moved else None,
+            late=tuple((end.start, end.duration) for end in fates[_Fate.LATE]),
+            too_long=tuple(end.start for end in fates[_Fate.TOO_LONG]),
+            cut_off=tuple(end.start for end in fates[_Fate.CUT_OFF]) if lost else (),
+        )
+
+    def _fate(self, end: _End, *, is_old: bool, is_any_old: bool, has_queue: bool) -> _Fate:
+        if end.cause is Cause.END_OF_FAULT:
+            # Stalls that recur are usual, also if the run happens to end in one.
+            is_outage = is_any_old or self.suspect.guess.overdue > 0
+            return _Fate.OVERDUE if is_outage else _Fate.CUT_OFF
+        if end.cause is Cause.TIME:
+            return _Fate.CUT_OFF if not is_old else _Fate.LATE if end.is_ok else _Fate.OVERDUE
+        if has_queue:  # work that keeps its turn in an overloaded queue is slow, but not starved
+            return _Fate.OVERDUE if is_old or self.is_overtaken else _Fate.CUT_OFF
+        return _Fate.TOO_LONG if end.is_ok else _Fate.OVERDUE
+
+    def _is_slow_queue(self, now: float) -> bool:
+        """Return whether the open work was still ending, in its order, when the look was over."""
+        halfway = (self._horizon[1] + now) / 2
+        is_ending = any(end.start + end.duration > halfway for end in self._ends)
+        return is_ending and not self.is_overtaken
+
+    def _standstill(self) -> float | None:
+        """Return the time from which the group stood still, given that it stays so."""
+        guessed = self.suspect.guess.standstill
+        if guessed is not None:
+            return guessed
+        return overdue.silent_since(self.suspect.totals, self._horizon)
+
+
+# -- Private ---------------------------------------------------------------------------------------
+
+
+class _End(NamedTuple):
+    start: float
+    duration: float
+    cause: Cause
+    is_ok: bool
+
+
+class _Fate(Enum):
+    CUT_OFF = auto()
+    LATE = auto()
+    TOO_LONG = auto()
+    OVERDUE = auto()
+
+
+def _is_old_in_total(work: Counted, length: float) -> bool:
+    """Return whether the ages of the open work are more than the usual durations explain.
+
+    The median is the reference, because an earlier outage does not change it.
+    """
+    usual = 0.0 if work.quantile is None else work.quantile(0.5)
+    explained = usual * (_ONE_SLOW_PIECE + _USUAL_AGE * work.open)
+    return (work.total_age or 0) > max(explained, _NEGLIGIBLE_AGE * length)
+
+
+def _of_aggregates(run: Aggregates) -> Iterator[Suspect]:
+    for trail in counted.trails_with_open_work(run.counts):
+        guesses = counted.open_work_of(run, trail)
+        for group, totals in counted.totals_of(run, trail).items():
+            if totals.open > 0:
+                yield Suspect(trail, group, totals, guesses[group])
+
+
+def _of_recording(run: Recording) -> Iterator[Suspect]:
+    for trail in counted.trails_with_open_work(run.counts):
+        if trail.kind not in kinds.KINDS and not kinds.has_spans(run, trail.kind):
+            continue
+        work = kinds.Work(kinds.kind_named(trail.kind), run)
+        unfinished, ended = work.unfinished, work.timings.drop_nulls("duration")
+        if unfinished.is_empty():
+            continue
+        starts = unfinished["start"].to_numpy()
+        times, durations = ended["time"].to_numpy(), ended["duration"].to_numpy()
+        if trail.group is None:
+            guess = overdue.together(work.open_work.values())
+            yield Suspect(trail, "", _totals(starts, times, durations, run.facts.until), guess)
+            continue
+        due = starts
+        if queue.Published.event_name in trail.starts:
+            due = starts + rows.delays(run, unfinished).to_numpy()
+        open_in, ended_in = map(kinds.positions_of, [work.groups_of(unfinished), ended["group"]])
+        for group, still_open in open_in.items():
+            # Messages that are not due yet would seem to take very long.
+            if due[still_open].max() <= run.facts.until:
+                own = ended_in.get(group, still_open[:0])
+                totals = _totals(starts[still_open], times[own], durations[own], run.facts.until)
+                yield Suspect(trail, group, totals, work.open_work[group])
+
+
+def _totals(
+    open_starts: np.ndarray, ends: np.ndarray, durations: np.ndarray, now: float
+) -> Counted:
+    """Return the totals that aggregates would have kept."""
+    starts = np.concatenate([open_starts, ends - durations])
+    ordered = np.sort(durations)
+
+    def quantile(share: float) -> float:
+        return float(ordered[round(share * (len(ordered) - 1))])
+
+    return overdue.Counted(
+        started=len(starts),
+        finished=len(ends),
+        first_start=float(starts.min()),
+        last_start=float(starts.max()),
+        last_end=float(ends.max(initial=0)),
+        quantile=quantile if len(ordered) else None,
+        total_age=float((now - open_starts).sum()),
+    )

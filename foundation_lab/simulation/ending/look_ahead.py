@@ -1,0 +1,221 @@
+"""Lets a simulation go on after its run, to see whether suspect work ends and tasks are awaited.
+
+The end of a run interrupts healthy work, which then looks like work that hangs. So if a run has a
+suspect, its simulation continues in two stages, until nothing is suspect any more:
+
+1. It runs for as long again, as it would have. Work that starves is still open after that.
+2. The workloads stop, which makes it cheap to wait for the work that simply takes very long.
+
+The result of the run was taken before, and only gets the verdicts. `confinement` keeps the model
+from having any effect meanwhile, and `recording.work.later` decides what the ends mean.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from copy import copy
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+import msgspec
+from simpy.resources.resource import Request
+
+from foundation_lab.instants import passed
+from foundation_lab.output.reservation import at_first_interrupt, whole_or_interrupted
+from foundation_lab.recording.work.later import Cause, Follower, suspects_in
+from foundation_lab.simulation.ending.confinement import Confinement, OutsideEffect
+from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.queues.slots import Waiter
+from foundation_lab.telemetry.events import fault, queue
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.recording.aggregates.aggregates import Aggregates
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.schema import LaterWork
+    from foundation_lab.recording.work.counted import Trail
+    from foundation_lab.recording.work.later import Suspect
+    from foundation_lab.simulation.ending.confinement import UserModel
+    from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.telemetry.record import Record
+
+_Run = TypeVar("_Run", "Recording", "Aggregates")
+
+_LONGEST_LOOK: Final = 1000
+"""The look ends after this many lengths of the run: about a day after a run of a minute and a half.
+Idle time costs nothing, so the limits on steps are what bounds the cost."""
+
+_STEPS_WITH_ARRIVALS: Final = 4
+"""The first stage may take this many times the steps of the run. A load that rises steadily from
+zero needs three times as many; a model that needs more is exploding."""
+
+_FEWEST_STEPS: Final = 10_000
+"""Each stage may take this many steps, however small the run was. They take a few milliseconds."""
+
+_FIRST_CHECK: Final = 0.001
+_CHECKS_PER_DOUBLING: Final = 8
+"""The look checks whether it is done after a thousandth of the run's length, and then each time
+that it has become an eighth longer."""
+
+_FAULTS_THAT_HOLD_NOTHING: Final = frozenset(
+    {"clock_skew", "cpu_stress", "duplication", "latency", "load_step", "slow_down", "slow_node"}
+)
+"""Work goes on under these faults, so it does not wait for their end."""
+
+
+def looked_ahead(sim: Simulation, run: _Run, model: UserModel | None = None) -> _Run:
+    """Return the result of a run with the verdicts of a look ahead, if it needs one.
+
+    Args:
+        sim: The simulation, whose ending is concluded; it is of no use afterwards.
+        run: What it has recorded. It is not changed.
+        model: The user's code behind it; a scenario has none.
+
+    Raises:
+        KeyboardInterrupt: Ctrl-C was pressed during the look.
+    """
+    is_of_the_end = (len(run), run.facts.until) == (sim.recorder.rows, sim.now)
+    if run.facts.status != "complete" or not is_of_the_end or sim._ending.has_looked_ahead:
+        return run
+    known = sim._ending.defects
+    later = look_ahead(sim, suspects_in(run), run.facts.since, model)
+    withdrawn = set(known) - set(sim._ending.defects)
+    if not (later or withdrawn):
+        return run
+    defects = tuple(defect for defect in run.facts.defects if defect not in withdrawn)
+    run = copy(run)  # a function may keep the original
+    run.facts = msgspec.structs.replace(run.facts, defects=defects, later_work=later)
+    return run
+
+
+def look_ahead(
+    sim: Simulation, suspects: Sequence[Suspect], since: float, model: UserModel | None
+) -> tuple[LaterWork, ...]:
+    """Return what becomes of some suspects; the ending withdraws the tasks that are awaited."""
+    ending = sim._ending
+    if not (suspects or ending.has_unawaited_tasks) or not passed(since, now=sim.now):
+        return ()
+    if sim.stopped or sim.failure is not None or sim.telemetry.pauses:  # then events are missing
+        return ()
+    confinement = Confinement(sim, model)
+    if not confinement.is_possible:
+        return ()
+    ending.has_looked_ahead = True
+    look = _Look(sim, suspects, since)
+    with (
+        whole_or_interrupted(),
+        at_first_interrupt(sim.stop),
+        confinement.enforced(),
+        sim.telemetry._reopened(),
+        # A model need not work beyond its end, where its data may run out. Its run is still valid.
+        suppress(Exception, OutsideEffect),
+    ):
+        look.run()
+    ending.withdraw_awaited_tasks()
+    return look.verdicts()
+
+
+class _Look:
+    """One continuation of a simulation."""
+
+    def __init__(self, sim: Simulation, suspects: Sequence[Suspect], since: float) -> None:
+        self._sim = sim
+        self._end = float(sim.now)
+        self._length = self._end - since
+        self._followers = {
+            (suspect.trail, suspect.group): Follower(suspect, (since, self._end))
+            for suspect in suspects
+        }
+        self._steps_of_run = self._steps()
+        self._last_step = self._steps_of_run * (1 + _STEPS_WITH_ARRIVALS) + _FEWEST_STEPS
+        self._has_arrivals = True
+        self._is_complete = False
+        self._queued: set[str | None] = set()
+        self._age_of_cleared_fault = 0.0
+
+    def run(self) -> None:
+        """Run until nothing is suspect, or both stages are over."""
+        attach = partial(self._sim.telemetry.attach_many, on_error="raise")
+        for trail in dict.fromkeys(trail for trail, _ in self._followers):
+            attach(f"look ahead: {trail.kind}", trail.ends, partial(self._note_end, trail))
+        attach("look ahead: faults", [fault.Cleared], self._note_cleared_fault)
+        # One run with timers is cheaper than many, each of which may collect the garbage.
+        Timer(self._sim, self._end + _FIRST_CHECK * self._length, self._check)
+        self._sim.run()
+
+    def verdicts(self) -> tuple[LaterWork, ...]:
+        """Return the verdicts. If the look broke off, only groups without open work have one."""
+        decided = [
+            follower.verdict(self._sim.now)
+            for follower in self._followers.values()
+            if self._is_complete or not follower.still_open
+        ]
+        return tuple(filter(None, decided))
+
+    def _steps(self) -> int:
+        """Return a measure of the effort so far: the timers that were set, and the events."""
+        return next(self._sim._eid) + self._sim.telemetry.sequence
+
+    def _check(self) -> None:
+        sim, ahead = self._sim, self._sim.now - self._end
+        has_open_work = any(follower.still_open for follower in self._followers.values())
+        is_exhausted = self._steps() > self._last_step or ahead > _LONGEST_LOOK * self._length
+        if is_exhausted or not (has_open_work or sim._ending.has_unawaited_tasks):
+            self._is_complete = not self._has_arrivals
+            sim.stop()
+            return
+        if self._has_arrivals and ahead >= self._length:
+            self._stop_arrivals()
+        interval = max(ahead / _CHECKS_PER_DOUBLING, _FIRST_CHECK * self._length)
+        Timer(sim, sim.now + interval, self._check)
+
+    def _stop_arrivals(self) -> None:
+        sim = self._sim
+        self._has_arrivals = False
+        self._last_step = self._steps() + self._steps_of_run + _FEWEST_STEPS
+        self._queued = {
+            process.context.correlation_id
+            for process in sim.living()
+            if isinstance(process._target, Waiter | Request)
+        } - {None}
+        sim.telemetry.attach("look ahead: queues", queue.Delivered, self._note_delivery)
+        components: list[Any] = list(sim.components.values())
+        for component in components:
+            if component.kind == "workload" and hasattr(component, "stop"):
+                component.stop()
+
+    def _note_delivery(self, record: Record) -> None:
+        if record["delivery"] == 1:  # the message has waited in its queue until now
+            self._queued.add(record["message_id"])
+
+    def _note_cleared_fault(self, record: Record) -> None:
+        if record["kind"] not in _FAULTS_THAT_HOLD_NOTHING:
+            age = self._end - (record.time - record["duration"])
+            self._age_of_cleared_fault = max(self._age_of_cleared_fault, age)
+
+    def _note_end(self, trail: Trail, record: Record) -> None:
+        follower = self._followers.get((trail, record[trail.group] if trail.group else ""))
+        if follower is None:
+            return
+        duration = float(record[trail.duration])
+        start = record.time - duration
+        is_ok = record.name not in trail.failures and (
+            not trail.has_outcomes or record["outcome"] == "ok"
+        )
+        was_open, cause = follower.was_open(start), self._cause(record, age=self._end - start)
+        if was_open:
+            follower.note_end(start, duration, cause, is_ok=is_ok)
+        if is_ok and cause is Cause.TIME:
+            follower.has_moved = True
+            follower.is_overtaken |= not was_open
+
+    def _cause(self, end: Record, age: float) -> Cause:
+        """Return what it took for a piece to end, given its age at the end of the run."""
+        # A fault that began late in the life of a piece does not explain why it was old.
+        if self._age_of_cleared_fault > max(age / 2, 0):
+            return Cause.END_OF_FAULT
+        if self._has_arrivals:
+            return Cause.TIME
+        was_queued = end.get("message_id", end.correlation_id) in self._queued
+        return Cause.END_OF_ARRIVALS if was_queued else Cause.LONG_TIME

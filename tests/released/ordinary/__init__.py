@@ -1,0 +1,1 @@
+"""Ordinary programs, which no rule may take for broken."""

@@ -1,0 +1,66 @@
+"""Healthy models pass their gates, keep their values, and get no untrue caution."""
+
+import pytest
+
+from foundation_lab import lab
+from tests.released.ordinary.healthy_models import LENGTHS
+
+MODELS = {model.__name__: model for model in LENGTHS}
+
+RELEASED = {
+    "plain": {"started": 243, "finished": 243, "p50": 0.071999, "max": 0.939578},
+    "rising_load": {"started": 308, "finished": 304, "p50": 0.339142, "max": 4.69789},
+    "office_hours": {"started": 311, "finished": 311, "p50": 130.723, "max": 1879.16},
+    "low_traffic": {"started": 19, "finished": 19, "p50": 1.15133, "max": 13.1524},
+    "bursts": {"started": 522, "finished": 522, "p50": 1.3278, "max": 6.4014},
+    "busy_workers": {"started": 235, "finished": 231, "p50": 1.45569, "max": 8.56747},
+    "votes": {"started": 24, "finished": 24, "p50": 0.0431919, "max": 0.106475},
+    "nightly_batch": {"started": 200, "finished": 200, "p50": 35.1929, "max": 81.7502},
+    "cron_beside_a_website": {"started": 312, "finished": 312, "p50": 0.597712, "max": 3.01891},
+    "backfill": {"started": 150, "finished": 150, "p50": 76.8389, "max": 149.194},
+    "exports": {"started": 182, "finished": 180},
+    "backup": {"started": 71, "finished": 70},
+    "first_retry_after_a_long_backoff": {"started": 179, "finished": 176},
+    "streamed_answers": {"started": 193, "finished": 182, "p50": 3.67222, "max": 78.2984},
+    "long_polling": {"started": 275, "finished": 245, "p50": 25.3417, "max": 30},
+    "delayed_reminders": {"started": 154, "finished": 154, "p50": 0.0648836, "max": 0.41608},
+    "gathered_exceptions": {"started": 19, "finished": 17, "p50": 1, "max": 1},
+    "task_that_is_awaited_later": {"started": 19, "finished": 17, "p50": 1, "max": 1},
+    "websockets": {"started": 206, "finished": 180, "p50": 0.07063, "max": 0.41608},
+    "manual_reviews": {"started": 274, "finished": 249},
+}
+"""The figures of version 0.5.0 for the seed 1, without the latencies that left out late work."""
+
+TOO_LONG = ("websockets", "manual_reviews")
+
+TRUE_CAUTIONS = {
+    "exports": "succeeded only after the end",
+    "backup": "succeeded only after the end",
+    "streamed_answers": "cut off by the end",
+    "long_polling": "cut off by the end",
+    "delayed_reminders": "cut off by the end",
+} | dict.fromkeys(TOO_LONG, "too long for this run to judge")
+
+
+def checked_gate(name, seeds):
+    """Return the gate of a model after checking its verdict; any warning is an error."""
+    model = MODELS[name]
+    limit = {"success": 0.99}
+    verdicts = lab.gate(model, seeds=seeds, until=LENGTHS[model], at_least=limit, workers=0)
+    assert f"{name} {'has no verdict' if name in TOO_LONG else 'passed'}" in verdicts.headline
+    assert verdicts.results.frame["success"].min() == 1
+    allowed = TRUE_CAUTIONS.get(name)
+    assert [text for text in verdicts.results.cautions if not (allowed and allowed in text)] == []
+    return verdicts
+
+
+@pytest.mark.parametrize("name", MODELS)
+def test_healthy_model_passes_and_keeps_its_values(name):
+    figures = checked_gate(name, seeds=[1]).results.frame.row(0, named=True)
+    assert {key: figures[key] for key in RELEASED[name]} == pytest.approx(RELEASED[name], rel=1e-5)
+
+
+@pytest.mark.trials
+@pytest.mark.parametrize("name", MODELS)
+def test_healthy_model_passes_with_further_seeds(name):
+    checked_gate(name, seeds=range(2, 8))
