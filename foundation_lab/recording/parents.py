@@ -29,6 +29,9 @@ if TYPE_CHECKING:
 
 _NONE: Final = -1
 
+_SMALLEST_WAVE: Final = 0.02
+"""A pass of numpy over all open rows costs as much as matching this share of them one by one."""
+
 
 def spans_of(recording: Recording, calls: pl.DataFrame, parts: dict[str, CallPart]) -> pl.DataFrame:
     """Return the `parent` of each call, when its start event `opened` it, and how long it `waited`.
@@ -162,7 +165,10 @@ def _matched(
     # For each row: the innermost open span after it, the span around its own, its start, its end.
     inside, outer, start, end = (np.full(size, _NONE, befores.format).data for _ in range(4))
     races: dict[int, dict[float, int]] = {}  # the spans of all attempts, by a row of their hedge
-    for row, (bracket, before) in enumerate(zip(brackets[:-1], befores, strict=True)):
+    columns = (np.asarray(column) for column in (brackets, befores, inside, outer, start, end))
+    is_plain = not attempts and not np.any(resumes)
+    for row in _match_in_waves(*columns).data if is_plain else range(len(befores)):
+        bracket, before = brackets[row], befores[row]
         span = inside[before]
         if resumes[row]:
             span = before if accepts[before] else span
@@ -183,9 +189,40 @@ def _matched(
                 races[row] = {attempts[row]: row}
             continue
         if bracket and span != _NONE and brackets[span] == -bracket:
-            start[row], end[span], span = span, row, outer[span]
+            start[row], end[span], span = span, max(row, end[span]), outer[span]
         outer[row] = inside[row] = span
     return np.asarray(end)[np.asarray(outer[:-1])], np.asarray(start[:-1])
+
+
+def _match_in_waves(  # noqa: PLR0917  (the columns of `_matched`)
+    brackets: Numbers,
+    befores: Numbers,
+    inside: Numbers,
+    outer: Numbers,
+    start: Numbers,
+    end: Numbers,
+) -> Numbers:
+    """Fill the last four columns as `_matched` does for plain brackets; return the rows left.
+
+    A row depends only on the one before it in its chain of causes. So each wave takes one more step
+    in all requests at once. The few long chains of a closed loop are faster row by row.
+    """
+    import numpy as np  # noqa: PLC0415  (heavy)
+
+    pending = np.arange(len(befores))
+    is_done = np.append(np.zeros(len(befores), bool), True)
+    while True:
+        is_ready = is_done[befores[pending]]
+        wave = pending[is_ready]
+        if len(wave) <= len(pending) * _SMALLEST_WAVE:
+            return pending
+        bracket, span = brackets[wave], inside[befores[wave]]
+        closes = (bracket < 0) & (brackets[span] == -bracket)
+        start[wave[closes]] = span[closes]
+        np.maximum.at(end, span[closes], wave[closes].astype(end.dtype))
+        outer[wave] = np.where(closes, outer[span], span)
+        inside[wave] = np.where(bracket > 0, wave, outer[wave])
+        is_done[wave], pending = True, pending[~is_ready]
 
 
 def _by_row(marks: pl.DataFrame, parts: list[CallPart]) -> tuple[Any, Any, Any]:

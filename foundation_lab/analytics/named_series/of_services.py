@@ -6,7 +6,7 @@ it. A service's own time leaves these out, and also the wait for a worker, which
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 import polars as pl
@@ -21,17 +21,17 @@ from foundation_lab.analytics.named_series.grid import (
     Measured,
 )
 from foundation_lab.analytics.usage.reading import Usage
-from foundation_lab.recording.call_roles import has_role
+from foundation_lab.recording.call_roles import has_role, kinds_with_role
 from foundation_lab.recording.calls import incoming_among
 from foundation_lab.recording.traces.placed import working_calls
 from foundation_lab.recording.traces.times import measure_own_times
-from foundation_lab.recording.traces.trees import NO_ROW, find_parents
+from foundation_lab.recording.traces.trees import NO_ROW, find_parents, rows_of
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS, work_of
 from foundation_lab.telemetry.events import backend, event_loop
 from foundation_lab.telemetry.resource_facts import HOLDING
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from foundation_lab.analytics.floats import Numbers
     from foundation_lab.analytics.usage.history import History
@@ -53,18 +53,32 @@ _ONE_REQUEST_FOR_EACH_CALL: Final = frozenset({"backend", "server", "consumers"}
 _ROUNDING: Final = 1e-8
 """The seconds below which an own time is only the rounding error of a difference of times."""
 
+_OF_CALLS: Final = ("service", "start", "time", "is_ok", "has_failed_child")
 
-def series_of_services(recording: Recording, grid: Grid) -> list[Measured]:
-    """Return the series of all services and resources, those of one subject together."""
+
+class Services(NamedTuple):
+    """The series of the busiest services and resources, and the number of the others."""
+
+    series: list[Measured]
+    left_out: int
+
+
+def series_of_services(recording: Recording, grid: Grid, most: int) -> Services:
+    """Return the series of at `most` so many services, those of one subject together."""
     if recording.facts.files:
-        return list(_of_traces(recording, grid))
+        return _of_traces(recording, grid, most)
     usage = Usage.of(recording)
-    history = usage.history
-    of_resources = {one[:2]: one for one in _of_resources(usage, grid)}
-    of_calls = {one[:2]: one for one in _of_simulated_calls(recording, history, grid)}
+    resources = usage.history.resources
+    uses = np.bincount(usage.history.spans.resource, minlength=len(resources))
+    busiest = np.argsort(-uses, kind="stable")
+    names = _busiest_first(recording.calls["service"])
+    of_calls = _of_simulated_calls(recording, usage.history, grid, names[:most]) if names else ()
+    of_resources = _of_resources(usage, grid, np.sort(busiest[:most])) if resources else ()
     # A resource also knows the requests that never ended, so its load replaces that of the calls.
-    series = sorted((of_calls | of_resources).values(), key=lambda one: one.subject)
-    return [*series, *_of_network(recording, grid)]
+    found = {(one.subject, one.measure): one for one in (*of_calls, *of_resources)}
+    series = sorted(found.values(), key=lambda one: one.subject)
+    left_out = {*names[most:], *(resources[number].name for number in busiest[most:])}
+    return Services([*series, *_of_network(recording, grid)], len(left_out))
 
 
 def _of_network(recording: Recording, grid: Grid) -> Iterator[Measured]:
@@ -73,21 +87,19 @@ def _of_network(recording: Recording, grid: Grid) -> Iterator[Measured]:
     if not {SESSIONS.name, AGENT_MESSAGES.name} <= work.keys():
         return
     messages, name = work[AGENT_MESSAGES.name].ended, AGENT_MESSAGES.plural
-    sent, handled = messages["start"].to_numpy(), messages.filter(outcome="ok")
+    sent = messages["start"].to_numpy()
+    handled = messages.select("time", own_time="duration", is_ok=pl.col("outcome") == "ok")
     is_lost = (messages["outcome"] == "error").cast(pl.Float64).to_numpy()
-    yield _own_time(name, handled, handled.with_columns(own_time="duration"), grid)
+    yield _own_time(name, handled, handled, grid)
     yield Measured(name, LOSSES, SERVICE, SHARE, *grid.means(sent, is_lost))
 
 
-def _of_resources(usage: Usage, grid: Grid) -> Iterator[Measured]:
-    history = usage.history
-    if not history.resources:
-        return
-    figures = usage.in_windows_by_role(grid.edges, np.arange(len(history.resources)))
+def _of_resources(usage: Usage, grid: Grid, chosen: Numbers) -> Iterator[Measured]:
+    figures = usage.in_windows_by_role(grid.edges, chosen)
     requests, utilisation, queue = (
         figures[name].reshape(-1, len(grid)) for name in ("requests", "utilisation", "mean_queue")
     )
-    for number, resource in enumerate(history.resources):
+    for number, resource in enumerate(usage.history.resources[place] for place in chosen):
         name, counts = resource.name, np.nan_to_num(requests[number])
         if resource.kind in _ONE_REQUEST_FOR_EACH_CALL and resource.is_complete:
             yield Measured(name, LOAD, SERVICE, PER_SECOND, counts / np.diff(grid.edges), counts)
@@ -98,27 +110,23 @@ def _of_resources(usage: Usage, grid: Grid) -> Iterator[Measured]:
             yield Measured(name, QUEUE, SERVICE, NUMBER, queue[number].round(9), counts)
 
 
-def _of_simulated_calls(recording: Recording, history: History, grid: Grid) -> Iterator[Measured]:
+def _of_simulated_calls(
+    recording: Recording, history: History, grid: Grid, names: Sequence[str]
+) -> Iterator[Measured]:
     calls = recording.calls
-    if calls.is_empty():
-        return
     parents = find_parents(calls)
     own_times = measure_own_times(calls, parents) - _waits_for_slots(recording, history)
-    works = pl.any_horizontal(has_role(role, recording) for role in ("server", "consumer", "task"))
-    rows = calls.select(
-        "service",
-        "start",
-        "time",
-        "outcome",
+    is_unanswered = pl.col("outcome").is_in(["rejected", "timeout"])
+    rows = _with_outcomes(calls, parents).select(
+        *_OF_CALLS,
         own_time=own_times.clip(lower_bound=0),
-        works=works,
+        works=pl.col("kind").is_in(kinds_with_role(recording, "server", "consumer", "task")),
         is_transit=pl.col("kind") == backend.TRANSITS.name,
-        is_client=has_role("client", recording),
-        is_innermost=~_have_children(parents),
-        has_failed_child=_have_failed_children(calls, parents),
-    ).filter(~pl.col("is_client"))
+        is_refusal=is_unanswered & ~_have_children(parents, len(calls)),
+    )
+    rows = rows.filter(~calls.select(has_role("client", recording)).to_series())
     with_queues = {resource.service for resource in history.resources}
-    for (name,), own in rows.drop_nulls("service").group_by("service", maintain_order=True):
+    for name, own in _by_service(rows, names).items():
         working, passing = own.filter("works"), own.filter(~pl.col("works"))
         if len(working):
             spans = own.filter(pl.col("works") | pl.col("is_transit"))
@@ -127,52 +135,73 @@ def _of_simulated_calls(recording: Recording, history: History, grid: Grid) -> I
             # It delays most of its calls, as a network does. The rare own time of other wrappers
             # is the backoff of a retry within them.
             yield _own_time(name, passing, passing, grid)
-        refused = passing.filter("is_innermost", pl.col("outcome").is_in(["rejected", "timeout"]))
-        if len(refused):
+        if len(refused := passing.filter("is_refusal")):
             # A gate has no rows for the calls that pass at once, so a share is not known.
             rates = grid.rates(refused["time"].to_numpy())
             yield Measured(name, REFUSALS, SERVICE, PER_SECOND, *rates)
 
 
-def _have_children(parents: Numbers, calls: int | None = None) -> pl.Series:
-    return pl.Series(np.bincount(parents[parents != NO_ROW], minlength=calls or len(parents)) > 0)
-
-
-def _have_failed_children(calls: pl.DataFrame, parents: Numbers) -> pl.Series:
-    return _have_children(parents[calls["outcome"].ne_missing("ok").to_numpy()], len(calls))
-
-
 def _waits_for_slots(recording: Recording, history: History) -> pl.Series:
     """Return for each call the time in which it waited for its slot; 0 if it needed none."""
-    spans = history.spans
+    calls, spans = recording.calls, history.spans
+    sequences, durations = calls["sequence"].to_numpy(), calls["duration"].to_numpy()
     is_hold = (spans.phase == HOLDING) & np.isfinite(spans.length)
-    holds = pl.DataFrame({"sequence": spans.event[is_hold], "hold": spans.length[is_hold]})
-    holds = holds.cast({"sequence": pl.Int64}).unique("sequence", keep="first")
+    rows, holds = rows_of(spans.event[is_hold], sequences), spans.length[is_hold]
+    rows, holds = rows[rows != NO_ROW], holds[rows != NO_ROW]
+    waits = np.zeros(len(calls))
+    waits[rows] = durations[rows] - holds
     # A request to an event loop holds a thread several times, and states the sum of its waits.
-    lags = recording.frame(event_loop.Served, ["sequence", "lag"])
-    rows = recording.calls.select("sequence", "duration")
-    for known in (holds, lags):
-        rows = rows.join(known, on="sequence", how="left", maintain_order="left")
-    return rows.select(pl.coalesce("lag", pl.col("duration") - pl.col("hold"), 0)).to_series()
+    served = recording.frame(event_loop.Served, ["sequence", "lag"])
+    waits[rows_of(served["sequence"].to_numpy(), sequences)] = served["lag"].to_numpy()
+    return pl.Series(waits, nan_to_null=True)
 
 
-def _of_traces(recording: Recording, grid: Grid) -> Iterator[Measured]:
-    """Yield the series of traced services. No span shows a wait for a worker, so it is own time."""
+def _of_traces(recording: Recording, grid: Grid, most: int) -> Services:
+    """Return the series of traced services. No span sets a wait for a worker apart."""
     if not recording.calls["parent"].count():
-        return  # in a log, the only calls are the requests
+        return Services([], 0)  # in a log, the only calls are the requests
     calls = working_calls(recording)
-    calls = calls.with_columns(has_failed_child=_have_failed_children(calls, find_parents(calls)))
-    calls = calls.drop_nulls("service")
-    received = incoming_among(calls).partition_by("service", as_dict=True)
-    for (name,), spans in calls.sort("service").group_by("service", maintain_order=True):
-        yield from _of_server(name, received[name,], spans, grid)
+    calls = _with_outcomes(calls, find_parents(calls))
+    names = _busiest_first(calls["service"])
+    spans, received = (
+        _by_service(rows.select(*_OF_CALLS, "own_time"), names[:most])
+        for rows in (calls, incoming_among(calls))
+    )
+    series = [
+        one
+        for name in sorted(received)
+        for one in _of_server(name, received[name], spans[name], grid)
+    ]
+    return Services(series, len(names[most:]))
+
+
+def _with_outcomes(calls: pl.DataFrame, parents: Numbers) -> pl.DataFrame:
+    """Add whether each call `is_ok`, and whether it `has_failed_child`."""
+    is_ok = calls["outcome"].eq_missing("ok")
+    has_failed_child = _have_children(parents[~is_ok.to_numpy()], len(calls))
+    return calls.with_columns(is_ok=is_ok, has_failed_child=has_failed_child)
+
+
+def _have_children(parents: Numbers, calls: int) -> pl.Series:
+    return pl.Series(np.bincount(parents[parents != NO_ROW], minlength=calls) > 0)
+
+
+def _busiest_first(services: pl.Series) -> list[str]:
+    counts = services.drop_nulls().alias("service").value_counts()
+    return counts.sort("count", "service", descending=[True, False])["service"].to_list()
+
+
+def _by_service(calls: pl.DataFrame, names: Sequence[str]) -> dict[str, pl.DataFrame]:
+    chosen = calls.filter(pl.col("service").is_in(list(names)))
+    parts = chosen.partition_by("service", as_dict=True, include_key=False)
+    return {str(name): rows for (name,), rows in parts.items()}
 
 
 def _of_server(
     name: str, received: pl.DataFrame, spans: pl.DataFrame, grid: Grid
 ) -> Iterator[Measured]:
     """Yield the series of a service, from the calls that it received and from all its spans."""
-    ends, has_failed = received["time"].to_numpy(), received["outcome"].ne_missing("ok").to_numpy()
+    ends, has_failed = received["time"].to_numpy(), ~received["is_ok"].to_numpy()
     is_passed_on = has_failed & received["has_failed_child"].to_numpy()
     yield _own_time(name, received, spans, grid)
     yield Measured(name, ERRORS, SERVICE, SHARE, *grid.means(ends, has_failed))
@@ -184,8 +213,8 @@ def _of_server(
 
 def _own_time(name: str, received: pl.DataFrame, spans: pl.DataFrame, grid: Grid) -> Measured:
     """Return the own time for each successful call; one that fails at once would look fast."""
-    counts = grid.sums(received.filter(outcome="ok")["time"].to_numpy())
-    spans = spans.filter(outcome="ok").drop_nulls("own_time")
+    counts = grid.sums(received["time"].filter(received["is_ok"]).to_numpy())
+    spans = spans.filter("is_ok").drop_nulls("own_time")
     totals = grid.sums(spans["time"].to_numpy(), spans["own_time"].to_numpy())
     means = totals / np.where(counts, counts, np.nan)
     return Measured(name, OWN_TIME, SERVICE, SECONDS, means.round(9), counts)

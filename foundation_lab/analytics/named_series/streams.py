@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary
 
+import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.replays.ledger import Ledger, Pieces, ledger_of
@@ -71,10 +72,12 @@ def streams_of(recording: Recording) -> list[Stream]:
     uses = Counter(group for pieces in ledger.pieces.values() for group in pieces.groups)
     streams = []
     for kind_name, pieces in ledger.pieces.items():
-        for group in pieces.groups:
+        order = np.argsort(pieces.group, kind="stable")
+        ends = np.bincount(pieces.group, minlength=len(pieces.groups)).cumsum()
+        for group, rows in zip(pieces.groups, np.split(order, ends), strict=False):
             kind = ledger.kinds[kind_name]
             if kind_name == SESSIONS.name:
                 kind = kind._replace(noun=noun_for([group]))
             name = group if uses[group] == 1 else f"{group} ({kind.plural})"
-            streams.append(Stream(name, kind, group, pieces.of_group(group), recording))
+            streams.append(Stream(name, kind, group, pieces[rows], recording))
     return streams

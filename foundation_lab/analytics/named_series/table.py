@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import heapq
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, Generic, cast
@@ -52,6 +53,12 @@ _FEWEST_FILLED: Final = 12
 _PARTS: Final = (1, 2, 5, 10)
 """The parts into which a window is divided at most, so that the table of a burst stays small."""
 
+_MOST_SUBJECTS: Final = 1_000
+"""The streams, and likewise the services, of a recording; they give up to a million rows."""
+
+_MOST_FOR_PAIRS: Final = 100
+"""So many services have about the 500 series that `correlations` compares."""
+
 _MOST_NAMED: Final = 3
 """The streams that a caption lists."""
 
@@ -87,6 +94,7 @@ def time_series(
 
     Beside sessions, the ``agent messages`` have an ``own time`` and a share of ``losses``.
 
+    Of more than 1,000 streams or services, the busiest are taken.
     Each metric with its labels is a series, too; a counter gives its rate, and a histogram its
     mean. A wide frame has a series for each column of numbers. A long frame has a column `value`,
     and columns of text that name its series. Rows of `Recording.work` give their streams.
@@ -161,16 +169,18 @@ def series_of(
     column: str | Sequence[str] | None = None,
     by: str | Sequence[str] | None = None,
     time: str = "time",
-    is_fine: bool = False,
+    for_pairs: bool = False,
 ) -> SeriesTable[Frame]:
     """Return the series of one source; arguments and errors are those of `time_series`.
 
-    With `is_fine`, the default windows of a recording need only one piece of work, not several.
+    A table `for_pairs` is one for correlations. It has fewer streams and services of a recording.
+    Its default windows need only one piece of work, because a longer one averages away what single
+    pieces have in common with a cause.
     """
     refuse_several(source)
     length = None if window is None else positive_seconds("window", window)
     if isinstance(source, Recording) and column is None and by is None:
-        table = _of_recording(source, length, is_fine=is_fine)
+        table = _of_recording(source, length, for_pairs=for_pairs)
     else:
         require_calls(source)
         table = _of_frame(source, length, column, by, time)
@@ -198,7 +208,9 @@ def _has_model_units(rows: pl.DataFrame) -> bool:
     return rows["unit"].is_in(list(_IN_MODEL_TIME.values())).any()
 
 
-def _of_recording(recording: Recording, length: float | None, *, is_fine: bool) -> SeriesTable[Any]:
+def _of_recording(
+    recording: Recording, length: float | None, *, for_pairs: bool
+) -> SeriesTable[Any]:
     streams = streams_of(recording)
     if not streams:
         if SAMPLE not in recording.counts:
@@ -211,10 +223,14 @@ def _of_recording(recording: Recording, length: float | None, *, is_fine: bool) 
         last = max(stream.pieces.start.max() for stream in streams)
     if length is None:
         main = [stream.pieces for stream in streams if stream.kind.name == streams[0].kind.name]
-        length = _window_for(main, first, last, is_fine=is_fine)
+        length = _window_for(main, first, last, is_fine=for_pairs)
     grid = Grid.over(first, last, length)
-    series = [one for its in streams for one in series_of_stream(its.name, its.pieces, grid)]
-    rows = grid.rows([*series, *series_of_services(recording, grid)])
+    most = _MOST_FOR_PAIRS if for_pairs else _MOST_SUBJECTS
+    busiest = {its.name for its in heapq.nlargest(most, streams, key=lambda its: len(its.pieces))}
+    chosen = [stream for stream in streams if stream.name in busiest]
+    series = [one for its in chosen for one in series_of_stream(its.name, its.pieces, grid)]
+    services = series_of_services(recording, grid, most)
+    rows = grid.rows([*series, *services.series])
     if SAMPLE in recording.counts:
         values = of_frames.values_of_samples(recording.frame(SAMPLE))
         within = values.filter(pl.col("time").is_between(first, last))
@@ -223,6 +239,8 @@ def _of_recording(recording: Recording, length: float | None, *, is_fine: bool) 
     counted = [f"{len(stream.pieces):,} {stream.words}" for stream in streams[:_MOST_NAMED]]
     if others := len(streams) - len(counted):
         counted.append(count_text(others, "more stream"))
+    if len(chosen) < len(streams) or services.left_out:
+        counted.append(f"only the {most} busiest streams and services")
     timed: Timed[Any] = Timed.of(dataframes.with_facts_of(recording, rows))
     about = replace(timed.about, in_model_time=is_simpy_model(recording.counts))
     return SeriesTable(rows, length, ", ".join(counted), replace(timed, about=about))

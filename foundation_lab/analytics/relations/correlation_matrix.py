@@ -124,8 +124,7 @@ def correlations(
     compared = compared_series.without_groups(frame, None, window, time)
     if isinstance(frame, Recording):
         earlier = _all_pairs(compared, max_lag)
-        # A long window averages away what single pieces of work have in common with a cause.
-        return _of_named_series(series_of(frame, window, is_fine=True), max_lag, frame, earlier)
+        return _of_named_series(series_of(frame, window, for_pairs=True), max_lag, frame, earlier)
     if compared.series.columns == ["value"]:  # a long frame
         return _of_named_series(series_of(frame, window, time=time), max_lag, frame)
     return _result(compared, max_lag, frame)
@@ -181,7 +180,9 @@ def _of_named_series(
         series = pl.concat(table.rows.filter(series=name) for name in finding.series)
         series = series.select("time", "series", "unit", "value")
     timed = table.used_by("correlations", "Correlations of what users see")
-    timed = _with_finding(timed.noting(*note_on_overdue(source)), finding, series)
+    # Work that hangs is in no latency and in no failure, so all may seem well.
+    finding = finding._replace(cautions=(*note_on_overdue(source), *finding.cautions))
+    timed = _with_finding(timed, finding, series)
     timed = replace(timed, about=replace(timed.about, main_rows=what_users_see.IS_OF_A_STREAM))
     parts = [pl.DataFrame(schema=PAIRS) if earlier is None else earlier]
     return timed.converted(pl.concat(parts + [one.pairs for one in explained]), seconds=["lag"])

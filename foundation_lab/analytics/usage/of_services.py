@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from itertools import repeat
+from typing import Final
 
 import numpy as np
 import polars as pl
@@ -22,6 +23,9 @@ from foundation_lab.analytics.usage.history import (
 from foundation_lab.analytics.usage.sources import SOURCES, Source, named, numbers_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.resource_facts import HOLDING, SPAN_FIELDS, WITHDRAWN, ResourceFacts
+
+_FEW_EVENTS: Final = 10_000
+"""Up to this many names, a dict of Python looks them up faster than a query of polars starts."""
 
 
 def history_of_services(recording: Recording, taken: Collection[str] = ()) -> History:
@@ -91,6 +95,9 @@ def _spans_of_events(
 
 def _looked_up(names: pl.Series, numbers: dict[str, int]) -> Array:
     """Return the index for each name, or -1. A polars query would dominate a small run's cost."""
+    if len(names) > _FEW_EVENTS:
+        found = names.cast(pl.String).replace_strict(numbers, default=-1, return_dtype=pl.Int64)
+        return found.fill_null(-1).to_numpy()
     return np.fromiter(map(numbers.get, names.to_list(), repeat(-1)), np.int64, len(names))
 
 

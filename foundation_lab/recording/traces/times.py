@@ -26,11 +26,16 @@ def measure_own_times(calls: pl.DataFrame, parents: Numbers) -> pl.Series:
         time=end.clip(upper_bound=end.gather(above)),
     ).filter(pl.col("parent").is_not_null(), start < end)
 
+    # Most callers make one call, which overlaps no other and so needs no sorting.
+    is_alone = np.bincount(inner["parent"], minlength=len(calls))[inner["parent"].to_numpy()] == 1
+    alone, inner = inner.filter(is_alone), inner.filter(~is_alone)
+
     # After the last end within each parent, the number of calls under way is 0 again.
     begun = inner.select("parent", time=start, change=1)
     changes = pl.concat([begun, inner.select("parent", end, change=-1)]).sort("parent", "time")
     busy = changes.select(pl.when(pl.col("change").cum_sum() > 0).then(-end.diff(-1)).otherwise(0))
-    covered = np.bincount(changes["parent"], busy.to_series(), len(calls))
+    covered = np.bincount(changes["parent"], busy.to_series(), len(calls)).astype(np.float64)
+    covered[alone["parent"].to_numpy()] = alone["time"] - alone["start"]
     return (calls["duration"] - pl.Series(covered)).clip(lower_bound=0).alias("own_time")
 
 

@@ -119,7 +119,7 @@ def _trend(drift: Drift | None, subject: str, rows: str, left_out: str | None) -
 
 def _correlations(recording: Recording) -> Pattern:
     """Return what goes with the latency and the failures of the streams that change most."""
-    table = series_of(recording, is_fine=True)
+    table = series_of(recording, for_pairs=True)
     # The names of metrics contain their labels, which a page may have to hide.
     table = replace(table, rows=table.rows.filter(pl.col("role") != METRIC))
     sentences = in_brief(explain(table, steps=0), table)
