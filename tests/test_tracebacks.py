@@ -51,6 +51,10 @@ def expect(predicate):
 async def divide():
     await asyncio.sleep(1)
     return 1 / 0
+
+async def divide_in_a_group():
+    async with asyncio.TaskGroup() as group:
+        group.create_task(divide())
 """
 
 SLIPS = {
@@ -88,13 +92,14 @@ from IPython.core.interactiveshell import InteractiveShell
 shell = InteractiveShell.instance(colors="nocolor", ipython_dir=".")
 outputs = {}
 for cell in json.load(sys.stdin):
-    with contextlib.redirect_stdout(io.StringIO()) as output:
+    with contextlib.redirect_stdout(io.StringIO()) as output, contextlib.redirect_stderr(output):
         shell.run_cell(cell)
     outputs[cell] = output.getvalue()
 print(json.dumps(outputs))
 """
 
 AS_IN_A_WIDGET = "try: shop(look_up, 0)\nexcept ValueError: get_ipython().showtraceback()"
+IN_A_GROUP = "Simulation().run_async(divide_in_a_group())"
 SHOW_ALL = "%xmode --show\n%tb"
 
 UNITTEST = """
@@ -109,7 +114,7 @@ class Shop(unittest.TestCase):
 @pytest.fixture(scope="module")
 def in_ipython(tmp_path_factory):
     """The output of each cell, by its code."""
-    cells = json.dumps([MODEL, *BUGS, *SLIPS, AS_IN_A_WIDGET, SHOW_ALL]).encode()
+    cells = json.dumps([MODEL, *BUGS, *SLIPS, IN_A_GROUP, AS_IN_A_WIDGET, SHOW_ALL]).encode()
     folder = tmp_path_factory.mktemp("ipython")
     command = [sys.executable, "-c", SHELL]
     return json.loads(subprocess.check_output(command, input=cells, cwd=folder))
@@ -156,6 +161,11 @@ def test_libraries_that_worked_for_us_are_hidden_too(shown):
 def test_error_in_a_widget_is_as_short_as_in_a_cell(in_ipython):
     assert "give a whole number" in in_ipython[AS_IN_A_WIDGET]
     assert not OUR_FRAME.search(in_ipython[AS_IN_A_WIDGET])
+
+
+def test_exception_group_has_only_the_frames_of_the_user(in_ipython):
+    assert "return 1 / 0" in in_ipython[IN_A_GROUP]
+    assert not re.search(r"foundation_lab[/\\]simulation", in_ipython[IN_A_GROUP])
 
 
 def test_ipython_shows_all_frames_of_the_last_error_on_request(in_ipython):

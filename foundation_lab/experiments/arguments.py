@@ -55,7 +55,7 @@ chance."""
 # These patterns match names in lower case, with a space between their words.
 _STRONG_NAMES: Final = re.compile(
     r"(passw(or)?d|pass ?phrase|\bpwd?|secret|credential|\b(cvv|ssn|iban|card number)"
-    r"|(api|access|private|secret|licen[cs]e|signing|encryption|master|subscription) ?key"
+    r"|(api|auth|access|private|secret|licen[cs]e|signing|encryption|master|subscription) ?key"
     r"|(openai|anthropic|gemini|azure|aws|stripe|github|gitlab|slack|hf) ?(key|token)"
     r"|(api|access|auth|bearer|refresh|secret|bot) ?token"
     r"|\b(db|database|user|admin|root|smtp|mail|proxy) pass)s?( ?\d+)?$"
@@ -65,7 +65,9 @@ _ABOUT_SECRETS: Final = re.compile(r"\b(per|by|max|use|with|has|needs?|requires?
 """A name such as ``limit_by_api_key`` speaks of secrets, but holds none."""
 _NAMES_OF_CREDENTIALS: Final = re.compile(r"\b(tokens?|pin|pat|salt)\b")
 """Further names that `is_credential` lacks. They may hold a secret, or a choice such as ``jwt``."""
-_NAMES_OF_KEYS: Final = re.compile(r"keys?( ?\d+)?$|\bsession\b")
+_NAMES_OF_DATA: Final = re.compile(
+    r"keys?( ?\d+)?$|\b(session|query|querystring|params|body|args|argv|command|cmdline)\b"
+)
 """These mostly name data, such as ``order-12345``, so only random characters make a secret."""
 _NAMES_OF_CODES: Final = re.compile(r"\b(pin|otp)$")
 _LEAST_SECRET_NUMBER: Final = 100
@@ -79,8 +81,8 @@ _KNOWN_KEY: Final = re.compile(
 """The keys of well-known providers, which are secret under any name."""
 _SCHEME_WITH_TOKEN: Final = re.compile(r"(?i:basic|bearer|token) \S{8}")
 _UUID: Final = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
-_WORD_OR_VERSION: Final = re.compile(r"[A-Za-z]{0,24}(\d{1,3}[A-Za-z]{0,3})?")
-"""A part of an ordinary value, such as ``sticky``, ``4k``, ``sha256`` or ``argon2id``."""
+_WORD_OR_VERSION: Final = re.compile(r"[A-Za-z]{0,24}(\d{1,3}[A-Za-z]{0,3}|25519)?")
+"""A part of an ordinary value, such as ``sticky``, ``4k``, ``argon2id`` or ``ed25519``."""
 _SHORTEST_RANDOM: Final = 12
 """From this length on, letters mixed with digits are a key rather than the id of a thing."""
 _PASSWORD_OF_URL: Final = re.compile(r"://[^\s/:]*:(\S+)@")
@@ -265,10 +267,11 @@ def _is_secret_under(words: str, text: str) -> bool:
 def _suspicion(words: str) -> _Suspicion:
     if _STRONG_NAMES.search(words) and not _ABOUT_SECRETS.search(words):
         return _Suspicion.SECRET
-    is_about_sessions = words.endswith("session")  # such as "2026-morning"
-    if (is_credential(words) and not is_about_sessions) or _NAMES_OF_CREDENTIALS.search(words):
+    if _NAMES_OF_CREDENTIALS.search(words):
         return _Suspicion.CREDENTIAL
-    return _Suspicion.KEY if _NAMES_OF_KEYS.search(words) else _Suspicion.NONE
+    if _NAMES_OF_DATA.search(words):
+        return _Suspicion.KEY
+    return _Suspicion.CREDENTIAL if is_credential(words) else _Suspicion.NONE
 
 
 def _may_be_secret_number(words: str) -> bool:

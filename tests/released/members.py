@@ -114,7 +114,7 @@ def reachable(path, value, steps, depth):
     for step in steps:
         try:
             found.append((f"{path}.{step}", member(value, step), depth))
-        except Exception:  # noqa: BLE001, S112  (no program relies on a member that raises)
+        except Exception:  # noqa: BLE001  (no program relies on a member that raises)
             continue
     return found
 
