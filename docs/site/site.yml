@@ -24,6 +24,7 @@ nav:
       - start/simpy_clinic.md
   - Analysis:
       - analytics.md
+      - analyses/seeds.md
       - views.md
       - telemetry_files.md
       - large_files.md

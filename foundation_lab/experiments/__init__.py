@@ -8,6 +8,7 @@ Start reading at `sweep.py`, then `experiment.py` and `results.py`.
   `intervals`; `comparison/` draws them. The outcome includes the jobs of `consumers`
   and the `load` of services, which the `layout` of a scenario names, and the `resources` of a
   SimPy model. `unfinished` says when work that never ended makes its figures misleading.
+- `across_seeds/` answers for `analytics.trend` and the other analyses, given results.
 - `saved` keeps results in a folder, and `arguments` hides the secrets among a model's values.
 - `forecasts/` adds ranges and cautions if the model was learned from traces.
 - `gating/` turns the runs of one setting into a verdict for CI.

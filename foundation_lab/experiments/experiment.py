@@ -32,7 +32,7 @@ from foundation_lab.experiments.reuse.fingerprint import Fingerprint, fingerprin
 from foundation_lab.experiments.reuse.inputs import Input
 from foundation_lab.experiments.reuse.installation import packages_digest, product_digest
 from foundation_lab.experiments.running import forwarding
-from foundation_lab.experiments.running.pool import Job, Pool, Task
+from foundation_lab.experiments.running.pool import Job, Pool, Task, Workers
 from foundation_lab.experiments.running.shipment import Finished
 from foundation_lab.experiments.settings import (
     INT64,
@@ -154,6 +154,7 @@ class Experiment:
         shown = self.masks.shown(setting)
         secrets = {name: value for name, value in setting.items() if shown[name] is not value}
         runs = Runs(shown, model, basis=model.basis, is_unchanged=is_unchanged, secrets=secrets)
+        runs.warm_up = self._warm_up
         self._entries[runs] = _Entry(job, labels([shown])[0], origin)
         return runs
 
@@ -190,6 +191,7 @@ class Experiment:
             resumed=self._resumed,
             precise=self.precise,
             notes=self._notes(),
+            workers=Workers(self.workers, self.executor, has_bar=self.progress is True),
         )
 
     def __enter__(self) -> Self:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Mapping
 from copy import copy
+from dataclasses import asdict
 from datetime import timedelta
 from itertools import product
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, Self
@@ -16,6 +17,8 @@ import msgspec
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics import Trend
+from foundation_lab.analytics.display import about_of
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.consumers import consumer_name, consumers_of, has_consumers
@@ -241,7 +244,7 @@ def run_once(
         with whole_or_interrupted():
             result = model.run(seed)
             if warm_up is not None:
-                result = _with_warm_up(result, warm_up)
+                result = with_warm_up(result, warm_up)
             outcome = _outcome_of(result, model, measure)
     except SimulationFailed as error:
         outcome = Outcome(str(error), line=line_of(error))
@@ -287,7 +290,21 @@ def collisions(outcome: Outcome) -> Iterator[str]:
             )
 
 
-def _with_warm_up(result: Any, warm_up: float) -> Recording:
+def has_digest(recording: Recording, digest: str) -> bool:
+    """Return whether a digest is that of a recording or of its aggregates."""
+    return recording.digest == digest or Aggregates.of(recording).digest == digest
+
+
+def lists_in(result: object) -> dict[str, Floats]:
+    """Return the lists of numbers among a function's results, by the names of their samples."""
+    return {
+        RESULT + name if name in RUN_COLUMNS else str(name): np.asarray(value, dtype=np.float64)
+        for name, value in _by_name(result).items()
+        if isinstance(value, Iterable) and np.ndim(value) == 1  # type: ignore[arg-type]
+    }
+
+
+def with_warm_up(result: Any, warm_up: float) -> Recording:
     """Return a copy of a recording whose figures count from a time on."""
     if isinstance(result, Aggregates):
         raise UnusableModel("warm_up needs the times of events; let the model have keep='events'")
@@ -349,6 +366,8 @@ def _add(outcome: Outcome, result: Any) -> None:
 
 def _by_name(result: Any) -> Mapping[Any, Any]:
     """Return a function's results by name; those of an inner row get names such as ``wait.icu``."""
+    if isinstance(result, Trend):
+        return asdict(result)
     named = result._asdict() if hasattr(result, "_asdict") else _row(result) or result
     if not isinstance(named, Mapping):
         return {"value": result}
@@ -400,7 +419,10 @@ def _add_value(outcome: Outcome, name: str, value: Any) -> None:
         outcome.samples[key] = msgspec.structs.replace(Sample.of(values), left_out=left_out)
     else:
         message = f"the result {name!r} is a {type(value).__name__}"
-        raise TypeError(f"{message}; return a number, a flag, a text or a list of numbers")
+        remedy = "return a number, a flag, a text or a list of numbers"
+        if about_of(value) is not None:
+            remedy += ", or give the results of the sweep to the analysis"
+        raise TypeError(f"{message}; {remedy}")
 
 
 def _add_aggregates(outcome: Outcome, aggregates: Aggregates) -> None:

@@ -34,17 +34,17 @@ from foundation_lab.experiments.metrics import (
     usual_metrics,
 )
 from foundation_lab.experiments.models.source import ModelFunction, function_of
-from foundation_lab.experiments.outcome import LATENCY, RESULT, RUN_COLUMNS
+from foundation_lab.experiments.outcome import LATENCY, RESULT, RUN_COLUMNS, has_digest
 from foundation_lab.experiments.reuse import store
+from foundation_lab.experiments.running.pool import Workers
 from foundation_lab.experiments.settings import as_text, column, labels, printable
 from foundation_lab.formatting import count_text
 from foundation_lab.output.reservation import expanded
-from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import FunctionCall
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
     import plotly.graph_objects as go
 
@@ -91,6 +91,7 @@ class Runs:
         basis: What the model rests on, if it was learned from traces.
         is_unchanged: Whether the model is a scenario that has these values already.
         secrets: The true values of those that `setting` hides.
+        warm_up: The time from which figures count.
     """
 
     setting: Setting
@@ -100,6 +101,7 @@ class Runs:
     basis: Basis | None = None
     is_unchanged: bool = False
     secrets: Setting = field(default_factory=dict, repr=False)
+    warm_up: float | None = None
 
     @property
     def call(self) -> FunctionCall | None:
@@ -147,6 +149,8 @@ class _Run(NamedTuple):
 class Results:
     """The finished runs of an experiment.
 
+    The analyses of `foundation_lab.analytics`, such as `trend`, take them and answer across seeds.
+
     Attributes:
         name: The name of the scenario or function.
         runs: The runs of each setting; the first setting is the baseline.
@@ -156,6 +160,7 @@ class Results:
         resumed: The number of runs that were read from the folder `out`.
         precise: Whether the requested precision was reached; ``None`` if none was requested.
         notes: Why runs in the folder `out` were not reused, or cannot be reused later.
+        workers: Where the runs were made; an analysis repeats them there.
     """
 
     name: str
@@ -166,6 +171,7 @@ class Results:
     resumed: int = 0
     precise: bool | None = None
     notes: Sequence[str] = ()
+    workers: Workers = field(default_factory=Workers)
 
     @cached_property
     def frame(self) -> pl.DataFrame:
@@ -457,7 +463,7 @@ class Results:
         if not isinstance(again, Recording):
             message = f"{self.name} returns no recording; return a simulation that keeps events"
             raise EventsNotKept(message)
-        if outcome.digest is not None and not _has_digest(again, outcome.digest):
+        if outcome.digest is not None and not has_digest(again, outcome.digest):
             raise InvalidRecording(
                 f"the run of {self.labels[place]} with seed {seed} has another digest now: it was "
                 "interrupted, or the model has changed or depends on more than its seed"
@@ -486,8 +492,8 @@ class Results:
 
         Args:
             folder: The folder `out` of an experiment, or one that `save` wrote.
-            model: The function, or its place such as ``"model.py:shop"``. Only `recording` needs
-                it.
+            model: The function, or its place such as ``"model.py:shop"``. Only `recording` and the
+                analyses need it.
 
         Raises:
             InvalidFile: The folder has no results, or they are damaged or of a newer format.
@@ -497,9 +503,8 @@ class Results:
         runs = []
         for each in found.settings:
             known = saved.SavedModel(each.takes_seed, each.call, each.scenario, function)
-            runs.append(
-                Runs(each.setting, known, each.seeds, each.finished, each.basis, each.is_unchanged)
-            )
+            described = each.setting, known, each.seeds, each.finished, each.basis
+            runs.append(Runs(*described, each.is_unchanged, warm_up=each.warm_up))
         return Results(
             found.name,
             runs,
@@ -541,6 +546,12 @@ class Results:
         return tables.of_summary(self).html()
 
     # -- Private -------------------------------------------------------------------------------
+
+    def _analysed(self, analysis: Callable[..., object], *arguments: Any, **keywords: Any) -> Any:
+        """Return what an analysis finds across the seeds; see `analytics.runs.Sweep`."""
+        from foundation_lab.experiments.across_seeds.dispatch import analysed  # noqa: PLC0415  (slow)
+
+        return analysed(self, analysis, arguments, keywords)
 
     def _view(
         self,
@@ -713,11 +724,6 @@ class Results:
         taken = {*RUN_COLUMNS, *reserved, *columns, *self._figure_names}
         names = (name for runs in self.runs for name in runs.setting)
         return {name: f"setting.{name}" if name in taken else name for name in names}
-
-
-def _has_digest(recording: Recording, digest: str) -> bool:
-    """Return whether a digest is that of a recording or of its aggregates."""
-    return recording.digest == digest or Aggregates.of(recording).digest == digest
 
 
 def _position(argument: str, wanted: int | Setting, rows: Sequence[Setting]) -> int:

@@ -22,8 +22,9 @@ from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.experiments.forecasts.basis import Basis
 from foundation_lab.experiments.layout import Layout
 from foundation_lab.experiments.metrics import MET, Limit
+from foundation_lab.experiments.models.scenario import ScenarioModel
 from foundation_lab.experiments.models.stored import source_of_call
-from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.experiments.outcome import Model, Outcome
 from foundation_lab.experiments.reuse import store
 from foundation_lab.experiments.settings import Masks, as_text, as_yaml
 from foundation_lab.output.ownership import RUNS, is_experiment
@@ -38,6 +39,7 @@ _MOST_SCENARIO_BYTES: Final = 20_000_000
 """Scenarios include their tables, and are not saved if together they exceed this size. A report
 needs them only for units and for the changes of variants, which is not worth a larger file."""
 
+_WITHOUT_EVENTS: Final = "saved results hold no events and never run code"
 _OLD_FORMAT_NOTE: Final = "an earlier version saved them, without limits and ranges of forecasts"
 
 
@@ -57,6 +59,7 @@ class SavedSetting(msgspec.Struct, omit_defaults=True):
     call: FunctionCall | None = None
     scenario: str | None = None
     durations: dict[str, float] = {}
+    warm_up: float | None = None
 
     @property
     def setting(self) -> dict[str, Any]:
@@ -103,11 +106,25 @@ class SavedModel:
         """Repeat a run, or raise `InvalidRecording` with a remedy."""
         if self.call is None:
             remedy = "give lab.run the model, with the seed and the values of this row"
-        elif self.function is None:
+            raise InvalidRecording(f"{_WITHOUT_EVENTS}; {remedy}")
+        return self.restored().run(seed, events=events)
+
+    def restored(self) -> Model:
+        """Return the model that made the runs, or raise `InvalidRecording` with a remedy.
+
+        A scenario is data, so the results have it, unless it is very large or has secrets.
+        """
+        if self.call is not None and self.function is not None:
+            return source_of_call(self.call, self.function, {}).model({})
+        if self.call is not None:
             remedy = f"open them with lab.load(folder, model={self.call.identifier})"
-        else:
-            return source_of_call(self.call, self.function, {}).model({}).run(seed, events=events)
-        raise InvalidRecording(f"saved results hold no events and never run code; {remedy}")
+            raise InvalidRecording(f"{_WITHOUT_EVENTS}; {remedy}")
+        if self.json is None:
+            raise InvalidRecording(
+                "these saved results hold neither events nor their model; call lab.sweep again "
+                "with out=folder, which reuses the runs that it can"
+            )
+        return ScenarioModel(self.json, "events", 0, self.volume, [], self.layout, None)
 
 
 def encoded(results: Results) -> bytes:
@@ -130,6 +147,7 @@ def encoded(results: Results) -> bytes:
             takes_seed=runs.model.takes_seed,
             call=runs.call,
             scenario=scenario if keeps_scenarios else None,
+            warm_up=runs.warm_up,
         )
         for runs, scenario in zip(results.runs, scenarios, strict=True)
     ]

@@ -192,7 +192,7 @@ def metrics():
 
 @cache
 def sweep():
-    return lab.sweep("first_run", seeds=2, until=0.2, workers=1)
+    return lab.sweep("first_run", seeds=2, until=0.5, workers=0)
 
 
 @cache

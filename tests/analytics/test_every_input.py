@@ -10,6 +10,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import Recording, analytics
+from foundation_lab.analytics.subjects import TAKE_SWEEPS
 from foundation_lab.reporting.of_results.plots import plot
 from tests.analytics.kinds import KINDS
 from tests.plain_arguments import plain_arguments
@@ -96,7 +97,9 @@ def refusal(kind, name):
         **dict.fromkeys(ELSEWHERE, without_calls),
     }
     always = {"best_lag": "result of lag_correlation", "confidence_interval": "give one column"}
-    return r"results.recording\(0\)" if kind == "sweep" else (always | own.get(kind, {})).get(name)
+    if kind == "sweep":
+        return None if name in TAKE_SWEEPS else r"results.recording\(0\)"
+    return (always | own.get(kind, {})).get(name)
 
 
 def warning(kind, name, by):

@@ -17,7 +17,12 @@ from foundation_lab.analytics.named_series import of_frames
 from foundation_lab.analytics.named_series.grid import NUMBER, SECONDS
 from foundation_lab.analytics.named_series.streams import streams_of
 from foundation_lab.analytics.named_series.table import holds_series
-from foundation_lab.analytics.subjects import are_samples, in_model_time, measures_of
+from foundation_lab.analytics.subjects import (
+    are_named_series,
+    are_samples,
+    in_model_time,
+    measures_of,
+)
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
@@ -107,7 +112,7 @@ def series_instead(
     if not dataframes.is_frame(source) or dataframes.series_name(source) is not None:
         return None
     head = dataframes.to_polars(source.head(0))
-    if of_frames.is_table(head):
+    if are_named_series(head):
         timed = Timed.of(source, time or "time")
         return timed, _series(timed.rows)
     if are_samples(head) or set(columns) & set(head.columns):

@@ -57,6 +57,32 @@ POLL_SECONDS: Final = 0.5
 """The longest wait for a result. Ctrl-C on Windows and a closed Dask client do not end a wait."""
 
 
+@dataclass(frozen=True)
+class Workers:
+    """The arguments `workers` and `executor` of an experiment, and whether it had a bar."""
+
+    count: int | None = None
+    executor: Executor | None = None
+    has_bar: bool = True
+
+    def __reduce__(self) -> tuple[type[Workers], tuple[object, ...]]:
+        local = self.without_executor()  # an executor can be neither pickled nor copied
+        return Workers, (local.count, None, local.has_bar)
+
+    def without_executor(self) -> Workers:
+        """Return local workers. With an executor, the count was that of a whole cluster."""
+        return self if self.executor is None else Workers(has_bar=self.has_bar)
+
+    def available(self) -> Workers:
+        """Return the same workers, or local ones if the executor has been shut down since."""
+        try:
+            if self.executor is not None:
+                self.executor.submit(int)
+        except Exception:  # noqa: BLE001  (each executor has exceptions of its own)
+            return self.without_executor()
+        return self
+
+
 @dataclass(eq=False)
 class Job:
     """The runs of one setting.

@@ -9,7 +9,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.display import About
-from foundation_lab.analytics.named_series.grid import NUMBER, SECONDS, SHARE
+from foundation_lab.analytics.named_series.grid import NUMBER, PER_SECOND, SECONDS, SHARE
 from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import (
@@ -104,7 +104,7 @@ def _lines(lines: pl.DataFrame, about: About, findings: pl.DataFrame | None = No
         canvas.notes.append(f"the first {MOST_LINES} of {len(settings)} settings")
     for panel, own in enumerate(shown):
         unit, factor = _scale(own)
-        canvas.set_axes(panel, y=Axis(unit, from_zero=True))
+        canvas.set_axes(panel, y=Axis(_axis_title(own["unit"][0], unit), from_zero=True))
         for setting, colour in colours.items():
             rows = own.filter(setting=setting).sort("time")
             if len(rows):
@@ -153,6 +153,11 @@ def _scale(rows: pl.DataFrame) -> tuple[str, float]:
         axis = ValueAxis(About(is_seconds=True), rows["value"])
         return axis.unit, float(axis.at(pl.Series([1.0]))[0])
     return {SHARE: ("%", 100), NUMBER: ("", 1)}.get(unit, (unit, 1))
+
+
+def _axis_title(unit: str, drawn_unit: str) -> str:
+    quantity = {SECONDS: "duration", SHARE: "share", PER_SECOND: "rate"}.get(unit)
+    return f"{quantity} ({drawn_unit})" if quantity else drawn_unit
 
 
 def _title(about: About) -> str:

@@ -1,0 +1,37 @@
+"""Finds the function that answers for an analysis across seeds."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.analytics.subjects import refuse_several
+from foundation_lab.experiments.across_seeds.changes import what_changed
+from foundation_lab.experiments.across_seeds.correlations import correlations
+from foundation_lab.experiments.across_seeds.percentiles import percentiles
+from foundation_lab.experiments.across_seeds.time_series import time_series
+from foundation_lab.experiments.across_seeds.trends import trends
+
+if TYPE_CHECKING:
+    from foundation_lab.experiments.results import Results
+
+_BY_NAME: Final[dict[str, Callable[..., object]]] = {
+    function.__name__: function
+    for function in (correlations, percentiles, time_series, trends, what_changed)
+}
+
+
+def analysed(
+    results: Results,
+    analysis: Callable[..., object],
+    arguments: Sequence[Any],
+    keywords: Mapping[str, Any],
+) -> object:
+    """Return what an analysis finds across seeds; its function here gets all arguments by name."""
+    if analysis.__name__ not in _BY_NAME:
+        refuse_several(results)
+    call = inspect.signature(analysis).bind(results, *arguments, **keywords)
+    call.apply_defaults()
+    _, *options = call.arguments.items()
+    return _BY_NAME[analysis.__name__](results, **dict(options))

@@ -1,0 +1,122 @@
+"""`percentiles` across seeds: those of the work of all runs together."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import polars as pl
+
+from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.analytics.display import statistics_of
+from foundation_lab.analytics.outcomes import is_large_change_of_share
+from foundation_lab.analytics.runs import AcrossSeeds
+from foundation_lab.analytics.samples.percentiles import as_quantiles, quantile_names
+from foundation_lab.experiments import intervals
+from foundation_lab.experiments.across_seeds import answers
+from foundation_lab.experiments.across_seeds.repeats import Run, repeat
+from foundation_lab.experiments.across_seeds.work import Subject, work_in
+from foundation_lab.experiments.outcome import Sample
+from foundation_lab.formatting import share_text, value_text
+
+if TYPE_CHECKING:
+    from foundation_lab.experiments.results import Results
+
+
+class _Values(NamedTuple):
+    """The values of one stream in one run, with their sum and the number of failures."""
+
+    words: str
+    sample: Sample
+    total: float
+    failed: int
+
+
+class _OfRun(NamedTuple):
+    subject: Subject
+    parts: dict[tuple[Any, ...], _Values]
+
+
+def percentiles(
+    results: Results,
+    column: str,
+    by: str | Sequence[str],
+    q: float | Sequence[float],
+    confidence: float | None,
+) -> pl.DataFrame:
+    """Return a row for each setting and stream; `analytics.percentiles` describes the arguments."""
+    q = as_quantiles(q)
+    names = quantile_names(q)
+    confidence = answers.CONFIDENCE if confidence is None else require_confidence(confidence)
+    repeats = repeat(results, partial(_of_run, column=column, by=by))
+    subject = repeats.every[0].subject
+    places, keys, rows, clauses, failing = [], [], [], [], []
+    for place, key, runs in answers.gathered(repeats, lambda found: found.parts):
+        samples = [run.sample for run in runs]
+        count = sum(sum(sample.counts) for sample in samples)
+        found = [intervals.percentile(samples, level, confidence) for level in q]
+        extremes = min(one.low for one in samples), max(one.high for one in samples)
+        mean = sum(run.total for run in runs) / count if count else None
+        places.append(place)
+        keys.append(key)
+        rows.append(
+            (
+                *key,
+                count,
+                mean,
+                *(extremes if count else (None, None)),
+                *(interval.estimate for interval in found),
+                *(end for interval in found for end in (interval.low, interval.high)),
+                sum(bool(sample.counts) for sample in samples),
+            )
+        )
+        if count:
+            text = f"{names[-1]} of the {runs[0].words} is {_text(found[-1], subject)}"
+            clauses.append(answers.with_setting(repeats, place, f"the {text}"))
+        if (failed := sum(run.failed for run in runs)) and "outcome" not in subject.groups:
+            text = f"{share_text(failed / count)} of the {runs[0].words} failed"
+            failing.append((failed / count, answers.with_setting(repeats, place, text)))
+
+    ends = [f"{name}_{end}" for name in names for end in ("low", "high")]
+    schema = answers.key_schema(subject.groups, keys) | {"count": pl.Int64}
+    schema |= dict.fromkeys(["mean", "min", "max", *names, *ends], pl.Float64) | {"seeds": pl.Int64}
+    notes = [f"the intervals have a confidence of {share_text(confidence)}"]
+    cautions = answers.as_clauses(results.cautions)
+    if failing:
+        share, text = max(failing)
+        remark = f"{text}, and failed work counts, too; to keep it apart, give by='outcome'"
+        (cautions if is_large_change_of_share(0.0, share) else notes).append(remark)
+    about = AcrossSeeds(
+        "percentiles",
+        f"Percentiles of {subject.column} by {' and '.join(subject.groups)}",
+        column=subject.column,
+        is_seconds=subject.is_seconds,
+        seconds=statistics_of(pl.DataFrame(schema=schema)) if subject.is_seconds else (),
+        groups=subject.groups,
+        in_model_time=subject.in_model_time,
+        lead=answers.first_of(clauses, "row"),
+        notes=tuple(notes),
+        cautions=tuple(cautions),
+    )
+    return answers.answer(repeats, places, rows, schema, about)
+
+
+def _of_run(run: Run, column: str, by: str | Sequence[str]) -> _OfRun:
+    work = work_in(run, column, by)
+    parts = {
+        part.key: _Values(
+            part.words, Sample.of(part.values), float(part.values.sum()), int((~part.is_ok).sum())
+        )
+        for part in work.parts
+    }
+    return _OfRun(work.subject, parts)
+
+
+def _text(interval: intervals.Interval, subject: Subject) -> str:
+    estimate, low, high = (
+        value_text(math.nan if value is None else value, is_seconds=subject.is_seconds)
+        for value in interval[:3]
+    )
+    return estimate if interval.low is None else f"{estimate} ({low} to {high})"

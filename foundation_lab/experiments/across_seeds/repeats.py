@@ -1,0 +1,242 @@
+"""Repeats the runs of a sweep with their events, and brings back what a function finds in each.
+
+A sweep keeps no recordings, but each of its runs can be made again from its seed. A recording never
+leaves the process that made it, so each worker holds one at a time.
+"""
+
+from __future__ import annotations
+
+import math
+import warnings
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import closing, nullcontext
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias, TypeVar
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.errors import EventsNotKept, InvalidRecording
+from foundation_lab.experiments.failures import WithDefects
+from foundation_lab.experiments.models.function import FunctionModel
+from foundation_lab.experiments.models.scenario import ScenarioModel
+from foundation_lab.experiments.outcome import (
+    Model,
+    Outcome,
+    failure,
+    has_digest,
+    lists_in,
+    with_warm_up,
+)
+from foundation_lab.experiments.reuse.fingerprint import Fingerprint, fingerprint, package_of
+from foundation_lab.experiments.running.pool import Job, Pool, Task
+from foundation_lab.experiments.saved import SavedModel
+from foundation_lab.experiments.settings import printable
+from foundation_lab.formatting import count_text
+from foundation_lab.output.progress import Progress
+from foundation_lab.output.reservation import whole_or_interrupted
+from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.recording import Recording
+
+if TYPE_CHECKING:
+    from foundation_lab.experiments.results import Results, Runs
+
+Found = TypeVar("Found")
+
+Run: TypeAlias = Recording | pl.DataFrame
+"""A recording, or a column for each list of numbers that a model function returned."""
+
+
+@dataclass(frozen=True)
+class Repeats(Generic[Found]):
+    """What a function found in the runs of a sweep.
+
+    Attributes:
+        results: The sweep.
+        by_setting: For each setting, what was found by seed, in the order of the seeds.
+        cautions: Which runs are missing, and why.
+    """
+
+    results: Results
+    by_setting: list[dict[int, Found]]
+    cautions: tuple[str, ...]
+
+    @property
+    def every(self) -> list[Found]:
+        """What was found in all runs, whatever their setting."""
+        return [found for by_seed in self.by_setting for found in by_seed.values()]
+
+
+def repeat(results: Results, examine: Callable[[Run], Found]) -> Repeats[Found]:
+    """Return what a function finds in each complete run of a sweep.
+
+    A run in which the function raises an error is left out, with a caution. If that happens in all
+    runs, the error is raised, since the arguments are then the likely cause.
+
+    Raises:
+        ValueError: No run of the sweep is complete.
+        EventsNotKept: The model is a function that returns neither events nor lists.
+        InvalidRecording: The model has changed since the sweep, or saved results lack it.
+    """
+    answers = dict(_answers(results, examine))
+    by_setting: list[dict[int, Found]] = [{} for _ in results.runs]
+    refused = []
+    for place, runs in enumerate(results.runs):
+        for seed in _complete_seeds(runs):
+            answer = answers[place, seed]
+            if answer.error is None and isinstance(answer, _Answer):
+                by_setting[place][seed] = answer.found
+            else:
+                refused.append((_run_text(results, place, seed), answer))
+    cautions = [results.shortfall.removesuffix(".")] if results.shortfall else []
+    if not answers:
+        raise ValueError(f"the sweep has no run to analyse. {results.shortfall}".strip())
+    if refused:
+        run, first = refused[0]
+        if not any(by_setting):
+            error = getattr(first, "raised", None) or RuntimeError(first.error)
+            error.add_note(f"This concerns {run}; no other run could be analysed either.")
+            raise error
+        cautions.append(
+            f"{len(refused):,} of {count_text(len(answers), 'run')} could not be analysed; "
+            f"the first error, in {run}: {first.error}"
+        )
+    return Repeats(results, by_setting, tuple(map(printable, cautions)))
+
+
+# -- In the calling process ------------------------------------------------------------------------
+
+
+def _answers(
+    results: Results, examine: Callable[[Run], object]
+) -> Iterator[tuple[tuple[int, int], Outcome]]:
+    """Yield the place of each run's setting and its seed, with the answer of its repeat."""
+    workers = results.workers.available()
+    models = [_with_events(runs.model) for runs in results.runs]
+    function = models[0].source.function if isinstance(models[0], FunctionModel) else None
+    package = package_of(function)
+    # Workers compare their copy of the user's code and variables with this process.
+    is_sent = function is not None and (workers.count != 0 or workers.executor is not None)
+    code = fingerprint([function], package) if is_sent else Fingerprint()
+    places: dict[Task, int] = {}
+    for place, (runs, model) in enumerate(zip(results.runs, models, strict=True)):
+        expected = {seed: _identity(runs.outcomes[seed]) for seed in _complete_seeds(runs)}
+        state = code | fingerprint(model.values, package) if is_sent else code
+        run = partial(_examined, model, expected, runs.warm_up, examine)
+        job = Job(run, _volume(model, runs), state)
+        places |= {Task(job, seed): place for seed in expected}
+    with (
+        closing(Pool(workers.count, workers.executor, package)) as pool,
+        Progress(results.name, "runs") if workers.has_bar else nullcontext() as bar,
+    ):
+        for done, (task, finished) in enumerate(pool.run(list(places)), start=1):
+            answer, place = finished.outcome, places[task]
+            if isinstance(answer, _Answer) and answer.is_refusal and answer.raised is not None:
+                raise answer.raised
+            yield (place, task.seed), answer
+            if bar is not None:
+                bar.update(done, len(places))
+
+
+def _complete_seeds(runs: Runs) -> list[int]:
+    return [seed for seed in runs.seeds if seed in runs.outcomes and not runs.outcomes[seed].error]
+
+
+def _with_events(model: Model) -> Model:
+    """Return a model whose runs keep their events, unless a function decides otherwise."""
+    model = model.restored() if isinstance(model, SavedModel) else model
+    return replace(model, keep="events") if isinstance(model, ScenarioModel) else model
+
+
+def _volume(model: Model, runs: Runs) -> float:
+    """Return the requests in a run. A saved scenario has no estimate, but its runs counted them."""
+    if isinstance(model, ScenarioModel) and math.isinf(model.volume):
+        counted = (outcome.total.started for outcome in runs.finished if outcome.total)
+        return max(counted, default=math.inf)
+    return model.volume
+
+
+def _identity(outcome: Outcome) -> Outcome:
+    """Return the part of an outcome by which its run is recognised: its digest, or its means."""
+    means = {name: outcome.figures.get(name) for name in outcome.samples}
+    return Outcome(digest=outcome.digest) if outcome.digest else Outcome(figures=means)
+
+
+def _run_text(results: Results, place: int, seed: int) -> str:
+    setting = f" of {results.labels[place]}" if len(results.runs) > 1 else ""
+    return printable(f"the run{setting} with seed {seed}")
+
+
+# -- In the worker ---------------------------------------------------------------------------------
+
+
+class _Answer(Outcome):
+    """The outcome of a repeat: what was `found`, or the error that was `raised`.
+
+    A refusal concerns the model, and so all runs.
+    """
+
+    found: Any = None
+    raised: Exception | None = None
+
+
+_CHANGED: Final = (
+    "the analysis repeats the runs of the sweep, and got another run than before: the model has "
+    "changed since, or depends on more than its seed. Make the sweep again; to compare values, "
+    "pass them as arguments, as in lab.sweep(model, {'rate': [1, 2]})"
+)
+
+
+def _examined(
+    model: Model,
+    expected: Mapping[int, Outcome],
+    warm_up: float | None,
+    examine: Callable[[Run], object],
+    seed: int,
+) -> _Answer:
+    # The sweep has given the warnings of the model, and those of an analysis are in its caption.
+    with warnings.catch_warnings(action="ignore"):
+        try:
+            run = _made_again(model, seed, expected[seed], warm_up)
+        except (EventsNotKept, InvalidRecording) as error:
+            return _Answer(str(error), is_refusal=True, raised=error)
+        try:
+            return _Answer(found=examine(run))
+        except (ValueError, TypeError, LookupError) as error:
+            # A traceback would keep the recording alive.
+            return _Answer(str(error), raised=error.with_traceback(None))
+
+
+def _made_again(model: Model, seed: int, expected: Outcome, warm_up: float | None) -> Run:
+    try:
+        with whole_or_interrupted():
+            result = model.run(seed)
+    except Exception as error:  # noqa: BLE001  (the same run was complete in the sweep)
+        text = str(failure(error).error)
+        text = model.source.redacted(text) if isinstance(model, FunctionModel) else text
+        raise InvalidRecording(printable(f"{_CHANGED}. It now fails with {text}")) from None
+    result = result.result if isinstance(result, WithDefects) else result
+    if isinstance(result, Aggregates):
+        raise EventsNotKept(
+            "an analysis needs events, but the model's simulation keeps aggregates only; create it "
+            "with keep='events', or see results.summary()"
+        )
+    if isinstance(result, Recording):
+        if expected.digest is None or not has_digest(result, expected.digest):
+            raise InvalidRecording(_CHANGED)
+        return result if warm_up is None else with_warm_up(result, warm_up)
+
+    lists = lists_in(result)
+    if not lists:
+        raise EventsNotKept(
+            "an analysis needs events, but the model returns single numbers; return the simulation "
+            "or lists of numbers, or see results.summary()"
+        )
+    for name, values in lists.items():
+        known = values[~np.isnan(values)]
+        if len(known) and expected.figures.get(name) != known.mean():
+            raise InvalidRecording(_CHANGED)
+    longest = max(map(len, lists.values()))
+    columns = [pl.Series(name, values, nan_to_null=True) for name, values in lists.items()]
+    return pl.DataFrame([own.extend_constant(None, longest - len(own)) for own in columns])

@@ -1,0 +1,198 @@
+"""The work of one run, divided into its streams or into other groups."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any, Final, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.arguments import group_columns, require_numbers
+from foundation_lab.analytics.floats import Numbers
+from foundation_lab.analytics.frames import as_polars, holds_seconds
+from foundation_lab.analytics.named_series.streams import Stream, streams_of
+from foundation_lab.analytics.subjects import require_calls, unmixed
+from foundation_lab.experiments.across_seeds.repeats import Run
+from foundation_lab.recording.recording import Recording
+from foundation_lab.telemetry.events.simpy import is_simpy_model
+
+STREAM: Final = "stream"
+"""The column with the names of the streams."""
+
+_DEFAULT_COLUMNS: Final = {None, "value", "duration"}
+"""What the analyses call their column if the user names none."""
+
+_OF_CALLS: Final = {"service", "operation", "kind"}
+"""Groups by these columns are about all calls, and not only about the work of the streams."""
+
+_NOTHING: Final = np.empty(0)
+
+
+class Subject(NamedTuple):
+    """What was measured; it is the same in all runs of a model.
+
+    Attributes:
+        groups: The names of the values in the key of a `Part`.
+        column: The measured column.
+        is_seconds: Whether it holds seconds.
+        in_model_time: Whether times are those of a SimPy model.
+        has_times: Whether the values have times, and not only an order.
+    """
+
+    groups: tuple[str, ...]
+    column: str
+    is_seconds: bool
+    in_model_time: bool = False
+    has_times: bool = True
+
+
+class Part(NamedTuple):
+    """The work of one stream or group after the warm-up.
+
+    Attributes:
+        key: Its name, or the values of its group.
+        words: Its work as in "3 % of the ... failed".
+        noun: The word for one piece of the work.
+        series: What is measured, as in "the ... rises".
+        times: When each piece ended.
+        values: The measured value of each.
+        is_ok: Whether each succeeded.
+        ages: The age of each piece that had not ended; only a whole stream has them.
+        overdue: How many of those should have ended long ago.
+    """
+
+    key: tuple[Any, ...]
+    words: str
+    noun: str
+    series: str
+    times: Numbers
+    values: Numbers
+    is_ok: Numbers
+    ages: Numbers = _NOTHING
+    overdue: int = 0
+
+    def without_values(self) -> Part:
+        """Return the part without its arrays, which are too large to leave a worker."""
+        return self._replace(times=_NOTHING, values=_NOTHING, is_ok=_NOTHING, ages=_NOTHING)
+
+
+class Work(NamedTuple):
+    """The parts of a run, and the period in which they count."""
+
+    subject: Subject
+    parts: list[Part]
+    period: tuple[float, float]
+
+    def with_times(self) -> Work:
+        """Return the work itself; raise `ValueError` if its values have only an order."""
+        if not self.subject.has_times:
+            raise ValueError(
+                "this analysis needs times; let the model return its simulation, or also a list "
+                "'time' with the time of each value"
+            )
+        return self
+
+
+def work_in(
+    run: Run, column: str | None = None, by: str | Sequence[str] | None = None, time: str = "time"
+) -> Work:
+    """Return the work of a run by stream and by further columns, or else its calls by service.
+
+    Raises:
+        ValueError: The run has no work, or a column is unknown or not numeric.
+    """
+    names = [by] if isinstance(by, str) else list(by or ())
+    names = [name for name in names if name != STREAM]
+    if isinstance(run, pl.DataFrame):
+        return _of_lists(run, column, names, time)
+    streams = streams_of(run)
+    if not streams:
+        require_calls(run)
+    column = "duration" if column is None or column in _DEFAULT_COLUMNS else column
+    begin, end = run.horizon
+    begin = begin if run.facts.warm_up is None else run.facts.warm_up
+    in_model_time = is_simpy_model(run.counts)
+    is_seconds = not in_model_time
+    if column == "duration" and time == "time" and not names:
+        groups, parts = [STREAM], [_of_stream(stream, begin) for stream in streams]
+    else:
+        groups = names if _OF_CALLS.intersection(names) else [STREAM, *names]
+        parts = []
+        for noun, rows in _tables(run, streams, [column, *names], is_of_calls=groups == names):
+            require_numbers(rows, "column", column)
+            require_numbers(rows, "time", time)
+            group_columns(rows, groups)
+            is_seconds &= column == "wait" or holds_seconds(rows, run, column)
+            parts += _of_rows(rows.filter(pl.col("time") >= begin), noun, groups, column, time)
+    if np.isinf(end):  # a SimPy model ran until an infinite timeout ended
+        end = max(part.times[np.isfinite(part.times)].max(initial=begin) for part in parts)
+    return Work(Subject(tuple(groups), column, is_seconds, in_model_time), parts, (begin, end))
+
+
+def _of_stream(stream: Stream, begin: float) -> Part:
+    pieces = stream.pieces
+    ended = pieces[~pieces.is_open & (pieces.end >= begin)]
+    ended = ended[np.argsort(ended.end, kind="stable")]
+    ages, overdue = pieces.wait[pieces.is_open], int(pieces.is_overdue.sum())
+    names = (stream.name,), stream.words, stream.noun, f"duration of the {stream.words}"
+    return Part(*names, ended.end, ended.wait, ended.is_ok, ages, overdue)
+
+
+def _tables(
+    run: Recording, streams: list[Stream], needed: list[str], *, is_of_calls: bool
+) -> list[tuple[str, pl.DataFrame]]:
+    """Return the rows to be grouped, each table with the word for one of its rows."""
+    if is_of_calls:
+        tables = [("call", as_polars(unmixed(run, needed[1:]))[0])]
+    else:
+        tables = [
+            (stream.noun, stream.ended.with_columns(pl.lit(stream.name).alias(STREAM)))
+            for stream in streams
+        ]
+
+    def completed(rows: pl.DataFrame) -> pl.DataFrame:
+        lacks_column = not set(needed) <= set(rows.columns)
+        return run.with_attributes(rows) if lacks_column and "parent" in rows.columns else rows
+
+    tables = [(noun, completed(rows)) for noun, rows in tables]
+    # Only some kinds of work have a column such as `wait`. If none has it, the first one says so.
+    return [table for table in tables if set(needed) <= set(table[1].columns)] or tables[:1]
+
+
+def _of_rows(
+    rows: pl.DataFrame, noun: str, groups: list[str], column: str, time: str
+) -> Iterator[Part]:
+    known = rows.filter(pl.col(column).cast(pl.Float64).is_not_nan(), pl.col(time).is_not_null())
+    for key, own in known.sort(time, maintain_order=True).group_by(groups, maintain_order=True):
+        times, values = (own[name].cast(pl.Float64).to_numpy() for name in (time, column))
+        is_ok = own["outcome"].cast(pl.String).eq_missing("ok").to_numpy()
+        further = [f"{name} {value}" for name, value in zip(groups[1:], key[1:], strict=True)]
+        words = " with ".join(filter(None, [f"{noun}s of {key[0]}", " and ".join(further)]))
+        yield Part(key, words, noun, f"{column} of the {words}", times, values, is_ok)
+
+
+def _of_lists(lists: pl.DataFrame, column: str | None, by: list[str], time: str) -> Work:
+    """Return each list that a model function returned as a stream."""
+    if by:
+        raise ValueError(f"by={by[0]!r} needs events; let the model return its simulation")
+    if column in lists.columns or column not in _DEFAULT_COLUMNS:
+        require_numbers(lists, "column", str(column))
+        names = [str(column)]
+    elif "duration" in lists.columns:
+        names = ["duration"]
+    else:
+        names = [name for name in lists.columns if name != time]
+    has_times = time in lists.columns
+    clock = lists[time].to_numpy() if has_times else np.arange(len(lists), dtype=np.float64)
+    parts = []
+    for name in names:
+        values = lists[name].to_numpy()
+        is_known = ~np.isnan(values)
+        times, values = clock[is_known], values[is_known]
+        is_ok = np.ones(len(values), dtype=bool)
+        parts.append(Part((name,), f"values of {name}", "value", name, times, values, is_ok))
+    known = clock[np.isfinite(clock)]
+    period = (float(known.min()), float(known.max())) if len(known) else (0.0, 0.0)
+    subject = Subject((STREAM,), "value", is_seconds=False, has_times=has_times)
+    return Work(subject, parts, period)

@@ -1,0 +1,97 @@
+"""Percentiles, trends and series across seeds, held against the runs themselves."""
+
+import numpy as np
+import polars as pl
+import pytest
+from scipy import stats
+
+from foundation_lab import analytics
+from foundation_lab.experiments.experiment import SameRuns
+from tests.experiments.across_seeds.models import (
+    analysed,
+    caption,
+    clinic,
+    listed,
+    outages,
+    outcome,
+)
+from tests.experiments.models import sweep_here
+
+
+@pytest.fixture(scope="module")
+def runs():
+    """The runs with an outage."""
+    return [outages().recording({"outage": 1.0, "seed": seed}) for seed in range(4)]
+
+
+def test_percentiles_are_those_of_all_runs_for_each_setting_and_stream(runs):
+    found = analysed("percentiles")
+    assert found["outage", "stream"].rows() == [
+        (None, "orders"), (None, "search"), (1.0, "orders"), (1.0, "search")
+    ]  # fmt: skip
+    durations = pl.concat(run.requests.filter(service="orders")["duration"] for run in runs)
+    row = found.row(2, named=True)
+    assert (row["count"], row["seeds"]) == (len(durations), 4)
+    assert [row["mean"], row["max"]] == pytest.approx([durations.mean(), durations.max()])
+    assert row["p90"] == pytest.approx(durations.quantile(0.9), rel=0.016)
+    assert row["p90_low"] < row["p90"] < row["p90_high"]
+    assert "of the requests of orders failed, and failed work counts, too" in str(found)
+
+
+def test_percentiles_take_further_groups_or_services(runs):
+    by_outcome = analytics.percentiles(outages(), by="outcome").filter(outage=1.0, outcome="error")
+    failed = sum((run.requests["outcome"] == "error").sum() for run in runs)
+    assert by_outcome["stream", "count"].rows() == [("orders", failed)]
+    assert "db" in analytics.percentiles(outages(), by="service")["service"]
+
+
+def test_slope_has_the_interval_of_student_over_the_slopes_of_the_seeds():
+    slopes = [0.002, 0.003, 0.004, 0.005, -0.0002]
+    found = analytics.trend(listed(lambda seed, times: 1 + slopes[seed] * times, seeds=5))
+    row = found.row(0, named=True)
+    expected = stats.ttest_1samp(slopes, 0).confidence_interval()
+    assert [row["low"], row["high"]] == pytest.approx(expected, abs=2e-4)
+    assert (row["direction"], row["rising"], row["falling"]) == ("increasing", 4, 1)
+    assert caption(found).startswith("The duration rises in 4 of 5 seeds")
+
+
+def test_drifts_in_both_directions_are_no_trend_of_the_system():
+    found = analytics.trend(listed(lambda seed, times: 2 + (-1) ** seed * times / 400, seeds=4))
+    assert (found["direction"][0], outcome(found)) == ("none", "not found")
+
+
+def test_overload_of_a_few_seeds_is_undecided():
+    found = analytics.trend(listed(lambda seed, times: 1 + (seed < 2) * times / 10, count=100))
+    assert (found["direction"][0], outcome(found)) == ("none", "undecided")
+    assert "give the sweep more seeds" in str(found)
+
+
+def test_equal_runs_prove_no_trend():
+    noise = np.random.default_rng(1).random(100)
+    with pytest.warns(SameRuns):
+        results = sweep_here(lambda: {"time": range(100), "wait": noise}, seeds=3)
+    found = analytics.trend(results)
+    assert found["direction"][0] == "none"
+    assert "All seeds gave the same run" in str(found)
+
+
+def test_simpy_model_has_its_slope_in_its_own_unit():
+    found = analytics.trend(sweep_here(clinic, seeds=3, until=100), "wait")
+    assert found["slope_per_second"][0] == pytest.approx(0.5, rel=0.03)
+    assert "per unit of model time" in caption(found)
+
+
+def test_series_are_means_across_seeds(runs):
+    of_window = {"series": "latency of orders", "time": 2.0}
+    row = analytics.time_series(outages(), 2).filter(outage=1.0, **of_window).row(0, named=True)
+    values = [analytics.time_series(run, 2).filter(**of_window)["value"][0] for run in runs]
+    expected = stats.ttest_1samp(values, 0).confidence_interval()
+    assert [row["value"], row["low"], row["high"]] == pytest.approx([np.mean(values), *expected])
+
+
+def test_runs_of_different_lengths_get_the_same_windows():
+    def model(seed):
+        return {"time": np.arange(0, 40, 1 + seed), "queue": np.full(40 // (1 + seed), seed)}
+
+    found = analytics.time_series(sweep_here(model, seeds=2))
+    assert found["value", "seeds"].unique().rows() == [(0.5, 2)]
