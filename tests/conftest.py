@@ -77,7 +77,7 @@ def ctrl_c_is_heard() -> Iterator[None]:
 def clocks_start_at_the_present() -> None:
     """Forget the times that earlier tests have shown, so that no test depends on their order."""
     if start_times := sys.modules.get("foundation_lab.simulation.asyncio_loop.clocks.start_times"):
-        start_times.HISTORY.shown = start_times.Times()
+        start_times.HISTORY.forget()
 
 
 FOLDER_NUMBERS: defaultdict[str, Iterator[int]] = defaultdict(count)

@@ -137,6 +137,7 @@ class Coroutines:
         loop.raise_unhandled()
         if loop.network.remote_loop is None:  # else a block of virtual time does it at its end
             loop.network.fault_check.raise_unapplied()
+        loop.clock.follow_result(result)
         return result
 
     async def do(self, generator: Generator[Any, Any, Any], name: str | None) -> Any:

@@ -51,8 +51,15 @@ def test_model_with_windows_gives_one_run_at_any_time_of_day(monkeypatch):
     assert lab.reproduce(run).identical
 
 
+def test_model_that_keeps_no_time_starts_at_the_same_date_again(monkeypatch):
+    monkeypatch.setattr(start_times, "real", lambda name: 1)  # never just before midnight
+    run = lab.run(timestamps, seed=4, until=5)
+    assert lab.run(run).digest == run.digest
+
+
 @pytest.mark.parametrize(("seed", "again"), [(1, lab.run), (2, lab.reproduce), (3, repeatable)])
-def test_replay_that_differs_by_its_date_names_the_start(seed, again):
+def test_replay_that_differs_by_its_date_names_the_start(seed, again, monkeypatch):
+    monkeypatch.setattr(start_times.HISTORY, "choice", "continue")
     run = lab.run(timestamps, seed=seed, until=5)
     with pytest.warns(RuntimeWarning, match="timestamps reads the date.*start=") as said:
         again(run)

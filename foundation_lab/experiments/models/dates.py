@@ -1,7 +1,7 @@
 """The date at which a model with coroutines starts.
 
-Its code may read `time` and `datetime`, so each run starts at the same time of day. Clocks never go
-back, so the date is a later one each time.
+Its code may read `time` and `datetime`, so each run starts at the same time of day. If the program
+keeps a time from an earlier run, the date is a later one each time.
 """
 
 from __future__ import annotations
@@ -58,8 +58,8 @@ def compare_with_earlier_run(model: FunctionSource, digest: str) -> None:
     if earlier.digest != digest and not earlier.has_warned:
         earlier.has_warned = True
         warn(
-            f"{model.name} reads the date, and gave other events with the same seed. Clocks never "
-            "go back, so each run starts at a later date. Fix it with Simulation(start=datetime("
+            f"{model.name} reads the date, and gave other events with the same seed, because this "
+            "run started at a later date. Fix the date with Simulation(start=datetime("
             "2030, 1, 1, tzinfo=UTC)), and create caches and rate limiters inside the function",
             RuntimeWarning,
         )

@@ -31,6 +31,9 @@ COARSE: Final = 2**20
 LONG_UPTIME: Final = 2**24
 """An uptime in seconds (194 days) that few machines exceed; its floats are 4 ns apart."""
 
+_READING_ERROR: Final = 1e-8
+"""The seconds by which rounding can change the difference between two readings of `Uptime`."""
+
 
 class Lateness:
     """Lateness of a clock whose readings take time.
@@ -207,3 +210,8 @@ def after(reading: float, seconds: float) -> float:
     """Return a reading that is at least `seconds` after another, and hardly more."""
     later = reading + seconds
     return later if later - reading >= seconds else nextafter(later, inf)
+
+
+def is_whole_milliseconds(seconds: float) -> bool:
+    """Return whether a time is a whole number of milliseconds, apart from rounding errors."""
+    return abs(seconds - round(seconds, 3)) < _READING_ERROR

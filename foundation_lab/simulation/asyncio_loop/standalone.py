@@ -22,6 +22,7 @@ from weakref import WeakValueDictionary
 from simpy.core import StopSimulation
 
 from foundation_lab.instants import passed
+from foundation_lab.simulation.asyncio_loop.clocks.kept_times import UPTIMES
 from foundation_lab.simulation.asyncio_loop.handles import SleepingTasks, SoonHandle, TimerHandle
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.loop import END_OF_SLEEP, Idle, VirtualLoop
@@ -119,7 +120,8 @@ class StandaloneLoop(VirtualLoop):
             return super(VirtualLoop, self).time()
         clock: Any = self._lateness
         if getattr(clock, "when_busy", None) is None:
-            return super().time()
+            is_of_a_block = clock is self.clock  # where a limiter may keep it for a later block
+            return UPTIMES.followed(super().time()) if is_of_a_block else super().time()
         return self._reading.seconds(clock.read())
 
     def call_later(  # type: ignore[override]

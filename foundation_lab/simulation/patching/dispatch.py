@@ -73,7 +73,7 @@ BESIDE_REAL_LOOPS: Final = _BESIDE_COROUTINES | {"asyncio"}
 FOLLOWERS: Final[dict[int, Mapping[str, Callable[..., Any]]]] = {}
 """The replacements for real threads that follow the clock of another thread, by identifier."""
 
-_LOGGERS: Final = frozenset({"logging", "structlog", "loguru"})
+LOGGERS: Final = frozenset({"logging", "structlog", "loguru"})
 
 
 @contextmanager
@@ -159,7 +159,7 @@ def reading_frame() -> FrameType:
 
 def is_read_by_a_logger() -> bool:
     """Return whether a clock is being read for the timestamp of a log record."""
-    return _package_of(reading_frame().f_globals.get("__name__")) in _LOGGERS
+    return _package_of(reading_frame().f_globals.get("__name__")) in LOGGERS
 
 
 def reaches_every_reference() -> bool:

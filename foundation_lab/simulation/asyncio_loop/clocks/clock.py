@@ -14,18 +14,19 @@ import threading
 from contextlib import ExitStack, contextmanager, nullcontext
 from copy import copy
 from functools import cache, partial
-from math import inf
+from math import ceil, inf
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from foundation_lab.errors import LivelockError, warn
 from foundation_lab.simulation.asyncio_loop.blocking import block_the_loop, can_block_the_loop
-from foundation_lab.simulation.asyncio_loop.clocks.outside_readings import (
-    OF_THE_DATE,
-    OF_THE_UPTIME,
-    reading_since_last_run,
-)
+from foundation_lab.simulation.asyncio_loop.clocks import kept_times
 from foundation_lab.simulation.asyncio_loop.clocks.real_threads import RealThreads
-from foundation_lab.simulation.asyncio_loop.clocks.start_times import HISTORY, UPTIME, rounded_up
+from foundation_lab.simulation.asyncio_loop.clocks.start_times import (
+    HISTORY,
+    UPTIME,
+    Times,
+    rounded_up,
+)
 from foundation_lab.simulation.asyncio_loop.clocks.time_windows import caller_computes_a_window
 from foundation_lab.simulation.asyncio_loop.readings import (
     COARSE,
@@ -33,8 +34,10 @@ from foundation_lab.simulation.asyncio_loop.readings import (
     Lateness,
     Reading,
     Uptime,
+    is_whole_milliseconds,
 )
 from foundation_lab.simulation.asyncio_loop.tasks import calling_line
+from foundation_lab.simulation.ending.call_watch import is_unstarted
 from foundation_lab.simulation.patching import dispatch
 from foundation_lab.simulation.patching.originals import CLOCKS
 from foundation_lab.simulation.patching.patches import replaced
@@ -62,13 +65,6 @@ BUSY: Final = 500
 
 _TICK: Final = SECOND // 512
 """The uptime of coroutines starts at an odd multiple of this (2 ms), which is an exact float."""
-
-_ROUNDING_LEAD: Final = 2
-"""A run can be this many seconds ahead merely because its start and the previous one were rounded
-up."""
-
-_READING_ERROR: Final = 1e-8
-"""The seconds by which rounding can change the difference between two readings of `Uptime`."""
 
 
 def clock_of(sim: Simulation) -> Clock:
@@ -110,6 +106,7 @@ class Clock(Lateness):
         self._start: float | None = None
         self._has_started = False
         self._read_limit: int | None = None
+        self._functions: dict[str, Callable[..., Any]] = {}
         self._warned: set[str] = set()
 
     # -- reading -------------------------------------------------------------------------------
@@ -159,7 +156,17 @@ class Clock(Lateness):
 
     def functions(self) -> dict[str, Callable[..., Any]]:
         """Return the replacements of the functions that read the time."""
-        return clock_and_date_functions(self.read, self.wall, self.uptime)
+        if not self._functions:  # made once: as garbage, they would make `cycles` miss this clock
+            self._functions = clock_and_date_functions(self.read, self.wall, self.uptime)
+            if not self._is_of_a_suite:
+                kept_times.follow(self._functions, dates=self._start is None)
+        return self._functions
+
+    def follow_result(self, result: object) -> None:
+        """Find the times in the result of a run, which the program may keep."""
+        if self.all_reads and not self._is_of_a_suite:
+            kept_times.DATES.collect([result])
+            kept_times.UPTIMES.collect([result])
 
     def check_deadline(self, when: float, *, follows_loop_time: bool) -> None:
         """Warn if a deadline was calculated from `time.monotonic` instead of ``loop.time()``.
@@ -171,8 +178,8 @@ class Clock(Lateness):
         """
         if not (self._has_started and self.uptime.latest <= when < inf):
             return
-        is_based_on_uptime = _is_whole_milliseconds(when - self.uptime.latest)
-        is_based_on_loop_time = _is_whole_milliseconds(when - self._sim.now)
+        is_based_on_uptime = is_whole_milliseconds(when - self.uptime.latest)
+        is_based_on_loop_time = is_whole_milliseconds(when - self._sim.now)
         if not self.is_shown:
             is_based_on_loop_time = follows_loop_time or not self.uptime.was_read_at(self._sim.now)
         if is_based_on_uptime and not is_based_on_loop_time:
@@ -188,24 +195,35 @@ class Clock(Lateness):
 
         Args:
             start: The time of day at virtual 0; the uptime is `UPTIME` then. ``None``: both
-                continue from the latest times shown.
+                start as `start_times` decides, but never before their own latest time.
         """
-        if not self._has_started or start != self._start or isinstance(self.uptime, Uptime):
+        own = self._times() if self._has_started and self._start is None else Times()
+        is_replaced = (
+            not self._has_started or start != self._start or isinstance(self.uptime, Uptime)
+        )
+        if is_replaced:
             now, self.late = self._sim.now, 0.0
             self._begin(start, Reading.since(float(start or 0), now), Reading.since(UPTIME, now))
             if start is not None:
                 self.uptime.on_reading = _note_unless_coarse
         if start is None:
-            first = HISTORY.next_start(of_a_block=True)
+            first = HISTORY.next_start(self._sim.clocks, of_a_block=True)
+            if is_replaced:
+                first = first.at_least(own)
             self.wall.advance_to(first.wall)
             self.uptime.advance_to(first.uptime)
+        # A block that continues its own simulation cannot tell its times from others.
+        is_new = start is None and self._sim.now == 0
+        HISTORY.watch_for_real_times(first if is_new else Times(), self._sim.clocks)
 
     def end_block(self) -> None:
-        """Let the next simulation continue from the end of a block, even if nothing read it."""
-        if self._sim.now // COARSE:  # a sleep that stands for "forever" would make it less exact
-            return
-        for reading in (self.wall, self.uptime):
-            reading.nanoseconds(self._sim.now + self.late)
+        """Let a simulation that continues do so from the end of a block, even if unread."""
+        kept_times.end_run(self._sim)
+        if not self._sim.now // COARSE:  # a sleep "forever" would make later clocks less exact
+            for reading in (self.wall, self.uptime):
+                reading.nanoseconds(self._sim.now + self.late)
+        if self._is_of_a_suite:
+            HISTORY.of_suites = HISTORY.of_suites.at_least(HISTORY.shown)
 
     def in_a_block(self, read_cost: float, reads_at_once: int = READS_AT_ONCE) -> replaced:
         """Return a context manager in which readings take time, and a busy wait is an error."""
@@ -284,14 +302,25 @@ class Clock(Lateness):
 
     # -- private -------------------------------------------------------------------------------
 
+    @property
+    def _is_of_a_suite(self) -> bool:
+        poller = self._sim._coroutines.poller
+        return poller is not None and poller.is_of_a_suite
+
+    def _times(self) -> Times:
+        """Return roughly what the clock shows, rounded up to seconds; this is not a reading."""
+        wall, uptime = (ceil(reading.peek(self._sim.now)) for reading in (self.wall, self.uptime))
+        return Times(wall * SECOND, uptime * SECOND)
+
     def _begin(self, start: float | None, wall: Reading, uptime: Reading) -> None:
         self._has_started, self._start, self.wall, self.uptime = True, start, wall, uptime
+        self._functions = {}
         uptime.on_reading = HISTORY.note_uptime
         if start is None:
             wall.on_reading = self._note_date
 
     def _start_for_coroutines(self) -> None:
-        now, first = self._sim.now, HISTORY.next_start()
+        now, first = self._sim.now, HISTORY.next_start(self._sim.clocks)
         start = None if self._sim.start is None else self._sim.start.timestamp()
         wall = Reading(first.wall, now) if start is None else Reading.since(start, now)
         ticks = rounded_up(first.uptime, _TICK) // _TICK | 1  # odd, for `check_deadline`
@@ -317,9 +346,10 @@ class Clock(Lateness):
         is_first = not self._has_started
         if is_first:
             self._start_for_coroutines()
-        self._warn_of_outside_reading(is_first=is_first)
+        self._watch_for_real_times(is_first=is_first)
         functions = {**self.functions(), "sleep": self._sleep}
         with ExitStack() as block:
+            block.callback(kept_times.end_run, self._sim)
             try:
                 block.enter_context(
                     dispatch.keeping_dates(dispatch.dispatched_in_thread(functions))
@@ -329,24 +359,16 @@ class Clock(Lateness):
             with replaced([(self, "is_shown", True)]), self.threads.running():
                 yield
 
-    def _warn_of_outside_reading(self, *, is_first: bool) -> None:
+    def _watch_for_real_times(self, *, is_first: bool) -> None:
         """Warn if the run is handed a time from a clock that is behind its own."""
-        if HISTORY.planned is not None or dispatch.is_in_virtual_time():
-            return
-        now, outside = self._sim.now, HISTORY.outside_of_runs()
-        behind: frozenset[str] = frozenset()
-        if self.uptime.peek(now) - outside.uptime / SECOND > _ROUNDING_LEAD:
-            behind |= OF_THE_UPTIME
-        is_date_set = self._start is not None or dispatch.is_date_set()
-        if not is_date_set and self.wall.peek(now) - outside.wall / SECOND > _ROUNDING_LEAD:
-            behind |= OF_THE_DATE
-        if place := reading_since_last_run(behind, is_first=is_first):
-            warn(
-                f"{place} reads the time outside of a run, but earlier runs have moved the virtual "
-                "clock ahead, so a deadline or token from there expires too early. Create it in "
-                "the coroutine, or put that line and the run in 'with virtual_time(sim):'",
-                RuntimeWarning,
-            )
+        start, loop = self._times(), self._sim._coroutines.loop
+        if self._start is not None or dispatch.is_date_set():
+            start.wall = 0
+        # Tasks that are under way have virtual times in places where they were not collected.
+        tasks = () if is_first or loop is None else loop.pending_tasks()
+        if not all(is_unstarted(task.get_coro()) for task in tasks):
+            start = Times()
+        HISTORY.watch_for_real_times(start, self._sim.clocks, counts_readings=True)
 
     def _sleep(self, seconds: float) -> None:
         """Block the event loop in virtual time; outside of it, sleep in real time."""
@@ -387,8 +409,3 @@ def _warn_of_unreachable_clocks() -> None:
             "'timer=lambda: time.monotonic()', or use CPython with the GIL and without the JIT",
             RuntimeWarning,
         )
-
-
-def _is_whole_milliseconds(seconds: float) -> bool:
-    """Return whether a time is a whole number of milliseconds, apart from rounding errors."""
-    return abs(seconds - round(seconds, 3)) < _READING_ERROR

@@ -9,6 +9,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.simulation.asyncio_loop.clocks import kept_times
 from foundation_lab.simulation.asyncio_loop.clocks.clock import READS_AT_ONCE
 from foundation_lab.simulation.asyncio_loop.clocks.start_times import (
     HISTORY,
@@ -23,22 +24,24 @@ from foundation_lab.simulation.patching.time_functions import clock_and_date_fun
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+    from contextlib import AbstractContextManager
 
 _HOUR: Final = 3600 * SECOND
 
 
 @contextmanager
 def clocks_of_a_test() -> Iterator[None]:
-    """Let the clocks of the block continue from the latest times shown, at real speed."""
+    """Let the clocks of the block run at real speed from where a simulation would start."""
     start, now = HISTORY.earliest(), present()
     lead = Times(start.wall - now.wall, start.uptime - now.uptime)
     is_ahead = max(lead.wall, lead.uptime) > SECOND  # each start is rounded up by that much
     if not is_ahead or dispatch.is_in_virtual_time():
         yield
         return
+    HISTORY.watch_for_real_times(start)
     functions = _functions(start, _stopwatch())
     shown = dispatch.dispatched(functions, spared=dispatch.BESIDE_REAL_LOOPS)
-    with replaced([(HISTORY, "lead_of_test", lead)]), dispatch.keeping_dates(shown):
+    with replaced([(HISTORY, "lead_of_test", lead)]), _showing(shown):
         yield
 
 
@@ -52,6 +55,7 @@ def clocks_of_a_model() -> Iterator[None]:
     earliest = HISTORY.earliest()
     # With whole days of uptime, the floats of a sweep would become coarser after 400 runs.
     start = Times(rounded_up(earliest.wall, 24 * _HOUR), rounded_up(earliest.uptime, _HOUR))
+    HISTORY.watch_for_real_times(Times())
     elapsed, starts, reads_left = _stopwatch(), HISTORY.starts, READS_AT_ONCE
 
     def read() -> float:
@@ -66,8 +70,17 @@ def clocks_of_a_model() -> Iterator[None]:
 
     functions = {**_functions(start, read), "sleep": sleep}
     shown = dispatch.dispatched_in_thread(functions, spared=dispatch.BESIDE_REAL_LOOPS)
-    with replaced([(HISTORY, "planned", start)]), dispatch.keeping_dates(shown):
+    with replaced([(HISTORY, "planned", start)]), _showing(shown):
         yield
+
+
+@contextmanager
+def _showing(block: AbstractContextManager[None]) -> Iterator[None]:
+    try:
+        with dispatch.keeping_dates(block):
+            yield
+    finally:
+        kept_times.end_run()
 
 
 def _functions(start: Times, elapsed: Callable[[], float]) -> dict[str, Callable[..., Any]]:
@@ -79,7 +92,9 @@ def _functions(start: Times, elapsed: Callable[[], float]) -> dict[str, Callable
 
     wall, uptime = Reading(start.wall, 0.0), Reading(start.uptime, 0.0)
     wall.on_reading, uptime.on_reading = note_wall, note_uptime
-    return clock_and_date_functions(elapsed, wall, uptime)
+    functions = clock_and_date_functions(elapsed, wall, uptime)
+    kept_times.follow(functions)
+    return functions
 
 
 def _stopwatch() -> Callable[[], float]:

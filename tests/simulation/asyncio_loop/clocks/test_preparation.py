@@ -26,7 +26,8 @@ def test_clock_begins_to_run_in_a_busy_wait(monkeypatch):
 
 
 @pytest.mark.parametrize("clocks", [preparation.clocks_of_a_test, preparation.clocks_of_a_model])
-def test_real_event_loop_keeps_real_time_while_the_clocks_are_ahead(clocks):
+def test_real_event_loop_keeps_real_time_while_the_clocks_are_ahead(clocks, monkeypatch):
+    monkeypatch.setattr(HISTORY, "choice", "continue")
     HISTORY.note_uptime(time.monotonic_ns() + 86_400 * 10**9)
     with closing(asyncio.new_event_loop()) as loop, clocks():
         of_the_loop, own = loop.time(), time.monotonic()

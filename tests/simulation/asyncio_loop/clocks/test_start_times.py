@@ -19,9 +19,10 @@ TWELVE_DAYS = 2**20
 
 @pytest.fixture(autouse=True)
 def machine(monkeypatch):
-    """The real clocks of a process in which no simulation has run, in nanoseconds."""
+    """The real clocks of a process in which no simulation has run, and each one continues."""
     clocks = {"time_ns": 5000 * SECOND + 1, "monotonic_ns": 0, "perf_counter_ns": 0}
     monkeypatch.setattr(start_times, "real", clocks.__getitem__)
+    monkeypatch.setattr(start_times.HISTORY, "choice", "continue")
     return clocks
 
 

@@ -1,0 +1,285 @@
+"""Whether the program has kept a time from an earlier simulation, for each of the two clocks.
+
+A clock that goes back harms only a program that still has one of its readings, or a deadline that
+was computed from one. A clock that continues harms only a program that has made a deadline with the
+real clock. So a new simulation continues if a virtual time is kept, and otherwise starts at the
+present. If the program has times of both kinds, it gets a warning.
+
+`KeptTimes` collects the objects that are virtual times: each reading, and at the end of a run the
+new times that its `readers` hold. Such an object is kept as long as anything else refers to it.
+Times in files, in databases and inside of other texts are not found.
+"""
+
+from __future__ import annotations
+
+import _datetime  # type: ignore[import-not-found]
+import gc
+import inspect
+import sys
+import weakref
+from collections import Counter, deque
+from contextlib import suppress
+from itertools import chain
+from math import inf
+from traceback import walk_stack
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+
+from foundation_lab.errors import warn
+from foundation_lab.simulation.asyncio_loop.clocks import cycles, readers
+from foundation_lab.simulation.asyncio_loop.readings import SECOND, is_whole_milliseconds
+from foundation_lab.simulation.patching import dispatch
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+    from types import FrameType
+
+    from foundation_lab.simulation.engine import Simulation
+
+SAMPLES: Final = 8
+"""The readings of one line of calls in a run whose readers are examined."""
+
+MOST_TIMES: Final = 1000
+"""The times that are followed; of more, those that are not kept and then the oldest are dropped."""
+
+CONFIRMATIONS: Final = 8
+"""After this many garbage collections in a row have left a time alive, they become rarer."""
+
+HARMLESS_SHARE: Final = 0.1
+"""A deadline that loses less than this share of its time to the clock's lead gives no warning."""
+
+_DAY: Final = 86_400
+
+_Number = TypeVar("_Number", float, int)
+
+
+class Lead(NamedTuple):
+    """How far a virtual clock starts ahead of the real one.
+
+    Attributes:
+        seconds: The lead.
+        counts_readings: Whether a mere reading of the real clock is suspect, too. It is if it was
+            given to a coroutine; elsewhere it may be the start of a stopwatch.
+    """
+
+    seconds: float
+    counts_readings: bool
+
+
+class KeptTimes:
+    """The times of one clock that simulations have shown, and that the program may still have.
+
+    Args:
+        name: The function of `time` that reads the clock.
+        units: The seconds in each unit in which programs store its times.
+        slack: The seconds by which a stored time may lie before the readings, such as the start of
+            a window, and after them, such as a deadline.
+
+    Attributes:
+        lead: If set, the next reading looks for real times that this lead makes too old.
+        examines_readers: Whether times are searched that were computed from readings.
+    """
+
+    def __init__(self, name: str, units: tuple[float, ...], slack: tuple[float, float]) -> None:
+        self._name, self._units, self._slack = name, units, slack
+        self.examines_readers = True
+        self.forget()
+
+    def forget(self) -> None:
+        """Forget all times."""
+        self.lead: Lead | None = None
+        self._times: dict[int, Any] = {}
+        self._readers: list[readers.Reader] = []
+        self._samples = Counter[object]()
+        self._older: set[int] = set()  # the hashes of the times before the run's first reading
+        self._first, self._latest = inf, -inf  # the readings of the latest run that has any
+        self._is_reading = self._has_news = False
+        self._confirmations = 0
+        self._real_end = inf
+
+    # -- during a run ----------------------------------------------------------------------------
+
+    def following(self, read: Callable[[], _Number]) -> Callable[[], _Number]:
+        """Return a function that reads the clock in seconds or nanoseconds, and follows that."""
+        return lambda: self.followed(read())
+
+    def followed(self, reading: _Number) -> _Number:
+        """Return a reading as a new object, to which only the program and this one will refer."""
+        frame = dispatch.reading_frame()
+        if readers.is_machinery(frame.f_globals.get("__name__")):
+            return reading
+        seconds = reading / SECOND if type(reading) is int else reading + 0.0
+        is_first = not self._is_reading
+        if is_first:
+            self._is_reading, self._first, self._older = True, seconds, set()
+        self._latest, self._has_news = seconds, True
+        caller = frame.f_back
+        line_of_calls = id(frame.f_code), caller and id(caller.f_code)  # code is slow to hash
+        if self._samples[line_of_calls] < SAMPLES:
+            self._samples[line_of_calls] += 1
+            self._examine(frame, is_first=is_first)
+        copied = reading * 1
+        self._times[id(copied)] = copied
+        if len(self._times) > 2 * MOST_TIMES:
+            self._drop_oldest()
+        return copied
+
+    def end_run(self, sim: Simulation | None) -> None:
+        """Collect the times that the readers have stored, and release the readers."""
+        self._real_end = dispatch.real(self._name)
+        if not self._is_reading:
+            return
+        # A function with a block of virtual time is still running, and has local variables.
+        codes = {reader.code for reader in self._readers}
+        for frame, _ in walk_stack(inspect.currentframe()) if codes else ():
+            if frame.f_code in codes:
+                self.collect(readers.variables_of(frame).values())
+        for reader in self._readers:
+            self._add_new(time for time in reader.times() if hash(time) not in reader.before)
+        holders = [holder for reader in self._readers for holder in reader.holders]
+        _OWNERS.extend(holders if sim is None else [*holders, weakref.ref(sim)])
+        self._is_reading = False
+        self._readers.clear()
+        self._samples.clear()
+
+    def collect(self, results: Iterable[object]) -> None:
+        """Collect the new times in the results of a run."""
+        if self._has_news:
+            self._add_new(readers.times_in(results))
+
+    # -- between runs ----------------------------------------------------------------------------
+
+    def is_any_kept(self) -> bool:
+        """Return whether the program still has a virtual time."""
+        if self._is_reading:  # one simulation runs inside of another
+            return True
+        self._drop_unused()
+        if self._times and self._has_news:
+            self._has_news = False
+            self._confirmations += 1
+            if self._confirmations <= CONFIRMATIONS or self._confirmations.bit_count() == 1:
+                self._drop_unused(cycles.references_from_garbage(_OWNERS))
+                if self._times:
+                    gc.collect()
+                    self._drop_unused()
+        return bool(self._times)
+
+    # -- private ---------------------------------------------------------------------------------
+
+    def _examine(self, frame: FrameType, *, is_first: bool) -> None:
+        # The search for races switches threads in its tracer. Python 3.11 would then write the
+        # variables that were examined back into their frame, and undo the other thread's work.
+        tracer = getattr(sys.gettrace(), "__module__", None)
+        if not self.examines_readers or str(tracer).startswith("foundation_lab."):
+            return
+        frames = list(readers.frames_of_readers(frame))
+        for caller in frames:
+            if not any(reader.covers(caller) for reader in self._readers):
+                self._readers.append(readers.Reader(caller))
+        if is_first:
+            self._older = set(chain.from_iterable(reader.before for reader in self._readers))
+        lead, self.lead = self.lead, None
+        if lead is not None:
+            self._warn_of_real_times(frames, lead)
+
+    def _add_new(self, times: Iterable[Any]) -> None:
+        earliest, latest = self._first - self._slack[0], self._latest + self._slack[1]
+        for time in times:
+            if hash(time) not in self._older and self._lies_between(time, earliest, latest):
+                self._times[id(time)] = time
+
+    def _drop_oldest(self) -> None:
+        self._drop_unused()
+        self._times = dict(list(self._times.items())[-MOST_TIMES:])
+
+    def _drop_unused(self, of_garbage: Counter[int] | None = None) -> None:
+        references = list(map(sys.getrefcount, self._times.values()))
+        for key, count in zip(list(self._times), references, strict=True):
+            if count - cycles.OWN_REFERENCES <= (of_garbage[key] if of_garbage else 0):
+                del self._times[key]
+
+    def _lies_between(self, time: Any, earliest: float, latest: float) -> bool:
+        if type(time) is str and readers.SIGNED_TOKEN.fullmatch(time):
+            return self is DATES
+        return any(earliest <= seconds <= latest for seconds in self._meanings(time))
+
+    def _meanings(self, time: Any) -> list[float]:
+        """Return the readings in seconds for which a number or a date may stand."""
+        with suppress(ValueError, OverflowError, OSError):
+            if type(time) in (int, float):
+                is_a_time = self is DATES or not self._is_a_count_or_duration(time)
+                return [time * unit for unit in self._units if is_a_time]
+            if self is DATES:
+                date = _datetime.datetime.fromisoformat(time) if type(time) is str else time
+                in_utc = date if date.tzinfo else date.replace(tzinfo=_datetime.UTC)  # `utcnow`
+                return list(map(_datetime.datetime.timestamp, (date, in_utc)))
+        return []
+
+    def _is_a_count_or_duration(self, number: float) -> bool:
+        """Recognise the other numbers that are as large as the uptime of a machine just started."""
+        if type(number) is int:
+            return not any(
+                self._first - 1 <= number * unit <= self._latest for unit in (1e-3, 1e-9)
+            )
+        # The uptime of coroutines has an odd fraction, which a deadline inherits.
+        is_too_round = is_whole_milliseconds(number) and not is_whole_milliseconds(self._first)
+        return is_too_round or abs(number - (self._latest - self._first)) < 1e-6
+
+    def _warn_of_real_times(self, frames: list[FrameType], lead: Lead) -> None:
+        """Warn if a run's first readers hold a time of the real clock, which is behind."""
+        self._drop_unused()
+        if len(self._times) >= readers.ENDS:  # a large cache has more times than were collected
+            return
+        now = dispatch.real(self._name)
+        earliest = min(self._real_end - 1, now) if lead.counts_readings else now
+        latest = now + lead.seconds / HARMLESS_SHARE
+        for frame in frames:
+            for time in readers.times_given_to(frame):
+                if self._lies_between(time, earliest, latest) and self._may_be_real(time, now):
+                    warn(
+                        f"{frame.f_code.co_filename}:{frame.f_lineno} reads the virtual clock, but "
+                        "has a deadline or token from outside of a run, which expires "
+                        f"{lead.seconds:,.0f} s too early: the clock continues from an earlier "
+                        "run, because the program has kept a time from it. Create the deadline "
+                        "in the run, or choose with Simulation(clocks='present') or 'continue' "
+                        "(in pytest, --lab-clocks)",
+                        RuntimeWarning,
+                    )
+                    return
+
+    def _may_be_real(self, time: Any, now: float) -> bool:
+        """Return whether a time is neither a virtual one, nor whole seconds away from one."""
+        for virtual in self._times.values():
+            if type(virtual) is type(time) and (time == virtual or _are_whole_apart(time, virtual)):
+                return False
+        if self is DATES:
+            return True
+        # Many numbers are as large as an uptime. A deadline has the fraction of a recent reading.
+        return type(time) is float and (now - time) % 1 <= now - self._real_end
+
+
+DATES: Final = KeptTimes("time", (1, 1e-3, 1e-6, 1e-9, 60, 3600), slack=(3600, 400 * _DAY))
+UPTIMES: Final = KeptTimes("monotonic", (1, 1e-3, 1e-9), slack=(1, _DAY))
+
+_OWNERS: Final[deque[weakref.ref[Any]]] = deque(maxlen=100)
+"""The latest simulations and readers' objects, which may be garbage that holds times."""
+
+
+def follow(functions: dict[str, Callable[..., Any]], *, dates: bool = True) -> None:
+    """Make the replacements of the functions of `time` report their readings."""
+    for name in ("monotonic", "monotonic_ns", "perf_counter", "perf_counter_ns"):
+        functions[name] = UPTIMES.following(functions[name])
+    for name in ("time", "time_ns", "now") if dates else ():
+        functions[name] = DATES.following(functions[name])
+
+
+def end_run(sim: Simulation | None = None) -> None:
+    """Collect the times that a run or a block has stored."""
+    DATES.end_run(sim)
+    UPTIMES.end_run(sim)
+
+
+def _are_whole_apart(one: Any, other: Any) -> bool:
+    """Return whether two floats or dates are whole seconds apart, as real readings hardly are."""
+    if type(one) is float:
+        return bool(abs(one - other - round(one - other)) < 1e-6)
+    return type(one) not in (int, str) and bool(one.microsecond == other.microsecond)
