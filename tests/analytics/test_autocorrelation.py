@@ -5,6 +5,7 @@ import pytest
 from scipy import signal
 
 from foundation_lab.analytics.autocorrelation import (
+    Sections,
     autocorrelations,
     correlation_time,
     correlation_within,
@@ -63,3 +64,20 @@ def test_evidence_of_two_fair_coins_is_the_g_statistic_of_their_agreement(agreei
     second = np.where(np.arange(100) < agreeing, first, -first)
     g = 2 * sum(count * np.log(count / 50) for count in (agreeing, 100 - agreeing))
     assert evidence(first, second) == evidence(first, -second) == pytest.approx(g, abs=2e-3)
+
+
+def test_errors_from_sections_are_those_of_a_random_walk():
+    times = np.arange(900.0)
+    walks = np.random.default_rng(1).normal(0.5, 1, (200, 900)).cumsum(axis=1)
+    every = [Sections.of(times, walk, np.mean) for walk in walks]
+    assert np.mean([sections.wander() for sections in every]) > 0.95
+    of_slopes = [sections.error_of_slope(0.5)[0] for sections in every]
+    assert np.mean(of_slopes) == pytest.approx(np.sqrt(6 / 5 / 900), rel=0.06)
+    of_means = [sections.error_of_mean()[0] for sections in every]
+    assert np.mean(of_means) == pytest.approx(np.sqrt(900 / 3), rel=0.06)
+
+
+def test_sections_of_noise_around_a_line_rarely_wander():
+    times = np.arange(300.0)
+    lines = times + np.random.default_rng(1).normal(size=(100, 300))
+    assert np.mean([Sections.of(times, line, np.mean).wander() for line in lines]) < 0.05

@@ -79,7 +79,7 @@ def test_each_run_has_the_rows_that_it_has_alone_and_is_named_in_the_plot(runs, 
 def test_the_trend_of_several_runs_is_a_frame_whose_caption_names_the_rising_one():
     found = analytics.trend({"flat": SERIES, "leak": SERIES.with_columns(value=2 * pl.col("time"))})
     assert found.select("run", "slope_per_second").rows() == [("flat", 0), ("leak", 2)]
-    assert "Run 'leak': value rises by 120 per minute." in about_of(found).caption
+    assert "Run 'leak': value rises by 120 per minute (" in about_of(found).caption
 
 
 @pytest.mark.parametrize(
@@ -138,7 +138,7 @@ def test_warnings_and_errors_name_their_run(requests):
     with pytest.warns(UserWarning, match="^run 'idle': this recording has no calls"):
         analytics.percentiles(requests | {"idle": Simulation().recording})
     with pytest.raises(ValueError, match="the run 'other'"):
-        analytics.percentiles(requests | {"other": SERIES})
+        analytics.percentiles(requests | {"other": SERIES.drop("value")})
 
 
 def test_a_unit_is_stated_only_if_all_runs_have_it(requests):

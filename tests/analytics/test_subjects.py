@@ -85,7 +85,7 @@ def test_remedies_for_recordings_without_calls_give_figures():
     assert "own unit" in waits._repr_html_()
 
     with pytest.raises(ValueError, match=r"'metric.sample'.*\['metric', 'labels'\]"):
-        analytics.trends(kinds.metrics())
+        analytics.trends(kinds.metrics(), by="metric")
     samples = kinds.metrics().frame("metric.sample")
     found = analytics.trends(samples, "value", by=["metric", "labels"])
     assert found.select("metric", "direction").rows() == [("cpu", "none"), ("queue", "increasing")]
@@ -296,7 +296,7 @@ def test_rates_of_other_work_say_what_counts_as_a_failure():
 )
 def test_column_that_messages_lack_is_taken_from_the_calls_of_a_broker(analyse):
     broker = kinds.broker()
-    assert str(analyse(broker, "parent")) == str(analyse(broker.calls, "parent"))
+    assert repr(analyse(broker, "parent")) == repr(analyse(broker.calls, "parent"))
 
 
 def test_empty_results_of_trees_say_why_in_their_captions():

@@ -327,9 +327,8 @@ def _weighed(about: About, every: Sequence[_Tested], source: object) -> About:
         if one.finding.outcome is Outcome.NOT_FOUND and (swing := one.finding.swing)
     ]
     if swings:  # an incident that ends is no trend, but the series was not calm either
-        notes.append(
-            f"between sections of the run, {_listed(swings)}; analytics.anomalies finds unusual periods"
-        )
+        advice = "analytics.anomalies finds unusual periods"
+        notes.append(f"between sections of the run, {_listed(swings)}; {advice}")
     return replace(
         about,
         outcome=Outcome.of_all(one.finding.outcome for one in every),
