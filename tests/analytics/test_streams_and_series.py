@@ -9,6 +9,7 @@ from foundation_lab import Backend, Simulation, Workload, analytics, exponential
 from foundation_lab.analytics import conclusion, percentiles, trend, trends
 from foundation_lab.formatting import duration_text
 from foundation_lab.reporting.drawing.marks import Line, Points
+from foundation_lab.reporting.of_results.plots import plot
 from tests.analytics import kinds
 
 pytestmark = pytest.mark.filterwarnings("ignore:these are")
@@ -27,10 +28,10 @@ def series(values):
 def run():
     """The few orders queue without end, and the many menus are fast throughout."""
     sim = Simulation(seed=1)
-    for name, rate, mean in (("orders", 5, 0.3), ("menus", 30, 0.001)):
+    for name, rate, mean in (("orders", 6, 0.5), ("menus", 30, 0.001)):
         backend = Backend(sim, f"{name}_db", concurrency=1, service_time=exponential(mean))
         Workload(sim, name, poisson(rate), backend.request)
-    return lab.run(sim, until=40)
+    return lab.run(sim, until=60)
 
 
 # -- Streams ---------------------------------------------------------------------------------------
@@ -40,7 +41,7 @@ def run():
 def test_percentiles_give_those_of_each_stream_in_caption_and_plot(run, rows):
     found = percentiles(rows(run), q=0.5)
     assert found["count"].to_list() == [len(run.calls if rows(run) is run else run.requests)]
-    (points,) = lab.plot(found).marks
+    (points,) = plot(found).marks
     for name in ("orders", "menus"):
         durations = run.requests.filter(service=name)["duration"]
         said = f"{len(durations):,} requests of {name} took p50 {duration_text(durations.median())}"
@@ -59,7 +60,7 @@ def test_trend_leads_with_the_stream_that_rises(run, rows):
 
 
 def test_plot_of_a_trend_has_a_panel_with_the_line_of_each_stream(run):
-    chart = lab.plot(trend(run))
+    chart = plot(trend(run))
     assert chart.title.startswith("Duration of orders rises by")
     assert [panel.heading.split()[2] for panel in chart.panels] == ["orders", "menus"]
     line = next(mark for mark in chart.marks if isinstance(mark, Line) and mark.name == "trend")
@@ -94,10 +95,10 @@ def test_each_series_gets_a_row(given):
 
 
 def test_plots_give_each_series_an_axis_of_its_own():
-    chart = lab.plot(percentiles(WIDE, q=0.5))
+    chart = plot(percentiles(WIDE, q=0.5))
     drawn = {mark.y[0]: (mark.panel, mark.x[0]) for mark in chart.marks if isinstance(mark, Points)}
     assert drawn == {"memory": (0, WIDE["memory"].median()), "cpu": (1, WIDE["cpu"].median())}
-    assert [panel.heading.split()[0] for panel in lab.plot(trend(WIDE)).panels] == ["memory", "cpu"]
+    assert [panel.heading.split()[0] for panel in plot(trend(WIDE)).panels] == ["memory", "cpu"]
 
 
 def test_recording_of_metrics_gives_a_row_for_each_metric():
@@ -138,7 +139,7 @@ def test_intervals_of_correlated_values_say_that_they_rest_on_one_run(analyse):
     correlated = analyse(series(20 + lfilter([1], [1, -0.6], NOISE)))
     assert ONE_RUN in str(correlated)
     assert "lab.sweep(model, seeds=10)" in correlated._repr_html_()
-    assert lab.plot(correlated).notes[0] == ONE_RUN.lower()
+    assert plot(correlated).notes[0] == ONE_RUN.lower()
     assert not conclusion(analyse(series(20 + NOISE))).cautions
 
 

@@ -210,16 +210,14 @@ class Comparison:
         first: The values of the first run.
         second: Those of the second.
         is_series: Whether they are in time order, so that intervals allow for autocorrelation.
+
+    Attributes:
+        pairs: Their sections if they share their random numbers, and else ``None``.
     """
 
     def __init__(self, first: Sample, second: Sample, *, is_series: bool) -> None:
         self._runs, self._is_series = (first.values, second.values), is_series
-        self._pairs = paired(first, second) if is_series else None
-
-    @property
-    def is_paired(self) -> bool:
-        """Whether the runs share their random numbers, and are compared in pairs."""
-        return self._pairs is not None
+        self.pairs = paired(first, second) if is_series else None
 
     @property
     def is_correlated(self) -> bool:
@@ -242,10 +240,10 @@ class Comparison:
             )
             below, above = math.hypot(new[0], old[1]), math.hypot(new[1], old[0])
         low, high = difference - below, difference + above
-        if self._pairs is None:
+        if self.pairs is None:
             return low, high
         # A short fault changes only one section, so pairs do not always know more.
-        of_pairs = self._pairs.interval(partial(statistic, q=q), confidence)
+        of_pairs = self.pairs.interval(partial(statistic, q=q), confidence)
         return max(low, of_pairs[0]), min(high, of_pairs[1])
 
 
@@ -279,8 +277,12 @@ def weighed(
     if any(comparison.is_correlated for comparison in comparisons):
         cautions.append(rests_on_one_run(source))
     notes = []
-    if any(comparison.is_paired for comparison in comparisons):
-        notes.append("the runs share their random numbers, so they are compared in pairs")
+    if of_pairs := [one.pairs.signs for one in comparisons if one.pairs is not None]:
+        signs = np.concatenate(of_pairs)
+        notes.append(
+            "the runs share their random numbers, so they are compared in pairs: "
+            f"of {len(signs):,} values, {(signs > 0).sum():,} rose and {(signs < 0).sum():,} fell"
+        )
     # Only `what_changed` compares sweeps.
     advice = [f"{caution} to analytics.what_changed" for caution in cautions]
     return replace(about, cautions=(*about.cautions, *advice), notes=(*notes, *about.notes))

@@ -48,17 +48,25 @@ class Sample(NamedTuple):
 
 
 class Pairs(NamedTuple):
-    """The values of two runs, cut into sections at the same pieces of work."""
+    """The values of two runs, cut into sections at the same pieces of work.
+
+    Attributes:
+        before: The sections of the first run.
+        after: Those of the second.
+        signs: For each piece of work that both runs have, 1 if its value rose, -1 if it fell, or 0.
+    """
 
     before: list[Numbers]
     after: list[Numbers]
+    signs: Numbers
 
     def interval(
         self, statistic: Callable[[Numbers], float], confidence: float
     ) -> tuple[float, float]:
         """Return the interval of a statistic of the second run less that of the first."""
-        old, new = (np.array([statistic(section) for section in run]) for run in self)
-        first, second = (statistic(np.concatenate(run)) for run in self)
+        runs = self.before, self.after
+        old, new = (np.array([statistic(section) for section in run]) for run in runs)
+        first, second = (statistic(np.concatenate(run)) for run in runs)
         if np.allclose([*old, first], [*new, second], rtol=_ROUNDING, atol=0):
             return min(second - first, 0.0), max(second - first, 0.0)
         if min(*old, *new, first, second) <= 0:  # such figures have no ratio
@@ -88,7 +96,9 @@ def paired(first: Sample, second: Sample) -> Pairs | None:
         are_most = len(own) >= max(_FEWEST_PAIRS, len(before) / 2, len(after) / 2)
         if are_most and _are_coupled(before[own], after[other]):
             cuts = np.arange(1, _SECTIONS) * len(own) // _SECTIONS
-            return Pairs(np.split(before, own[cuts]), np.split(after, other[cuts]))
+            has_changed = ~np.isclose(before[own], after[other], rtol=_ROUNDING, atol=0)
+            signs = np.sign(after[other] - before[own]) * has_changed
+            return Pairs(np.split(before, own[cuts]), np.split(after, other[cuts]), signs)
     return None
 
 

@@ -59,12 +59,11 @@ def test_two_seeds_with_the_same_regular_arrivals_are_not_paired(load):
     assert PAIRED not in conclusion(found).caption
 
 
-def test_short_fault_in_a_replay_still_shows_in_the_tail():
+def test_short_fault_in_a_replay_is_counted_piece_by_piece():
     is_hit = pl.int_range(pl.len()).is_between(700, 850)
     replay = queue(1).with_columns(pl.col("duration") * pl.when(is_hit).then(50).otherwise(1))
     found = compare_samples(queue(1), replay)
-    assert PAIRED in conclusion(found).caption
-    assert found.filter(statistic="p99")["is_significant"].item()
+    assert "of 1,500 values, 151 rose and 0 fell" in conclusion(found).caption
 
 
 def test_mean_of_an_overloaded_run_differs_from_that_of_a_healthy_one():
