@@ -52,13 +52,24 @@ def require_columns(frame: pl.DataFrame, argument: str, names: Iterable[str]) ->
         if name not in frame.columns and argument in _TABLES:
             raise ValueError(f"{argument} has no column {name!r}; give {_TABLES[argument]}")
         if name not in frame.columns:
-            near = difflib.get_close_matches(name, frame.columns, n=3)
-            hint = f"did you mean {_listed(near)}" if near else f"it has {_listed(frame.columns)}"
+            hint = _other_columns(frame.columns, argument, name)
             if name in _ATTRIBUTES and {"sequence", "operation"} <= set(frame.columns):
                 hint = "recording.with_attributes() has the requests with this column"
             if name in {"agent", "agent_id"} and "sequence" in frame.columns:
                 hint = _of_agents(frame.columns) or hint
             raise ValueError(f"{argument}={name!r} is not a column of the frame; {hint}")
+
+
+def _other_columns(columns: Sequence[str], argument: str, name: str) -> str:
+    """Return the nearest names, or all that the user's own frame has.
+
+    By now, an analysis may have added hidden columns, and a column `time` for the user's times.
+    """
+    own = [column for column in columns if not column.startswith("__")]
+    if argument in {"column", "by"}:
+        own = [column for column in own if column != "time"] or own
+    near = difflib.get_close_matches(name, own, n=3)
+    return f"did you mean {_listed(near)}" if near else f"it has {_listed(own)}"
 
 
 def _of_agents(columns: Collection[str]) -> str | None:

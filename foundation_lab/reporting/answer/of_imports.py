@@ -20,7 +20,9 @@ from foundation_lab.analytics.investigation.result import (
 from foundation_lab.analytics.investigation.sources.freezes import STOOD_STILL
 from foundation_lab.analytics.investigation.timeline import describe_cause
 from foundation_lab.formatting import count_text, share_text
+from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, Kind
+from foundation_lab.reporting.answer.of_metrics import course_of_metrics
 from foundation_lab.reporting.answer.totals import totals_of
 from foundation_lab.reporting.answer.trouble import other_trouble
 from foundation_lab.reporting.answer.wording import Answer, Line, as_sentence, listed
@@ -89,6 +91,13 @@ def clues(found: Investigation) -> list[Line]:
     return [(heading, text) for heading, text in named.items() if text]
 
 
+def _without_requests(evidence: Evidence) -> str:
+    """Return what metrics or logs show in which the search has found no incident."""
+    if SAMPLE in evidence.recording.counts:
+        return course_of_metrics(evidence.recording)
+    return "no period stands out" if evidence.found.examined else "there is too little to search"
+
+
 def _of_search(evidence: Evidence, summary: Summary) -> Answer:
     found, other = evidence.found, other_trouble(evidence, summary)
     if found.start is not None:
@@ -108,10 +117,8 @@ def _of_search(evidence: Evidence, summary: Summary) -> Answer:
     elif not facts:
         sentence = "no request ended in this recording"
         if sources := {*found.examined, *found.unexamined}:
-            result = "no period stands out" if found.examined else "a period must be given"
-            sentence = (
-                f"this recording has {' and '.join(sorted(sources))} but no requests; {result}"
-            )
+            has = f"this recording has {' and '.join(sorted(sources))} but no requests"
+            sentence = f"{has}; {_without_requests(evidence)}"
     elif "traces" not in found.examined:
         sentence = f"too few requests to find a change: {'; '.join(facts)}"
     else:

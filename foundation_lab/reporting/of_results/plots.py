@@ -23,6 +23,7 @@ from foundation_lab.analytics.frames import (
     time_column,
     time_index,
 )
+from foundation_lab.analytics.named_series.table import holds_series, time_series
 from foundation_lab.analytics.runs import RUN, AcrossSeeds, stacked
 from foundation_lab.analytics.subjects import TAKE_RUNS, in_model_time, refuse_several, unmixed
 from foundation_lab.clock import Clock
@@ -45,6 +46,7 @@ from foundation_lab.reporting.of_results import (
     distribution_plots,
     inference,
     last_window,
+    named_series_plots,
     period_plots,
     relation_plots,
     seed_plots,
@@ -75,6 +77,7 @@ _OF_TABLES: Final[dict[str, Callable[[pl.DataFrame, About], Chart]]] = {
     "self_times": relation_plots.self_times,
     "service_map": lambda pairs, _: service_map.service_map(pairs),
     "steady_state": distribution_plots.means,
+    "time_series": named_series_plots.time_series,
     "trends": distribution_plots.trends,
     "tumbling": distribution_plots.windows,
     "worker_pools": usage_plots.worker_pools,
@@ -149,6 +152,8 @@ def plot(
         return change_plots.changes(result)
     if isinstance(result, Recording) and isinstance(series, Recording):
         warn("only the first run is drawn; for both, give {'before': first, 'after': second}")
+    if isinstance(result, Recording) and holds_series(result):
+        result = time_series(result)
     about = about_of(result) or About()
     if isinstance(result, Trend):
         chart = _of_trend(result, about, series, column, time)
@@ -220,7 +225,8 @@ def _of_frame(result: Any, about: About, series: Any, column: str | None, time: 
     if is_plain_table:
         chart = _titled(usage_plots.figures_of_groups(rows, about, column), about)
     elif about.analysis in _OF_TABLES and column not in rows.columns:
-        chart = _titled(_OF_TABLES[about.analysis](rows, about), about)
+        chart = _OF_TABLES[about.analysis](rows, about)
+        chart = chart if about.analysis == "correlations" else _titled(chart, about)
     else:
         chart = _over_time(rows, about, series, column, about.time if time == "time" else time)
     if about.title and _is_blank(chart):

@@ -225,6 +225,16 @@ def test_a_frame_without_numbers_is_refused_with_a_remedy():
         analytics.time_series(WIDE.select("when", user_id=7))
 
 
+@pytest.mark.parametrize("frame", [WIDE, WIDE.to_pandas().set_index("when").rename_axis(None)])
+def test_an_error_lists_only_columns_that_the_user_has(frame):
+    with pytest.raises(ValueError, match=r"it has ('when', )?'cpu', 'disk'$"):
+        analytics.tumbling(frame, column="xyz")
+
+
+def test_a_recording_of_metrics_is_drawn_as_its_series():
+    assert [panel.heading for panel in plot(kinds.metrics()).panels] == ["cpu", "queue"]
+
+
 def test_plot_has_a_panel_for_each_measure_in_its_unit():
     chart = plot(table().filter(role="stream"))
     assert [(panel.heading, panel.y.title) for panel in chart.panels] == [

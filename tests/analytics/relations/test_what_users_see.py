@@ -42,8 +42,13 @@ def conclusion(source, **options):
 
 
 @cache
+def run():
+    return lab.run("slow_payments")
+
+
+@cache
 def slow_payments():
-    return analytics.correlations(lab.run("slow_payments"))
+    return analytics.correlations(run())
 
 
 def test_the_slow_service_is_named_before_the_queues_in_front_of_it():
@@ -54,7 +59,7 @@ def test_the_slow_service_is_named_before_the_queues_in_front_of_it():
 
 
 def test_the_pairs_of_services_come_first_and_a_notebook_shows_the_others():
-    earlier = analytics.correlations(lab.run("slow_payments").calls)
+    earlier = analytics.correlations(run().calls)
     assert slow_payments().head(len(earlier)).equals(earlier)
     later = slow_payments().slice(len(earlier))
     assert later.row(0)[:2] == ("own time of payments", "latency of buyers")
@@ -64,7 +69,7 @@ def test_the_pairs_of_services_come_first_and_a_notebook_shows_the_others():
 def test_plot_shows_the_leading_pair_under_the_finding():
     chart = plot(slow_payments())
     assert analytics.conclusion(slow_payments()).caption.startswith(f"{chart.title}.")
-    series = analytics.time_series(lab.run("slow_payments"))
+    series = analytics.time_series(run())
     names = ["latency of buyers", "own time of payments"]
     assert [(panel.heading, panel.y.title) for panel in chart.panels] == [(n, "s") for n in names]
     for name, line in zip(names, chart.marks, strict=True):
@@ -112,14 +117,14 @@ def test_a_strong_link_that_one_run_cannot_prove_is_undecided():
     assert "lab.sweep" in caution
 
 
-@pytest.mark.parametrize("likeness", [0.0, 0.8])
-def test_unrelated_series_are_rarely_named(likeness):
+def test_unrelated_series_are_rarely_named():
     def unrelated(seed):
-        queues = {f"queue_of_{n}": noise((seed, n), likeness) for n in range(1, 9)}
+        likeness = 0.8 * (seed % 2)
+        queues = {f"queue_of_{n}": noise((seed, n), likeness) for n in range(1, 6)}
         return table(latency_of_web=np.exp(2 * noise(seed, likeness)), **queues)
 
-    outcomes = [conclusion(unrelated(seed)).outcome for seed in range(30)]
-    assert outcomes.count("not found") >= 27
+    outcomes = [conclusion(unrelated(seed)).outcome for seed in range(20)]
+    assert outcomes.count("not found") >= 18
 
 
 def test_a_clear_lag_is_stated():

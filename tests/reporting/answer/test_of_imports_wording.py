@@ -146,7 +146,7 @@ def test_recording_without_a_change_is_described_by_what_was_examined(told):
         False,
     )
     assert said(none, examined=(), unexamined=("metrics", "logs")) == (
-        "This recording has logs and metrics but no requests; a period must be given.",
+        "This recording has logs and metrics but no requests; there is too little to search.",
         False,
     )
 
