@@ -53,10 +53,12 @@ def percentiles(
     repeats = repeat(results, partial(_of_run, column=column, by=by))
     subject = repeats.every[0].subject
     places, keys, rows, clauses, failing = [], [], [], [], []
+    lacks_interval = False
     for place, key, runs in answers.gathered(repeats, lambda found: found.parts):
         samples = [run.sample for run in runs]
         count = sum(sum(sample.counts) for sample in samples)
         found = [intervals.percentile(samples, level, confidence) for level in q]
+        lacks_interval |= any(interval.low is None for interval in found)
         extremes = min(one.low for one in samples), max(one.high for one in samples)
         mean = sum(run.total for run in runs) / count if count else None
         places.append(place)
@@ -83,6 +85,11 @@ def percentiles(
     schema = answers.key_schema(subject.groups, keys) | {"count": pl.Int64}
     schema |= dict.fromkeys(["mean", "min", "max", *names, *ends], pl.Float64) | {"seeds": pl.Int64}
     notes = [f"the intervals have a confidence of {share_text(confidence)}"]
+    if lacks_interval:
+        notes.append(
+            f"a percentile has none unless two seeds have values and {intervals.LEAST_BEYOND} "
+            "values lie beyond it"
+        )
     cautions = answers.as_clauses(results.cautions)
     if failing:
         share, text = max(failing)
