@@ -93,13 +93,14 @@ def comparison(
         raise UnknownName.among("client", client, results.clients)
     grid = grid_of([runs.setting for runs in results.runs])
     is_too_large = grid is not None and len(results.runs) > MOST_SETTINGS
-    title, plot = _title_and_plot(results, names, client)
+    as_given = results
     order = sorted(range(len(results.runs)), key=lambda place: place != baseline)
     results = replace(results, runs=[results.runs[place] for place in order])
     grid = None if grid is None or is_too_large else grid.reordered(order)
     has_rows = grid is None or len(results.runs) <= _MOST_ROWS_BESIDE_SLIDERS
 
     columns = judge(results, names, client, tabulated, with_table=bool(grid) and client is None)
+    title, plot = _title_and_plot(as_given, names, client, columns)
     charts = _Charts(results, client)
     headings = [_heading(column, client, charts.horizons, results.consumers) for column in columns]
 
@@ -135,7 +136,7 @@ def comparison(
 
 
 def _title_and_plot(
-    results: Results, names: Sequence[str], client: str | None
+    results: Results, names: Sequence[str], client: str | None, columns: Sequence[Judged]
 ) -> tuple[str, Chart | None]:
     """Return what a sweep shows, and its plot; variants alone are best seen as rows."""
     parameters = varied(results.runs)
@@ -147,7 +148,11 @@ def _title_and_plot(
     metrics, _ = shown_metrics(results, names)
     own = [each for each in metrics if each.is_measured]
     if not names and (own or len(metrics) > _MOST_PANELS):
-        metrics = (own or metrics)[:_MOST_PANELS]
+        # The verdict is about the metrics that differ, so these must be among the few panels.
+        differing = {column.metric.name for column in columns if {*column.verdicts} & {*_MARKED}}
+        candidates = own or metrics
+        drawn = sorted(candidates, key=lambda metric: metric.name not in differing)[:_MOST_PANELS]
+        metrics = [metric for metric in candidates if metric in drawn]
         names = [each.name for each in metrics]
     plot = estimates_chart(results, names, Options())
     return named(results, subject_of(metrics, parameters)), plot if plot.marks else None

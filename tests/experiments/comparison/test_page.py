@@ -114,3 +114,10 @@ def test_largest_decrease_is_named_first_and_a_single_setting_has_no_sentence():
 
     assert "value: lower with x=1 (1), x=5 (5)." in shown([9, 5, 1])
     assert "value:" not in shown([9])
+
+
+def test_plot_has_the_metric_that_differs_although_it_is_the_last():
+    def ward(seed, beds):
+        return dict.fromkeys(["a", "b", "c", "d"], seed) | {"stay": 100 / beds + seed}
+
+    assert "stay" in sweep_here(ward, {"beds": [1, 2]}, seeds=3).view().title
