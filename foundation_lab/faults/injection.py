@@ -160,7 +160,7 @@ def _schedule(sim: Simulation, target: Any, fault: Fault, when: When) -> str:
     stream = sim.stream(f"fault.{fault_id}")
 
     def begin(seconds: float, cause: int | None = None) -> None:
-        if not sim.faults.is_left_out(fault_id):
+        if sim.faults.may_begin(fault_id):
             Injection(sim, target, fault, fault_id, stream=stream, planned=seconds).begin(cause)
 
     # A separate stream keeps the schedule independent of the number of affected requests.

@@ -62,6 +62,7 @@ class FaultLedger:
         self._planned_with: dict[str, tuple[str, ...]] = {}
         self._left_out: str | None = None
         self._leaves_all_out = False
+        self._admits_new = True
 
     def plan_id(self, kind: str, name: str, when: str) -> str:
         """Return a new unique id for a planned fault."""
@@ -87,6 +88,14 @@ class FaultLedger:
     def leave_all_out(self) -> None:
         """Keep every fault from beginning, also those that are planned later."""
         self._leaves_all_out = True
+
+    def admit_no_new(self) -> None:
+        """Keep the faults that have not occurred yet from beginning; the others may recur."""
+        self._admits_new = False
+
+    def may_begin(self, plan: str) -> bool:
+        """Return whether an occurrence of a plan that is due begins."""
+        return not self.is_left_out(plan) and (self._admits_new or self._taken[plan])
 
     def is_left_out(self, plan: str) -> bool:
         """Return whether a plan does not begin."""

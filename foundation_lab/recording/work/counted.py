@@ -197,7 +197,7 @@ def _open_work_together(run: Aggregates, trail: Trail) -> overdue.OpenWork:
     return overdue.together(open_work_of(run, trail).values(), last_end(run, trail))
 
 
-def _unread_queues(run: Aggregates) -> set[str | None]:
+def _unread_queues(run: Aggregates) -> set[str]:
     """Return the queues of dead letters that no consumer reads."""
     read = {delivered.service for delivered in _groups(run, queue.Delivered)}
     return {*_labels(_groups(run, queue.DeadLettered), "to")} - read

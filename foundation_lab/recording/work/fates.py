@@ -64,7 +64,7 @@ def seen_in(
         starts: The starts of its unfinished rows, in ascending order.
         open_in: The positions of the rows of each group.
     """
-    seen = {}
+    seen: dict[str, Fates] = {}
     for later in looks:
         if not later.group:
             of_kind = _matched(later, dict(enumerate(starts.tolist())))

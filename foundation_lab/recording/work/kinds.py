@@ -9,6 +9,7 @@ but publish a message take no time, and then the messages are the main work.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
@@ -294,16 +295,16 @@ class _Rows(NamedTuple):
     unfinished: pl.DataFrame
 
 
-_NO_LATER_ENDS: Final = pl.DataFrame(
-    schema={"group": pl.String, "start": pl.Float64, "duration": pl.Float64}
-)
+@cache
+def _no_later_ends() -> pl.DataFrame:
+    return pl.DataFrame(schema={"group": pl.String, "start": pl.Float64, "duration": pl.Float64})
 
 
 class _Account(NamedTuple):
     groups: dict[str, OpenWork]
     overdue: pl.DataFrame
-    late: pl.DataFrame = _NO_LATER_ENDS
-    too_long: pl.DataFrame = _NO_LATER_ENDS
+    late: pl.DataFrame
+    too_long: pl.DataFrame
 
 
 # A `Work` refers to its recording, so keeping one here would keep the recording alive.
@@ -316,7 +317,7 @@ def _account_of(work: Work) -> _Account:
     """Judge the unfinished work of each group."""
     unfinished, horizon = work.unfinished, work.recording.horizon
     if unfinished.is_empty():
-        return _Account({}, unfinished)
+        return _Account({}, unfinished, _no_later_ends(), _no_later_ends())
     timings = work.timings
     timings = timings.drop_nulls("duration") if timings["duration"].has_nulls() else timings
     of_kind = Ended(timings["time"].to_numpy(), timings["duration"].to_numpy())
@@ -343,7 +344,7 @@ def _account_of(work: Work) -> _Account:
 
     def later_ends(durations: Mapping[int, float | None]) -> pl.DataFrame:
         if not durations:
-            return _NO_LATER_ENDS
+            return _no_later_ends()
         chosen = unfinished[sorted(durations)]
         lengths = pl.Series("duration", [durations[row] for row in sorted(durations)], pl.Float64)
         return pl.DataFrame([work.groups_of(chosen), chosen["start"], lengths])

@@ -22,6 +22,7 @@ import numpy as np
 
 from foundation_lab.instants import reached
 from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.aggregates.tally import OTHER
 from foundation_lab.recording.schema import LaterWork
 from foundation_lab.recording.work import counted, kinds, overdue, rows
 from foundation_lab.telemetry.events import queue
@@ -79,8 +80,10 @@ class Cause(Enum):
     """At most the length of the run."""
     LONG_TIME = auto()
     """More than that."""
+    ITS_TURN = auto()
+    """It still waited after that time, in a queue that keeps its order."""
     END_OF_ARRIVALS = auto()
-    """It still waited in a queue after that time."""
+    """It still waited in a queue that may let newer work pass."""
     END_OF_FAULT = auto()
     """The end of a fault that had been on for most of its age."""
 
@@ -91,14 +94,16 @@ class Follower:
     Args:
         suspect: The group.
         horizon: The start and the end of the run.
+        has_fault: Whether a fault is on at that end.
 
     Attributes:
         has_moved: Whether any of its work has succeeded since, without a change of the model.
         is_overtaken: Whether work that began after the run is among that.
     """
 
-    def __init__(self, suspect: Suspect, horizon: tuple[float, float]) -> None:
+    def __init__(self, suspect: Suspect, horizon: tuple[float, float], *, has_fault: bool) -> None:
         self.suspect = suspect
+        self._has_fault = has_fault
         self.has_moved = self.is_overtaken = False
         self._horizon = horizon
         self._ends: list[_End] = []
@@ -123,11 +128,10 @@ class Follower:
         ends = sorted(self._ends, key=lambda end: end.start)
         ages = self._horizon[1] - np.array([end.start for end in ends])
         old = overdue.count_unusually_old(ages, self.suspect.totals, self._horizon)
-        # The last pieces of a queue are already being served when the arrivals stop.
-        has_queue = any(end.cause is Cause.END_OF_ARRIVALS for end in ends)
+        causes = {end.cause for end in ends}
         fates: dict[_Fate, list[_End]] = {fate: [] for fate in _Fate}
         for rank, end in enumerate(ends):
-            fate = self._fate(end, is_old=rank < old, is_any_old=old > 0, has_queue=has_queue)
+            fate = self._fate(end, is_old=rank < old, is_any_old=old > 0, causes=causes)
             fates[fate].append(end)
         lost = self.still_open + len(fates[_Fate.OVERDUE])
         return LaterWork(
@@ -140,16 +144,23 @@ class Follower:
             cut_off=tuple(end.start for end in fates[_Fate.CUT_OFF]) if lost else (),
         )
 
-    def _fate(self, end: _End, *, is_old: bool, is_any_old: bool, has_queue: bool) -> _Fate:
+    def _fate(self, end: _End, *, is_old: bool, is_any_old: bool, causes: set[Cause]) -> _Fate:
         if end.cause is Cause.END_OF_FAULT:
             # Stalls that recur are usual, also if the run happens to end in one.
             is_outage = is_any_old or self.suspect.guess.overdue > 0
             return _Fate.OVERDUE if is_outage else _Fate.CUT_OFF
         if end.cause is Cause.TIME:
             return _Fate.CUT_OFF if not is_old else _Fate.LATE if end.is_ok else _Fate.OVERDUE
-        if has_queue:  # work that keeps its turn in an overloaded queue is slow, but not starved
-            return _Fate.OVERDUE if is_old or self.is_overtaken else _Fate.CUT_OFF
-        return _Fate.TOO_LONG if end.is_ok else _Fate.OVERDUE
+        # The last pieces of a queue are already being served when the arrivals stop, so the causes
+        # of the whole group count.
+        is_starved = Cause.END_OF_ARRIVALS in causes and self.is_overtaken
+        has_queue = not causes.isdisjoint({Cause.ITS_TURN, Cause.END_OF_ARRIVALS})
+        if has_queue and not (
+            is_starved or is_old
+        ):  # an overloaded queue that is as slow as before
+            return _Fate.CUT_OFF
+        is_stalled = has_queue and self._has_fault
+        return _Fate.OVERDUE if is_starved or is_stalled or not end.is_ok else _Fate.TOO_LONG
 
     def _is_slow_queue(self, now: float) -> bool:
         """Return whether the open work was still ending, in its order, when the look was over."""
@@ -196,7 +207,7 @@ def _of_aggregates(run: Aggregates) -> Iterator[Suspect]:
     for trail in counted.trails_with_open_work(run.counts):
         guesses = counted.open_work_of(run, trail)
         for group, totals in counted.totals_of(run, trail).items():
-            if totals.open > 0:
+            if totals.open > 0 and group != OTHER:  # no event has that name for its client
                 yield Suspect(trail, group, totals, guesses[group])
 
 

@@ -68,6 +68,9 @@ _WRAPPED_PARTS: Final[dict[type, tuple[str, ...]]] = {
 _PLAIN_VALUES: Final = frozenset({type(None), bool, int, float, str, bytes})
 _ABSENT: Final = object()
 
+_ONE_AT_A_TIME: Final = threading.RLock()
+"""Output and warnings belong to the process; blocks that overlapped would restore them wrongly."""
+
 
 class OutsideEffect(BaseException):
     """Stops a confined model. It is no `Exception`, so that the model does not handle it."""
@@ -105,7 +108,7 @@ class Confinement:
     @contextmanager
     def enforced(self) -> Iterator[None]:
         """Confine the model in the block."""
-        with ExitStack() as stack:
+        with _ONE_AT_A_TIME, ExitStack() as stack:
             stack.enter_context(warnings.catch_warnings(action="ignore"))
             if self._model is not None:
                 stack.enter_context(self._model.surroundings())
@@ -252,7 +255,7 @@ class _Variables:
             members = list(value)
             self._restorers.append(partial(_restore_collection, value, members))
             return members
-        match kind.__module__.partition(".")[0], kind.__name__:
+        match str(kind.__module__).partition(".")[0], kind.__name__:
             case "random", "Random":
                 self._restorers.append(partial(value.setstate, value.getstate()))
             case "numpy", "RandomState":

@@ -18,13 +18,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
-from simpy.resources.resource import Request
+from simpy.resources.resource import PriorityRequest, Request
 
 from foundation_lab.instants import passed
 from foundation_lab.output.reservation import at_first_interrupt, whole_or_interrupted
 from foundation_lab.recording.work.later import Cause, Follower, suspects_in
 from foundation_lab.simulation.ending.confinement import Confinement, OutsideEffect
 from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.queues.disciplines import Fifo
 from foundation_lab.simulation.queues.slots import Waiter
 from foundation_lab.telemetry.events import fault, queue
 
@@ -40,7 +41,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.record import Record
 
-_Run = TypeVar("_Run", "Recording", "Aggregates")
+_Run = TypeVar("_Run", bound="Recording | Aggregates")
 
 _LONGEST_LOOK: Final = 1000
 """The look ends after this many lengths of the run: about a day after a run of a minute and a half.
@@ -124,14 +125,16 @@ class _Look:
         self._end = float(sim.now)
         self._length = self._end - since
         self._followers = {
-            (suspect.trail, suspect.group): Follower(suspect, (since, self._end))
+            (suspect.trail, suspect.group): Follower(
+                suspect, (since, self._end), has_fault=bool(sim.faults.active)
+            )
             for suspect in suspects
         }
         self._steps_of_run = self._steps()
         self._last_step = self._steps_of_run * (1 + _STEPS_WITH_ARRIVALS) + _FEWEST_STEPS
         self._has_arrivals = True
         self._is_complete = False
-        self._queued: set[str | None] = set()
+        self._queued: dict[str, Cause] = {}
         self._age_of_cleared_fault = 0.0
 
     def run(self) -> None:
@@ -140,6 +143,7 @@ class _Look:
         for trail in dict.fromkeys(trail for trail, _ in self._followers):
             attach(f"look ahead: {trail.kind}", trail.ends, partial(self._note_end, trail))
         attach("look ahead: faults", [fault.Cleared], self._note_cleared_fault)
+        self._sim.faults.admit_no_new()  # a fault after the end says nothing about the run
         # One run with timers is cheaper than many, each of which may collect the garbage.
         Timer(self._sim, self._end + _FIRST_CHECK * self._length, self._check)
         self._sim.run()
@@ -174,11 +178,10 @@ class _Look:
         sim = self._sim
         self._has_arrivals = False
         self._last_step = self._steps() + self._steps_of_run + _FEWEST_STEPS
-        self._queued = {
-            process.context.correlation_id
-            for process in sim.living()
-            if isinstance(process._target, Waiter | Request)
-        } - {None}
+        for process in sim.living():
+            request, awaited = process.context.correlation_id, process._target
+            if request is not None and isinstance(awaited, Waiter | Request):
+                self._queued[request] = _cause_of_wait(awaited)
         sim.telemetry.attach("look ahead: queues", queue.Delivered, self._note_delivery)
         components: list[Any] = list(sim.components.values())
         for component in components:
@@ -187,7 +190,7 @@ class _Look:
 
     def _note_delivery(self, record: Record) -> None:
         if record["delivery"] == 1:  # the message has waited in its queue until now
-            self._queued.add(record["message_id"])
+            self._queued[record["message_id"]] = Cause.END_OF_ARRIVALS
 
     def _note_cleared_fault(self, record: Record) -> None:
         if record["kind"] not in _FAULTS_THAT_HOLD_NOTHING:
@@ -217,5 +220,13 @@ class _Look:
             return Cause.END_OF_FAULT
         if self._has_arrivals:
             return Cause.TIME
-        was_queued = end.get("message_id", end.correlation_id) in self._queued
-        return Cause.END_OF_ARRIVALS if was_queued else Cause.LONG_TIME
+        return self._queued.get(end.get("message_id", end.correlation_id), Cause.LONG_TIME)
+
+
+def _cause_of_wait(wait: Waiter | Request) -> Cause:
+    """Return what ends the wait for a slot; nothing starves in a queue that keeps its order."""
+    if isinstance(wait, Waiter):
+        keeps_order = type(wait.slots.discipline) is Fifo
+    else:
+        keeps_order = not isinstance(wait, PriorityRequest)
+    return Cause.ITS_TURN if keeps_order else Cause.END_OF_ARRIVALS

@@ -112,6 +112,19 @@ def test_work_that_outlasts_the_run_leaves_open_only_the_limits_that_it_could_mi
     assert not lab.find(shop, "export_time", [3600], **options)
 
 
+@pytest.mark.parametrize("client", ["web", "exports"])
+def test_long_jobs_that_wait_for_their_turn_do_not_starve(client):
+    def one_exporter(seed):
+        sim = shop(seed)
+        exporter = fl.Backend(sim, "exporter", service_time=90)
+        for start in (30, 40, 50, 60):
+            sim.call_at(start, lambda: fl.request(sim, client, exporter.request))
+        return sim
+
+    total = outcome(one_exporter).total
+    assert (total.overdue, total.late, total.too_long) == (0, 1, 3)
+
+
 @KEEP
 def test_request_that_fails_long_after_the_run_is_overdue(keep):
     def patient(seed):
@@ -161,6 +174,16 @@ def test_messages_and_spans_are_followed_too(flush_at, overdue, keep):
 
     kinds = {kind.name: work.overdue > 0 for kind, work in outcome(batched).kinds}
     assert kinds == {"messages": overdue, "flush": overdue}
+
+
+def test_fault_after_the_end_does_not_strike_the_open_work():
+    def doomed(seed):
+        sim = shop(seed, exports=[50, 70])
+        exporter = sim.components["backend", "exporter"]
+        fl.inject(sim, exporter, fl.Outage(), when=fl.Once(at=END + 1))
+        return sim
+
+    assert outcome(doomed).total.late == 2
 
 
 def test_look_changes_no_event_and_its_verdict_is_saved(tmp_path):
