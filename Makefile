@@ -144,6 +144,7 @@ latest:  ## the same with the newest versions, on another Python: make latest PY
 	.ci/installed highest $(or $(PYTHON),3.13)
 
 bench: core  ## the benchmarks: writes benchmarks/results.md
+	$(BIN)uv pip install --quiet --python $(BIN)python --no-deps --target build/peers looptime==0.9
 	$(BIN)python benchmarks/report.py
 
 docs:  ## build the manual as a site; warnings are errors

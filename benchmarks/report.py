@@ -29,6 +29,7 @@ PROGRAMS = (
     "alerts",
     "day",
     "sleeps",
+    "one_test",
     "traces",
     "learning",
     "imports",

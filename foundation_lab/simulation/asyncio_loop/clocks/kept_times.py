@@ -89,6 +89,7 @@ class KeptTimes:
         self.lead: Lead | None = None
         self._times: dict[int, Any] = {}
         self._readers: list[readers.Reader] = []
+        self._owners = deque[weakref.ref[Any]](maxlen=100)  # may be garbage that holds times
         self._samples = Counter[object]()
         self._older: set[int] = set()  # the hashes of the times before the run's first reading
         self._first, self._latest = inf, -inf  # the readings of the latest run that has any
@@ -136,7 +137,7 @@ class KeptTimes:
         for reader in self._readers:
             self._add_new(time for time in reader.times() if hash(time) not in reader.before)
         holders = [holder for reader in self._readers for holder in reader.holders]
-        _OWNERS.extend(holders if sim is None else [*holders, weakref.ref(sim)])
+        self._owners.extend(holders if sim is None else [*holders, weakref.ref(sim)])
         self._is_reading = False
         self._readers.clear()
         self._samples.clear()
@@ -157,7 +158,7 @@ class KeptTimes:
             self._has_news = False
             self._confirmations += 1
             if self._confirmations <= CONFIRMATIONS or self._confirmations.bit_count() == 1:
-                self._drop_unused(cycles.references_from_garbage(_OWNERS))
+                self._drop_unused(cycles.references_from_garbage(self._owners))
                 if self._times:
                     gc.collect()
                     self._drop_unused()
@@ -259,9 +260,6 @@ class KeptTimes:
 
 DATES: Final = KeptTimes("time", (1, 1e-3, 1e-6, 1e-9, 60, 3600), slack=(3600, 400 * _DAY))
 UPTIMES: Final = KeptTimes("monotonic", (1, 1e-3, 1e-9), slack=(1, _DAY))
-
-_OWNERS: Final[deque[weakref.ref[Any]]] = deque(maxlen=100)
-"""The latest simulations and readers' objects, which may be garbage that holds times."""
 
 
 def follow(functions: dict[str, Callable[..., Any]], *, dates: bool = True) -> None:
