@@ -24,6 +24,8 @@ nav:
       - start/simpy_clinic.md
   - Analysis:
       - analytics.md
+      - analyses/series.md
+      - analyses/correlations.md
       - analyses/seeds.md
       - views.md
       - telemetry_files.md

@@ -84,7 +84,7 @@ def test_remedies_for_recordings_without_calls_give_figures():
     assert waits["mean"][0] == pytest.approx(usage["mean_wait"][0])
     assert "own unit" in waits._repr_html_()
 
-    with pytest.raises(ValueError, match=r"'metric.sample'.*\['metric', 'labels'\]"):
+    with pytest.raises(ValueError, match=r"time_series\(recording\).*'metric.sample'"):
         analytics.trends(kinds.metrics(), by="metric")
     samples = kinds.metrics().frame("metric.sample")
     found = analytics.trends(samples, "value", by=["metric", "labels"])

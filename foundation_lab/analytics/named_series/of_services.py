@@ -53,7 +53,7 @@ _ONE_REQUEST_FOR_EACH_CALL: Final = frozenset({"backend", "server", "consumers"}
 _ROUNDING: Final = 1e-8
 """The seconds below which an own time is only the rounding error of a difference of times."""
 
-_OF_CALLS: Final = ("service", "start", "time", "is_ok", "has_failed_child")
+_OF_CALLS: Final = ("service", "start", "time", "is_ok", "is_excused")
 
 
 class Services(NamedTuple):
@@ -176,10 +176,11 @@ def _of_traces(recording: Recording, grid: Grid, most: int) -> Services:
 
 
 def _with_outcomes(calls: pl.DataFrame, parents: Numbers) -> pl.DataFrame:
-    """Add whether each call `is_ok`, and whether it `has_failed_child`."""
+    """Add whether each call `is_ok`, and whether it `is_excused` by its callee or its caller."""
     is_ok = calls["outcome"].eq_missing("ok")
     has_failed_child = _have_children(parents[~is_ok.to_numpy()], len(calls))
-    return calls.with_columns(is_ok=is_ok, has_failed_child=has_failed_child)
+    is_abandoned = calls["outcome"].eq_missing("cancelled")
+    return calls.with_columns(is_ok=is_ok, is_excused=has_failed_child | is_abandoned)
 
 
 def _have_children(parents: Numbers, calls: int) -> pl.Series:
@@ -202,11 +203,11 @@ def _of_server(
 ) -> Iterator[Measured]:
     """Yield the series of a service, from the calls that it received and from all its spans."""
     ends, has_failed = received["time"].to_numpy(), ~received["is_ok"].to_numpy()
-    is_passed_on = has_failed & received["has_failed_child"].to_numpy()
+    is_excused = has_failed & received["is_excused"].to_numpy()
     yield _own_time(name, received, spans, grid)
     yield Measured(name, ERRORS, SERVICE, SHARE, *grid.means(ends, has_failed))
-    if is_passed_on.any():
-        own_errors = grid.means(ends, has_failed & ~is_passed_on)
+    if is_excused.any():
+        own_errors = grid.means(ends, has_failed & ~is_excused)
         yield Measured(name, OWN_ERRORS, SERVICE, SHARE, *own_errors)
     yield Measured(name, LOAD, SERVICE, PER_SECOND, *grid.rates(received["start"].to_numpy()))
 

@@ -88,30 +88,24 @@ def of_streams(explained: Sequence[Explained], table: SeriesTable[Any], source: 
             return Finding((*failing, "too few pieces of work have ended to compare anything"))
         return Finding((*failing, "latency and failures do not vary"), (), Outcome.NOT_FOUND)
 
-    described = _described(explained)
-    first = described[0]
-    sentences = [_sentence(one, table.timed) for one in described]
-    sentences[1:1] = [_details(first, table.timed)]
-    sentences += failing
+    first, *later = _described(explained)
+    sentences = [_sentence(first, table.timed), _details(first, table.timed)]
+    sentences += [*(_with_doubt(one, table.timed) for one in later), *failing]
     if len(varying) > MOST_TARGETS:
         sentences.append(f"only the {MOST_TARGETS} series of streams that vary most are compared")
-    leading = [row for one in described for row in one.named[:1]]
-    named = [*first.named[1:], *leading]
     outcome = Outcome.of_all(_outcome(row) for one in explained for row in one.named)
     if outcome is None and len(first.pairs) and not _is_too_rare(first.target):
         outcome = Outcome.NOT_FOUND
     series = (first.target.name, *(row["first"] for row in first.named[:1]))
-    cautions = _cautions(sorted(named, key=lambda row: row not in leading), source)
-    return Finding(tuple(sentences), series, outcome, cautions)
+    # A caution is drawn above the leading pair, so it is about another one only if it must be.
+    leading = [row for one in explained for row in one.named[:1]]
+    doubted = leading[:1] if first.named or outcome == Outcome.UNDECIDED else []
+    return Finding(tuple(sentences), series, outcome, _cautions(doubted, source))
 
 
 def in_brief(explained: Sequence[Explained], table: SeriesTable[Any]) -> list[str]:
     """Return one sentence for each series that `of_streams` describes, with its own caution."""
-    sentences = []
-    for one in _described(explained):
-        is_doubtful = one.named and _outcome(one.named[0]) == Outcome.UNDECIDED
-        doubt = ", but that may be chance" if is_doubtful else ""
-        sentences.append(_sentence(one, table.timed) + doubt)
+    sentences = [_with_doubt(one, table.timed) for one in _described(explained)]
     return sentences or list(of_streams(explained, table, None).sentences)
 
 
@@ -119,6 +113,11 @@ def _described(explained: Sequence[Explained]) -> list[Explained]:
     """Return the series that changes most, and the next ones for which there is an explanation."""
     varying = [one for one in explained if one.target.varies]
     return [*varying[:1], *filter(_has_explanation, varying[1:])][:_MOST_DESCRIBED]
+
+
+def _with_doubt(explained: Explained, timed: Timed[Any]) -> str:
+    is_doubtful = explained.named and _outcome(explained.named[0]) == Outcome.UNDECIDED
+    return _sentence(explained, timed) + (", but that may be chance" if is_doubtful else "")
 
 
 def _sentence(explained: Explained, timed: Timed[Any]) -> str:
@@ -164,15 +163,17 @@ def _details(explained: Explained, timed: Timed[Any]) -> str:
     target = explained.target
     low, high = (_value_text(target, value) for value in (target.known.min(), target.known.max()))
     text = f"{'their share' if target.measure == FAILURES else 'it'} ranges from {low} to {high}"
-    further = [
-        f"the {row['first']} ({row['correlation']:.2f}{_lag_text(row, timed)})"
-        for row in explained.named[1:]
-    ]
+    further = [f"the {row['first']} ({_figures(row, timed)})" for row in explained.named[1:]]
     return f"{text}, and also goes with {_listed(further)}" if further else text
 
 
-def _lag_text(row: Row, timed: Timed[Any]) -> str:
-    return f", which leads by {timed.length_text(row['lag'])}" if row["lag"] else ""
+def _figures(row: Row, timed: Timed[Any]) -> str:
+    figures = [f"{row['correlation']:.2f}"]
+    if row["lag"]:
+        figures.append(f"{timed.length_text(row['lag'])} earlier")
+    if _outcome(row) == Outcome.UNDECIDED:
+        figures.append("perhaps by chance")
+    return ", ".join(figures)
 
 
 def _relation(row: Row, other: str, timed: Timed[Any], *, is_plural: bool = False) -> str:
@@ -193,15 +194,11 @@ def _outcome(row: Row) -> Outcome:
 
 
 def _cautions(rows: Sequence[Row], source: object) -> tuple[str, ...]:
-    """Return one caution for all rows that a caption names although they may be chance."""
-    doubtful = [row for row in rows if _outcome(row) == Outcome.UNDECIDED]
-    if not doubtful:
-        return ()
-    names = _listed(list(dict.fromkeys(row["first"] for row in doubtful)))
-    if len(doubtful) > 1:
-        return (undecided(f"the links with {names} are strong", source),)
-    return (
-        undecided(f"the link with {names} is strong ({doubtful[0]['correlation']:.2f})", source),
+    """Return a caution for each of the rows that is strong, but may be chance."""
+    return tuple(
+        undecided(f"the link with {row['first']} is strong ({row['correlation']:.2f})", source)
+        for row in rows
+        if _outcome(row) == Outcome.UNDECIDED
     )
 
 

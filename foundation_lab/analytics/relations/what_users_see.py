@@ -58,6 +58,9 @@ _EXPLANATIONS: Final = {
 """The sorts of explanation in the order in which they are named. A high utilisation and the delays
 of other streams accompany each of them, and are named only if nothing else is."""
 
+_FEWEST_FAILURES: Final = 10
+"""Fewer failures than this matter less than the latency of all the other work."""
+
 _MODERATE: Final = 0.3
 """A weaker correlation explains less than a tenth of the variance, and is not named."""
 
@@ -170,13 +173,15 @@ def _importance(target: NamedSeries) -> tuple[int, float]:
     if not target.varies:
         return 0, 0.0
     low, high = float(target.known.min()), float(target.known.max())
-    spread = float(target.known.std())
-    if target.measure == FAILURES:
-        # A window with little work may have a high share by chance, so the whole share counts, too.
-        failed = np.nansum(target.values * target.counts)
-        is_large = is_large_change_of_share(low, high) and failed >= FEWEST_PAIRS
-        return (4 if is_large else 1), spread
-    return (3 if is_large_change(low, high) else 2), spread
+    if target.measure == LATENCY:
+        return (3 if is_large_change(low, high) else 2), float(target.known.var())
+    # In a window with little work, the share of failures varies widely by chance.
+    counts = target.counts[np.isfinite(target.values)].clip(1)
+    failed = float(target.known @ counts)
+    share = failed / counts.sum()
+    excess = float(target.known.var() - np.mean(share * (1 - share) / counts))
+    is_large = is_large_change_of_share(low, high) and failed >= _FEWEST_FAILURES
+    return (4 if is_large else 1), excess
 
 
 def _pairs(
@@ -252,6 +257,7 @@ def _explained(
         if _may_explain(series[row["first"]], target, series)
     ]
     repeats = [series[name] for name in pairs.filter("is_repeat")["first"]]
+    repeats = [other for other in repeats if _may_explain(other, target, series)] or repeats
     named = _explanations(rows, series, _EXPLANATIONS[target.measure])
     if not named and not repeats:
         notable = filter(_is_notable, rows)
@@ -272,7 +278,7 @@ def _explained(
 
 def _may_explain(other: NamedSeries, target: NamedSeries, series: dict[str, NamedSeries]) -> bool:
     if other.measure == ERRORS and f"{OWN_ERRORS} of {other.subject}" in series:
-        return False  # these include the errors of the services that it calls
+        return False  # these include the errors of others
     in_common = target.values[np.isfinite(target.values) & np.isfinite(other.values)]
     return bool(len(in_common) and np.ptp(in_common) >= _COVERED * np.ptp(target.known))
 

@@ -152,8 +152,8 @@ def plot(
         return change_plots.changes(result)
     if isinstance(result, Recording) and isinstance(series, Recording):
         warn("only the first run is drawn; for both, give {'before': first, 'after': second}")
-    if isinstance(result, Recording) and holds_series(result):
-        result = time_series(result)
+    has_only_metrics = isinstance(result, Recording) and holds_series(result)
+    result = time_series(result) if has_only_metrics else result
     about = about_of(result) or About()
     if isinstance(result, Trend):
         chart = _of_trend(result, about, series, column, time)

@@ -96,6 +96,26 @@ def test_a_series_that_is_equal_by_construction_is_no_finding():
     assert [panel.heading for panel in plot(pairs).panels] == ["latency of web"]
 
 
+def test_an_outage_leads_before_failures_that_vary_only_because_they_are_few():
+    votes = table(failures_of_votes=np.arange(120) % 2).with_columns(count=1)
+    web = table(
+        failures_of_web=np.arange(120) < 15, errors_of_db=noise(1) + 9 * (np.arange(120) < 15)
+    )
+    caption = conclusion(pl.concat([votes, web], how="vertical_relaxed")).caption
+    assert caption.startswith("The failures of web go with the errors of db")
+
+
+def test_work_that_hangs_is_a_caution():
+    sim = Simulation(seed=1)
+
+    def serve():
+        yield 0.1 if sim.now < 20 else sim.event()
+
+    Workload(sim, "web", poisson(5), serve)
+    sim.run(until=60)
+    assert "overdue work" in conclusion(sim.recording).cautions[0]
+
+
 def test_constant_latency_is_said_not_to_vary():
     sim = Simulation(seed=1)
     Workload(sim, "web", poisson(20), Backend(sim, "db", concurrency=99, service_time=0.1).request)
