@@ -5,12 +5,16 @@ from __future__ import annotations
 import inspect
 import linecache
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
+from dataclasses import fields, is_dataclass
+from itertools import islice, zip_longest
+from os.path import commonprefix
+from typing import TYPE_CHECKING, Any
 
 from foundation_lab.testing.configuration import current
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
     from types import CodeType, FunctionType
 
     from foundation_lab.telemetry.record import Record
@@ -20,6 +24,9 @@ LONGEST = 60
 
 LONGEST_VALUE = 200
 """Maximum number of characters shown of a value, except with ``pytest -vv``."""
+
+MOST_DIFFERENCES = 5
+"""Maximum number of differences shown between two large values, except with ``pytest -vv``."""
 
 
 def seconds(time: float) -> str:
@@ -51,6 +58,72 @@ def describe_got(value: object) -> str:
     return f"{text[:LONGEST_VALUE]}… ({len(text):,} characters)"
 
 
+def describe_differences(name: str, wanted: object, got: object) -> list[str]:
+    """Return a line on each part in which two values differ, if they are too long to compare by eye.
+
+    Examples:
+        >>> stock = dict.fromkeys(range(50), "full")
+        >>> describe_differences("stock", stock, stock | {42: "empty"})
+        ["stock[42]: wanted 'full', got 'empty'"]
+    """
+    try:
+        if max(len(repr(wanted)), len(repr(got))) <= LONGEST:
+            return []
+        parts = _parts(name, wanted, got)
+        lines = list(parts if current().verbose else islice(parts, MOST_DIFFERENCES + 1))
+    except Exception:  # noqa: BLE001  (values such as arrays cannot be compared in this way)
+        return []
+    if len(lines) > MOST_DIFFERENCES and not current().verbose:
+        lines[-1] = "... and more; pytest -vv shows all"
+    return lines
+
+
+def _parts(name: str, wanted: Any, got: Any) -> Iterator[str]:
+    """Yield the differences within two collections or texts; nothing for other values."""
+    if isinstance(wanted, Mapping) and isinstance(got, Mapping):
+        for key in {**wanted, **got}:
+            yield from _part(f"{name}[{key!r}]", wanted.get(key, _NOTHING), got.get(key, _NOTHING))
+    elif isinstance(wanted, list | tuple) and isinstance(got, list | tuple):
+        if len(wanted) != len(got):
+            yield f"{name}: wanted {len(wanted)} items, got {len(got)}"
+        pairs = zip_longest(wanted, got, fillvalue=_NOTHING)
+        lines = (line for n, pair in enumerate(pairs) for line in _part(f"{name}[{n}]", *pair))
+        # After a missing item, all later ones differ, too.
+        yield from lines if len(wanted) == len(got) else islice(lines, 1)
+    elif isinstance(wanted, set | frozenset) and isinstance(got, set | frozenset):
+        yield from sorted(f"{name}: {describe_got(item)} is missing" for item in wanted - got)
+        yield from sorted(f"{name}: {describe_got(item)} is not wanted" for item in got - wanted)
+    elif isinstance(wanted, str | bytes) and type(got) is type(wanted) and wanted != got:
+        start = max(0, len(commonprefix([wanted, got])) - LONGEST // 3)  # type: ignore[type-var]
+        end = start + LONGEST
+        yield f"{name}[{start}:{end}]: wanted {wanted[start:end]!r}, got {got[start:end]!r}"
+    elif type(wanted) is type(got):
+        for field in _field_names(wanted):
+            yield from _part(f"{name}.{field}", getattr(wanted, field), getattr(got, field))
+
+
+def _part(name: str, wanted: object, got: object) -> Iterator[str]:
+    if wanted is _NOTHING:
+        yield f"{name}: not wanted, got {describe_got(got)}"
+    elif got is _NOTHING:
+        yield f"{name}: wanted {describe_got(wanted)}, but it is missing"
+    elif wanted != got:
+        is_long = max(len(repr(wanted)), len(repr(got))) > LONGEST
+        inner = list(_parts(name, wanted, got)) if is_long else []
+        yield from inner or [f"{name}: wanted {describe_got(wanted)}, got {describe_got(got)}"]
+
+
+_NOTHING = object()
+
+
+def _field_names(value: object) -> Iterable[str]:
+    """Return the fields of a dataclass, or of a class of msgspec, attrs or pydantic."""
+    if is_dataclass(value):
+        return [field.name for field in fields(value)]
+    kind = type(value)
+    return getattr(kind, "model_fields", None) or getattr(kind, "__match_args__", ())
+
+
 def describe_wanted(value: object) -> str:
     """Return an expected value as a test would write it."""
     if value is ...:
@@ -65,7 +138,7 @@ def describe_wanted(value: object) -> str:
 
 
 def _lambda(function: FunctionType) -> str:
-    body = _body(function.__code__)
+    body = source_of_lambda(function.__code__)
     if not body:
         return "<lambda>"
     arguments = str(inspect.signature(function)).strip("()")
@@ -73,7 +146,8 @@ def _lambda(function: FunctionType) -> str:
     return f"lambda {arguments}: {short}" if arguments else f"lambda: {short}"
 
 
-def _body(code: CodeType) -> str:
+def source_of_lambda(code: CodeType) -> str:
+    """Return the body of a lambda on one line, or an empty text if its source is unknown."""
     spans = [
         (line, start, last, end)
         for line, last, start, end in code.co_positions()

@@ -139,6 +139,7 @@ class Expectation(Listener):
         """
         self._has_body = False
         self.__enter__()
+        self._following.close()  # the block of a process may never end
         self._process = self._sim.process(self._finish(), name=self._call)
         return self._process
 

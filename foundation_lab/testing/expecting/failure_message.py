@@ -21,6 +21,7 @@ from foundation_lab.testing.expecting.history import (
 )
 from foundation_lab.testing.expecting.run_until import is_of_a_suite
 from foundation_lab.testing.formatting import (
+    describe_differences,
     describe_got,
     describe_record,
     describe_wanted,
@@ -206,6 +207,7 @@ def _differing(difference: dict[str, tuple[Any, Any]], record: Record) -> list[s
             lines.append(f"{name}: wanted {describe_wanted(want)}, there is no such field{hint}")
         else:
             lines.append(f"{name}: wanted {describe_wanted(want)}, got {describe_got(got)}")
+            lines += [f"  {line}" for line in describe_differences(name, want, got)]
     return lines
 
 

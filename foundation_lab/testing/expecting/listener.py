@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import sys
 import warnings
+from contextlib import ExitStack
 from itertools import count
 from typing import TYPE_CHECKING, Any, Self
 
+from foundation_lab.telemetry.application import receiving
 from foundation_lab.testing.expecting.history import past_records, sequence_at
 from foundation_lab.testing.expecting.pending import attempt
+from foundation_lab.testing.expecting.run_until import is_running
+from foundation_lab.testing.following import crashes
 from foundation_lab.testing.following.application import Application
 from foundation_lab.testing.following.real_threads import stray_thread
-from foundation_lab.testing.guarding.activity import Period
+from foundation_lab.testing.guarding.activity import Period, unstarted_calls
 from foundation_lab.testing.guarding.guard import warn_if_vacuous
 from foundation_lab.testing.guarding.subject import Subject
 from foundation_lab.testing.guarding.vacuous import warn
@@ -67,6 +71,7 @@ class Listener:
         self._pauses = 0
         self._period: Period | None = None
         self._blocks_its_loop = False
+        self._following = ExitStack()
         self._stray: str | None = None
 
     @property
@@ -86,6 +91,9 @@ class Listener:
         self._attach()
         if self._mark is not None:
             self._read_past_events(self._mark)
+        if self._is_a_block_of_a_script():
+            self._following.enter_context(crashes.collecting())
+            self._following.enter_context(receiving(self._sim.telemetry))
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
@@ -95,6 +103,7 @@ class Listener:
                 self._leave()
         finally:
             self._detach()
+            self._following.close()
         if kind is None:
             self._raise_broken()
 
@@ -107,6 +116,7 @@ class Listener:
                 await self._leave_async()
         finally:
             self._detach()
+            self._following.close()
         if kind is None:
             self._raise_broken()
 
@@ -159,17 +169,24 @@ class Listener:
         return self._application.why_unseen(has_waited=has_waited, blocks_its_loop=blocks)
 
     def _failure(self, message: str) -> AssertionError:
-        """Return the error of a failed check, with what threads and other loops did to it."""
+        """Return the error of a failed check, which begins with what the code did."""
         headline, *details = message.split("\n")
+        causes = [*crashes.describe_crashes(self._sim), *unstarted_calls(self._sim)]
         reason = self._stray or self._why_on_another_clock()
         reasons = [reason] if reason and reason not in details else []
-        return AssertionError("\n".join([headline, *reasons, *details]))
+        return AssertionError("\n".join([headline, *causes, *reasons, *details]))
 
     def _warn_of_a_stray_event(self) -> None:
         if self._stray is not None:
             warn(f"{self} counted an event of another test: {self._stray}")
 
     # -- private -------------------------------------------------------------------------------
+
+    def _is_a_block_of_a_script(self) -> bool:
+        """Return whether the block must follow an application itself, as the plugin otherwise does."""
+        return not (
+            crashes.is_collecting() or is_running(self._sim) or self._application.is_simulated
+        )
 
     def _attach(self) -> None:
         telemetry = self._sim.telemetry

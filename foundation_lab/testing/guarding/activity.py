@@ -106,6 +106,26 @@ def why_too_early(recording: Recording) -> str | None:
     return "the recording ends before anything happened. Take it after the simulation has run"
 
 
+def unstarted_calls(sim: Simulation) -> list[str]:
+    """Return a sentence on each line whose calls never started, as the end of a run would."""
+    calls = sim._ending._calls
+    return [] if calls is None else calls.unstarted()
+
+
+def why_nothing_ran(sim: Simulation, test: str) -> str | None:
+    """Return a reason if the function `test` has started work, but never ran the simulation."""
+    daemons = {id(process._generator) for process in sim._living if process.daemon}
+    for work in [] if sim._runs else unstarted(sim):
+        frame = getattr(work, "gi_frame", None) or work.cr_frame
+        is_a_call = isinstance(frame.f_locals.get("self"), Service) and work.__name__[0] != "_"
+        if f"{test}.<locals>." in work.__qualname__ or (is_a_call and id(work) not in daemons):
+            return (
+                f"the test started {work.__qualname__.rpartition('<locals>.')[2]}(), but never "
+                "ran the simulation, so it did nothing; call sim.run() or clock.advance(...)"
+            )
+    return None
+
+
 def unstarted(sim: Simulation) -> list[Any]:
     """Return the generators of processes and the coroutines of tasks that have taken no step."""
     found: list[Any] = [each._generator for each in sim._living if each._target is STARTING]

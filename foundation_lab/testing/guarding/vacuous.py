@@ -5,6 +5,8 @@ from __future__ import annotations
 import sys
 import warnings
 
+from foundation_lab.errors import ModelDefect
+
 _OURS = "foundation_lab.testing"
 
 
@@ -27,6 +29,10 @@ class VacuousWait(UserWarning):
         >>> with pytest.warns(VacuousWait):
         ...     ready = wait_for_service_ready(sim, "db", block=lambda: None)  # it was ready before
     """
+
+
+class UnstartedCall(VacuousWait, ModelDefect):
+    """A call in a test never started, so the model is defective and the test may check nothing."""
 
 
 def warn(message: str) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 import warnings
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from functools import wraps
 from inspect import isasyncgenfunction, iscoroutinefunction
 from typing import TYPE_CHECKING, Any
@@ -58,17 +58,14 @@ def _shared_simulation(
 
 def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Simulation]:
     from foundation_lab.simulation.asyncio_loop.blocking import refuse_blocking_clients  # noqa: PLC0415  (as the others)
-    from foundation_lab.simulation.ending.ending import warn_of_defects  # noqa: PLC0415  (as the others)
     from foundation_lab.telemetry.application import receiving  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.expecting.pending import collecting_monitors  # noqa: PLC0415  (as the others)
-    from foundation_lab.testing.guarding.calls import CallLedger  # noqa: PLC0415  (as the others)
 
     order = None if bench.run is None else bench.run.order
     name, failures = request.node.nodeid, bench.plan.failures
     simulation = bench.trial.simulation(order=order, name=name, failures=failures)
     bench.use(simulation)
     simulation.remembers = True
-    calls = simulation._calls = CallLedger(simulation)
     simulation._ending.purpose = "experiment" if bench.is_a_round else "run"
     if bench.run is None:
         simulation._ending.watch_calls()
@@ -79,6 +76,7 @@ def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Si
         receiving(simulation.telemetry),
         refuse_blocking_clients(simulation),
         _clocks_of(request.node),
+        _watching_calls(simulation, request.node),
     ):
         yield simulation
     try:
@@ -93,9 +91,8 @@ def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Si
 
                 check_leaks(simulation, bench.plan.leaks)
             _warn_of_pending_expectations(simulation)
-            calls.warn_of_unstarted(getattr(request.node, "originalname", ""))
             if bench.run is None:  # a search judges dead tasks itself
-                warn_of_defects(simulation._ending.conclude())
+                _warn_of_defects(simulation, request.node)
     finally:
         simulation.telemetry.seal()
 
@@ -105,6 +102,38 @@ def _conclude(monitors: list[Monitor], request: pytest.FixtureRequest, bench: Be
         monitor.conclude()
         if not bench.is_a_round and request.config.getoption("--lab-replay") is None:
             monitor.warn_of_unseen()
+
+
+@contextmanager
+def _watching_calls(simulation: Simulation, item: Any) -> Iterator[None]:
+    """Watch for unstarted calls between runs, too, once there is a component to call."""
+
+    def begin() -> None:
+        calls = simulation._ending._calls
+        if calls is None or simulation.running:  # a run has its own watch, which ends with it
+            return
+        simulation._on_add = None
+        fixtures = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {}).values()
+        calls.look_at([getattr(item, "obj", None), [found[-1].func for found in fixtures]])
+        watching.enter_context(calls.watching())
+
+    with ExitStack() as watching:
+        simulation._on_add = begin
+        yield
+        simulation._on_add = None
+
+
+def _warn_of_defects(simulation: Simulation, item: Any) -> None:
+    from foundation_lab.simulation.ending.ending import warn_of_defects  # noqa: PLC0415  (heavy)
+    from foundation_lab.testing.guarding.activity import why_nothing_ran  # noqa: PLC0415  (as the others)
+    from foundation_lab.testing.guarding.vacuous import UnstartedCall  # noqa: PLC0415  (as the others)
+
+    defects = simulation._ending.conclude()
+    unstarted = [defect.text for defect in defects if defect.kind == "unstarted"]
+    idle = why_nothing_ran(simulation, getattr(item, "originalname", ""))
+    for sentence in filter(None, [idle, *unstarted]):
+        warnings.warn(sentence, UnstartedCall, stacklevel=2)
+    warn_of_defects([defect for defect in defects if defect.kind != "unstarted"])
 
 
 def _clocks_of(item: pytest.Item) -> AbstractContextManager[None]:

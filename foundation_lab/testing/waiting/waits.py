@@ -31,6 +31,7 @@ from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.expecting.run_until import require_no_driven_loop, waits_later
 from foundation_lab.testing.formatting import describe_wanted
 from foundation_lab.testing.guarding.activity import services_in, unstarted_users
+from foundation_lab.testing.waiting.seen_values import describe_seen
 
 
 def wait_for(
@@ -116,6 +117,7 @@ def _wait_for(
         predicate,
         within,
         what or describe_wanted(predicate),
+        seen=lambda: describe_seen(predicate),
         unstarted=lambda: unstarted_users(sim, services_in(predicate)),
     )
 
