@@ -97,6 +97,8 @@ def _of(
         return
     fields = [column for column in rows.columns if column not in STAMPS]
     facts, cls = recording.tables[name], catalogue.get(name)
+    if cls is not None and cls.event_name != name:  # an application's own ``cache.hit``
+        cls = None
     if cls is not None:
         _require_fields(recording, cls, fields)
     make = event_factory(name, cls, fields, as_json=facts.json, numbers=facts.units)

@@ -9,7 +9,8 @@ from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from foundation_lab.sleep_audit.finding import Purpose, Replacement
-from foundation_lab.sleep_audit.module import last_name
+from foundation_lab.sleep_audit.module import last_name, parameters
+from foundation_lab.sleep_audit.obstacles import why_real
 from foundation_lab.sleep_audit.sites import only_queries
 
 if TYPE_CHECKING:
@@ -38,17 +39,21 @@ def replacement(place: Place, each: Bounds, purpose: Purpose) -> Replacement:
         value,
         getattr(value, "value", None),
     )
+    obstacle = why_real(place)
     is_plain = is_whole and site.kind == "sleep" and site.unit == 1 and site.duration is not None
     if is_plain and isinstance(site.node, ast.Call) and isinstance(site.duration, ast.expr):
         condition = _asserted_next(place) if purpose in _FOR_A_STATE else None
-        if _has_simulation(place) and purpose is not Purpose.YIELD:
+        is_simulated = _has_simulation(place) and not (obstacle or _starts_threads(place))
+        if is_simulated and purpose is not Purpose.YIELD:
             code = f"sim.run(until=sim.now + {ast.unparse(site.duration)})"
             return Replacement("Advance the simulation, which takes no real time.", code)
         if condition and last_name(site.node.func) != "deferLater":
             limit = max(5, math.ceil(2 * each.low))
             sleep = f"{'await ' * is_awaited}{ast.unparse(site.node.func)}({1 / _POLLS_PER_SECOND})"
+            remedy = "wait for the condition that the test asserts, not for a guessed time."
+            is_real = obstacle or purpose is Purpose.EXTERNAL_SYSTEM
             return Replacement(
-                "Wait for the condition that the test asserts, not for a guessed time.",
+                remedy.capitalize() if is_real else f"{_virtual_time(place)}. Or {remedy}",
                 f"for _ in range({limit * _POLLS_PER_SECOND}):  # at most {limit} s\n"
                 f"    if {condition}:\n        break\n    {sleep}",
             )
@@ -60,11 +65,35 @@ def replacement(place: Place, each: Bounds, purpose: Purpose) -> Replacement:
         return Replacement(
             "Keep it: it takes no time.", f"{code}  # lab: allow-sleep takes no time"
         )
-    if purpose is Purpose.EXTERNAL_SYSTEM or site.kind in ("process", "pause", "busy_wait"):
-        advice = "Virtual time does not shorten it: replace it by a test double, or allow it."
+    is_outside = purpose is Purpose.EXTERNAL_SYSTEM or site.kind in (
+        "process",
+        "pause",
+        "busy_wait",
+    )
+    if is_outside or obstacle:
+        why = f", because {obstacle}" if obstacle else ""
+        advice = f"Virtual time does not shorten it{why}: replace it by a test double, or allow it."
         return Replacement(advice, f"# lab: allow-sleep needs real time\n{code}")
-    advice = "Keep it, and give the test the fixture virtual_time, or run pytest --lab-virtual."
-    return Replacement(advice, f"{code}  # takes no time with the fixture virtual_time")
+    how = "the fixture virtual_time" if _takes_sim(place) else "--lab-virtual"
+    return Replacement(f"{_virtual_time(place)}.", f"{code}  # takes no time with {how}")
+
+
+def _virtual_time(place: Place) -> str:
+    """Return the advice to use virtual time; ``--lab-virtual`` leaves out tests that take `sim`."""
+    if _takes_sim(place):
+        return "Keep it, and give the test the fixture virtual_time"
+    return "Keep it, and run pytest --lab-virtual"
+
+
+def _takes_sim(place: Place) -> bool:
+    tests = filter(place.module.is_test, place.module.functions_around(place.site.node))
+    return any(parameter.arg == "sim" for test in tests for parameter in parameters(test))
+
+
+def _starts_threads(place: Place) -> bool:
+    """Return whether a function has threads, which a run of its simulation would not wait for."""
+    names = map(last_name, ast.walk(place.scope))
+    return not {"Thread", "Timer", "ThreadPoolExecutor"}.isdisjoint(names)
 
 
 def _has_simulation(place: Place) -> bool:

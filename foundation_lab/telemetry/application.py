@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from foundation_lab.errors import MissingExtra
 from foundation_lab.quantities import plain
 from foundation_lab.telemetry.event import Event, field_values
-from foundation_lab.telemetry.pattern import dotted
+from foundation_lab.telemetry.pattern import as_own_name, dotted
 from foundation_lab.telemetry.record import split_fields
 
 if TYPE_CHECKING:
@@ -34,11 +34,11 @@ SCOPE: Final = "foundation_lab"
 _receivers: list[Telemetry] = []
 _loggers: list[Any] = []  # OpenTelemetry's logger, while events are forwarded
 
-_ONE_AT_A_TIME: Final[Any] = RLock()
-"""An event bus serves one caller at a time, but an application's real threads emit at any time."""
+EMITTING: Final[Any] = RLock()
+"""Held while an event is emitted or the recorder is read, because real threads emit at any time."""
 
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_ONE_AT_A_TIME._at_fork_reinit)
+    os.register_at_fork(after_in_child=EMITTING._at_fork_reinit)
 
 
 def emit(
@@ -52,6 +52,8 @@ def emit(
     """Emit an event to the running simulation, if there is one; see also `forward_events`.
 
     The arguments are those of ``sim.telemetry.emit``, which also works before and after a run.
+    But here any name is welcome: ``cache.hit`` is the built-in event only if it has that event's
+    fields, and otherwise an event of your own.
 
     Args:
         event: An event, or the name of an event of your own, such as ``shop.order.paid``.
@@ -64,7 +66,7 @@ def emit(
         The sequence number; -1 if no simulation receives the event.
 
     Raises:
-        UnknownName: The name looks like a misspelt event name of this package.
+        UnknownName: The name begins with ``foundation.``, but there is no such event.
 
     Examples:
         >>> from foundation_lab import Simulation, telemetry
@@ -78,9 +80,10 @@ def emit(
     if not (_receivers or _loggers):
         return NO_SIMULATION
     numbers, labels = split_fields(measurements, metadata, fields)
-    for receiver in _receivers[-1:]:
-        with _ONE_AT_A_TIME:
-            return receiver.emit(event, numbers or None, labels or None, cause)
+    if (bus := receiver()) is not None:
+        named = event if isinstance(event, Event) else as_own_name(event)
+        with EMITTING:
+            return bus.emit(named, numbers or None, labels or None, cause)
     for logger in _loggers:
         _forward(logger, event, {**numbers, **labels, "cause": cause})
     return NO_SIMULATION
@@ -134,6 +137,11 @@ def _attribute(given: Any) -> Any:
     if isinstance(value, int) and value.bit_length() >= 64:
         return float(value)
     return value if value is None or isinstance(value, str | int | float) else str(value)
+
+
+def receiver() -> Telemetry | None:
+    """Return the bus that receives the application's events, if there is one."""
+    return next(iter(_receivers[-1:]), None)
 
 
 @contextmanager

@@ -23,6 +23,38 @@ EventName = str | tuple[str, ...] | type[Event]
 """The accepted spellings of an event name."""
 
 
+class OwnName(str):
+    """A name in an application, whose author need not know the built-in events.
+
+    It stands for the built-in event of that name if the fields fit, and otherwise for an event of
+    the application's own. A resemblance to a built-in name is no mistake.
+    """
+
+    __slots__ = ()
+
+    @property
+    def short(self) -> str:
+        """The name of the application's own event, which is never in the namespace."""
+        return str.__str__(self).removeprefix(f"{NAMESPACE}.")
+
+
+def as_own_name(name: EventName) -> EventName:
+    """Return a name as an `OwnName`, unless only a class or a built-in event can be meant."""
+    if isinstance(name, type):
+        return name
+    text = dotted(name)
+    is_reserved = text.startswith(f"{NAMESPACE}.") and text not in catalogue
+    return name if is_reserved or not is_own_name(text.replace("*", "a")) else OwnName(text)
+
+
+def is_own_name(text: str) -> bool:
+    """Return whether an application may give this name to an event."""
+    return text != NAMESPACE and _WORDS.fullmatch(text) is not None
+
+
+_WORDS = re.compile(r"[\w-]+(\.[\w-]+)*")
+
+
 def dotted(name: EventName) -> str:
     """Return a name or pattern as a dotted string.
 
@@ -81,6 +113,9 @@ def matcher(pattern: EventName) -> Callable[[str], bool]:
     """
     if isinstance(pattern, type):
         return dotted(pattern).__eq__
+    if isinstance(pattern, OwnName):
+        either = re.compile(f"(?:{NAMESPACE}\\.)?(?:{_translated(pattern.short)})")
+        return lambda name: either.fullmatch(name) is not None
     text = dotted(pattern)
     expression = re.compile(_expression(text))
     if any(map(expression.fullmatch, catalogue)):
@@ -100,7 +135,11 @@ def _expression(pattern: str) -> str:
         raise ValueError(
             f"{pattern!r} is not an event pattern: names have letters, digits and underscores only"
         )
-    parts = [_segment(segment) for segment in segments]
+    return _translated(pattern)
+
+
+def _translated(pattern: str) -> str:
+    parts = [_segment(segment) for segment in pattern.split(".")]
     body = r"\.".join(parts).replace(r"\.(?:**)", r"(?:\..+)?").replace(r"(?:**)\.", r"(?:.+\.)?")
     body = body.replace("(?:**)", ".*")
     return body if "*" in pattern else rf"{body}(?:\..+)?"

@@ -10,14 +10,17 @@ import msgspec
 from foundation_lab.errors import UnknownName
 from foundation_lab.quantities import plain
 from foundation_lab.telemetry.event import (
+    NAMESPACE,
     RESERVED_FIELDS,
     Event,
+    Field,
     attributes_of,
     catalogue,
     check_field_name,
     field_values,
+    fields_of,
 )
-from foundation_lab.telemetry.pattern import EventName, resolve
+from foundation_lab.telemetry.pattern import EventName, OwnName, resolve
 
 _COMMON_ATTRIBUTES: Final = {name: name for name in RESERVED_FIELDS} | {"event": "name"}
 """The attribute of `Record` for each column that the event bus fills."""
@@ -124,9 +127,12 @@ def named_event(
     metadata: Mapping[str, Any] | None,
 ) -> Event | AdHoc:
     """Return an event of the given name and fields; see `Telemetry.emit` for the errors."""
-    full = resolve(name)
     numbers, labels = dict(measurements or {}), dict(metadata or {})
-    cls = catalogue.get(full)
+    if isinstance(name, OwnName) and not _means_a_class(name, numbers | labels):
+        full, cls = name.short, None
+    else:
+        full = resolve(name)
+        cls = catalogue.get(full)
     for key in numbers.keys() & labels.keys():
         raise ValueError(f"field {key!r} of {full} is both a measurement and a label; give it once")
     if cls is None:
@@ -148,6 +154,26 @@ def named_event(
         return cls(**{attributes[key]: value for key, value in given.items()})
     except TypeError as error:  # a required field is missing
         raise TypeError(f"{full}: {error}; its fields are {', '.join(attributes)}") from None
+
+
+def _means_a_class(name: OwnName, given: Mapping[str, Any]) -> bool:
+    """Return whether a name is that of a user's class, or of a built-in one whose fields fit."""
+    cls = catalogue.get(name)
+    if cls is None or not cls.event_name.startswith(f"{NAMESPACE}."):
+        return cls is not None
+    declared = {field.name: field for field in fields_of(cls)}
+    required = {field.encode_name for field in msgspec.structs.fields(cls) if field.required}
+    return required <= given.keys() <= declared.keys() and all(
+        _has_the_type(value, declared[key]) for key, value in given.items()
+    )
+
+
+def _has_the_type(value: object, field: Field) -> bool:
+    if value is None:
+        return True
+    if field.type in {int, float}:
+        return hasattr(value, "__float__")
+    return field.type is not str or isinstance(value, str)
 
 
 class Invariant(msgspec.Struct, frozen=True):

@@ -135,3 +135,55 @@ def test_sleep_in_the_head_of_a_block_stays_awaited():
 def test_sleep_of_no_time_runs_in_a_test_with_a_simulation(sim):
     replaced("def test_it(sim):\n    time.sleep(0)")(sim)
     assert sim.now == 0
+
+
+IN_REAL_TIME = {
+    "the target of a process": """
+        def work():
+            time.sleep(1)
+        def test_it():
+            mp.Process(target=work).start()
+        """,
+    "a job of a fixture's pool": """
+        def work():
+            time.sleep(1)
+        @pytest.fixture
+        def pool():
+            return mp.get_context("spawn").Pool(1)
+        def test_it(pool):
+            pool.apply(work)
+        """,
+    "a subclass": "class Worker(mp.Process):\n def run(self):\n  time.sleep(1)",
+    "a decorator": "@concurrent.process(timeout=1)\ndef work():\n time.sleep(1)",
+    "beside a child": "def test_it(sim):\n subprocess.Popen(['server'])\n time.sleep(1)",
+    "trio": "async def test_it():\n await trio.sleep(1)",
+    "a marker": "@pytest.mark.real_time\ndef test_it():\n time.sleep(1)",
+}
+IMPORTS = "import multiprocessing as mp, subprocess, threading, time, pytest, trio\n"
+
+
+@pytest.mark.parametrize("code", IN_REAL_TIME.values(), ids=IN_REAL_TIME)
+def test_virtual_time_is_not_advised_where_it_cannot_work(code):
+    found = only(IMPORTS + dedent(code)).replacement
+    assert found.advice.startswith("Virtual time does not shorten it, because")
+    assert "needs real time" in found.code
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "def test_it():\n time.sleep(1)",
+        "def test_it():\n thread.start()\n time.sleep(1)\n assert done",
+        "def work():\n time.sleep(1)\ndef test_it():\n threading.Thread(target=work).start()",
+        "def test_it():\n time.sleep(1)\ndef test_other():\n mp.Process().start()",
+    ],
+)
+def test_option_for_the_whole_suite_is_advised_first(code):
+    assert only(IMPORTS + code).replacement.advice.startswith(
+        "Keep it, and run pytest --lab-virtual"
+    )
+
+
+def test_threads_beside_a_simulation_need_the_fixture():
+    found = only(IMPORTS + "def test_it(sim):\n threading.Timer(1, int).start()\n time.sleep(2)")
+    assert found.replacement.code.endswith("takes no time with the fixture virtual_time")

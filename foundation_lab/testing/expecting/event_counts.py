@@ -247,7 +247,7 @@ class Capture(Listener):
             AssertionError: No record matches.
             UnknownName: There is no such event or field.
         """
-        sought = wanted_event(name, {**(wanted or {}), **fields}, where)
+        sought = wanted_event(name, {**(wanted or {}), **fields}, where, self._sim)
         for place, record in enumerate(self.records):
             if sought.matches(record):
                 return self.records.pop(place)
@@ -330,7 +330,7 @@ def capture_events(
         >>> [record.name for record in captured.records]
         ['shop.placed']
     """
-    wanted = [wanted_event(pattern) for pattern in patterns or ("**",)]
+    wanted = [wanted_event(pattern, sim=sim) for pattern in patterns or ("**",)]
     return Capture(sim, wanted, consume=consume, since=since)
 
 

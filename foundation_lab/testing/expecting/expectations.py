@@ -93,7 +93,7 @@ def assert_event(
         >>> served.time
         2.0
     """
-    sought = wanted_event(name, {**(wanted or {}), **fields}, where)
+    sought = wanted_event(name, {**(wanted or {}), **fields}, where, sim)
     return EventExpectation(
         sim, "assert_event", [sought], within, since=since, block=block
     ).called()
@@ -132,7 +132,7 @@ def refute_event(
         >>> with refute_event(sim, Backend.Served, within=1.5):
         ...     process = sim.process(db.request())
     """
-    sought = wanted_event(name, {**(wanted or {}), **fields}, where)
+    sought = wanted_event(name, {**(wanted or {}), **fields}, where, sim)
     return Refutation(sim, "refute_event", [sought], within, since=since, block=block).called()
 
 
@@ -176,7 +176,7 @@ def assert_count(
         [2.0, 4.0]
     """
     least, most = bounds(exactly, at_least, at_most)
-    sought = wanted_event(name, {**(wanted or {}), **fields}, where)
+    sought = wanted_event(name, {**(wanted or {}), **fields}, where, sim)
     return CountExpectation(
         sim, sought, within, least=least, most=most, since=since, block=block
     ).called()
@@ -237,7 +237,7 @@ def assert_sequence(
     """
     if order not in ORDERS:
         raise ValueError(f"order={order!r}; use 'simple', 'strict' or 'none'")
-    found = [as_step(each) for each in _some(steps, "assert_sequence")]
+    found = [as_step(each, sim) for each in _some(steps, "assert_sequence")]
     if order == "none" and (causal or any(each.within < math.inf for each in found)):
         message = "order='none': no step is before another, so leave out causal and step(within)"
         raise ValueError(message)
@@ -274,7 +274,7 @@ def assert_any(
         >>> ended.time
         3.0
     """
-    sought = [as_step(each).wanted for each in _some(choices, "assert_any")]
+    sought = [as_step(each, sim).wanted for each in _some(choices, "assert_any")]
     return EventExpectation(sim, "assert_any", sought, within, since=since, block=block).called()
 
 

@@ -9,10 +9,13 @@ from typing import Any, ClassVar
 import msgspec
 
 from foundation_lab.errors import UnknownName
+from foundation_lab.telemetry.application import receiver
 from foundation_lab.telemetry.event import NAMESPACE, RESERVED_FIELDS, Event, catalogue, fields_of
-from foundation_lab.telemetry.pattern import EventName, dotted, matcher
+from foundation_lab.telemetry.near_names import family_of
+from foundation_lab.telemetry.pattern import EventName, OwnName, as_own_name, dotted, matcher
 from foundation_lab.telemetry.record import Record, stamped_fields
 from foundation_lab.testing.formatting import describe_got, describe_record, describe_wanted
+from foundation_lab.testing.guarding.subject import Subject, families_of_components
 from foundation_lab.testing.matching import agrees, holds
 
 
@@ -229,6 +232,8 @@ class Wanted(msgspec.Struct, frozen=True):
 
         ``None`` if there are none. Columns that the bus fills are left out.
         """
+        if isinstance(self.spelt, OwnName):  # the bus would hold them against a built-in event
+            return None
         found = {
             name: value
             for name, value in self.fields.items()
@@ -247,10 +252,12 @@ def wanted_event(
     name: EventName,
     fields: Mapping[str, Any] | None = None,
     where: Callable[[Record], object] | None = None,
+    sim: Any = None,
 ) -> Wanted:
     """Return an expected event; its name and the names of its fields are checked.
 
-    Arguments are those of `assert_event`.
+    Arguments are those of `assert_event`; `sim` is by default the one that receives the
+    application's events. If that is the subject, a name like a built-in one may be its own.
 
     Raises:
         UnknownName: No event in the catalogue has this name or field; the message lists the nearest
@@ -261,7 +268,9 @@ def wanted_event(
         raise TypeError(
             f"where={where!r} is not a predicate; give wanted fields by keyword or as a mapping"
         )
-    text, matches_name = dotted(name), matcher(name)
+    if _may_be_own(name, sim):
+        name = as_own_name(name)
+    text, matches_name = str(dotted(name)), matcher(name)
     exact = catalogue.get(text)
     pattern = text if exact is None else exact.event_name
     classes = [cls for cls in catalogue.classes() if matches_name(cls.event_name)]
@@ -269,10 +278,29 @@ def wanted_event(
     closed = exact is not None or (not text.startswith("*") and _all_of_namespace(classes))
     wanted = {}
     for key, value in (fields or {}).items():
-        if closed and key not in names:
+        if closed and key not in names and not isinstance(name, OwnName):
             raise UnknownName.among(f"field of {pattern}", key, sorted({*names.values()}))
         wanted[names.get(key, _without_underscore(key))] = value
     return Wanted(pattern, wanted, where, matches_name, name)
+
+
+def _may_be_own(name: EventName, sim: Any) -> bool:
+    """Return whether an application, and not a simulated component, would emit such an event."""
+    if sim is None:
+        sim = getattr(receiver(), "_clock", None)
+    components = getattr(sim, "components", None)
+    if components is None or isinstance(name, type):
+        return False
+    declared = catalogue.get(dotted(name))
+    if declared is not None and not declared.event_name.startswith(f"{NAMESPACE}."):
+        return False  # the user's class says which fields there are
+    if not components:
+        return True
+    # Beside a model, only an event that its components cannot emit is not taken for a mistake.
+    family = None if declared is None else family_of(declared.event_name)
+    is_short = not dotted(name).startswith(f"{NAMESPACE}.")
+    is_of_a_kind = is_short and family in families_of_components()
+    return is_of_a_kind and not any(part.can_emit(str(family)) for part in Subject(sim).parts)
 
 
 def _public_names(classes: list[type[Event]]) -> dict[str, str]:

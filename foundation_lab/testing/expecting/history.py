@@ -12,6 +12,7 @@ from foundation_lab.quantities import plain
 from foundation_lab.recording.replay import records
 from foundation_lab.recording.storage.plain_rows import PlainRows
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.telemetry.application import EMITTING
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -42,10 +43,11 @@ def past_records(
 ) -> list[Record]:
     """Return the recorded events whose names match; other arguments are those of `records`."""
     since = max(since, first_sequence(sim))
-    if rows := plain_rows(sim):
-        return rows.records(filter(matches_name, rows.counts), since, before, most)
-    names = filter(matches_name, sim.recording.counts)
-    return list(records(sim.recording, names, since=since, before=before, most=most))
+    with EMITTING:
+        if rows := plain_rows(sim):
+            return rows.records(filter(matches_name, rows.counts), since, before, most)
+        names = filter(matches_name, sim.recording.counts)
+        return list(records(sim.recording, names, since=since, before=before, most=most))
 
 
 def latest_records(sim: Simulation, most: int) -> list[Record]:
@@ -57,9 +59,10 @@ def latest_records(sim: Simulation, most: int) -> list[Record]:
 def counts_since(sim: Simulation, since: int) -> Counter[str]:
     """Return the number of events by name from a sequence number on, in order of appearance."""
     since = max(since, first_sequence(sim))
-    if rows := plain_rows(sim):
-        return rows.counts_since(since)
-    return Counter(sim.recording.lazy().slice(since).select("event").collect()["event"])
+    with EMITTING:
+        if rows := plain_rows(sim):
+            return rows.counts_since(since)
+        return Counter(sim.recording.lazy().slice(since).select("event").collect()["event"])
 
 
 def plain_rows(sim: Simulation) -> PlainRows | None:

@@ -78,7 +78,7 @@ Step: TypeAlias = EventName | tuple[EventName, Mapping[str, Any]] | SequenceStep
 """An event name or pattern, a pair of it and expected field values, or a result of `step`."""
 
 
-def as_step(given: Step) -> SequenceStep:
+def as_step(given: Step, sim: object = None) -> SequenceStep:
     """Convert any form of a step to a `SequenceStep`.
 
     Raises:
@@ -88,8 +88,8 @@ def as_step(given: Step) -> SequenceStep:
         return given
     if isinstance(given, tuple) and isinstance(given[-1], Mapping):
         name, fields = given
-        return SequenceStep(wanted_event(name, fields))
-    return SequenceStep(wanted_event(given))
+        return SequenceStep(wanted_event(name, fields, sim=sim))
+    return SequenceStep(wanted_event(given, sim=sim))
 
 
 class Rules(msgspec.Struct, frozen=True):

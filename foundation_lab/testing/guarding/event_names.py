@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 
 def why_no_event(wanted: Wanted, subject: Subject) -> str | None:
     """Return why no event can have the expected name, or ``None`` if one can."""
+    if subject.has_emitted_its_own(wanted):
+        return None
     declared = list(filter(wanted.matches_name, catalogue))
     if declared:
         is_of_agents = set(map(family_of, declared)) <= {"agent", "coordination"}

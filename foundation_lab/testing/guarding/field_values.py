@@ -77,7 +77,8 @@ class _Expected:
 
     def __init__(self, wanted: Wanted, name: str, value: Any, subject: Subject) -> None:
         self._wanted, self._name, self._value, self._subject = wanted, name, value, subject
-        self._declared = list(filter(wanted.matches_name, catalogue))
+        is_own = subject.has_emitted_its_own(wanted)
+        self._declared = [] if is_own else list(filter(wanted.matches_name, catalogue))
         self._fields = {
             event: field
             for event in self._declared

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.testing.guarding.event_names import why_no_event
 from foundation_lab.testing.guarding.field_values import why_no_match
 from foundation_lab.testing.guarding.vacuous import warn
@@ -32,7 +33,8 @@ def warn_if_vacuous(
         short: Why it ended too early, if that is so; a wrong event is the better reason.
     """
     for wanted in absent:
-        reason = idle or why_no_event(wanted, subject) or why_no_match(wanted, subject) or short
+        with EMITTING:
+            reason = idle or why_no_event(wanted, subject) or why_no_match(wanted, subject) or short
         if reason is not None:
             warn(f"{check} could not have failed: {reason}")
             return

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 from foundation_lab.services import Backend, ResourceManager, Server, Service
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
-from foundation_lab.telemetry.event import Event
+from foundation_lab.telemetry.event import NAMESPACE, Event, catalogue
 from foundation_lab.telemetry.near_names import family_of
 from foundation_lab.telemetry.record import Record, stamped_fields
 from foundation_lab.testing.expecting.history import (
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.storage.plain_rows import PlainRows
+    from foundation_lab.testing.expecting.expected_event import Wanted
 
 T = TypeVar("T")
 
@@ -135,6 +136,11 @@ class Subject:
         coordinators = [each for each in components if each.kind == "coordinator"]
         ids = (getattr(each, "forgotten_session", None) for each in coordinators)
         return next(filter(None, ids), None)
+
+    def has_emitted_its_own(self, wanted: Wanted) -> bool:
+        """Return whether the application has emitted a wanted name that is also built in."""
+        own = (name for name in self.event_names if not name.startswith(f"{NAMESPACE}."))
+        return any(wanted.matches_name(name) and f"{NAMESPACE}.{name}" in catalogue for name in own)
 
     def fields(self, names: list[str]) -> list[str]:
         """Return the fields of the recorded events with these names, also those of the bus."""

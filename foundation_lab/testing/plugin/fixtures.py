@@ -12,13 +12,14 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from foundation_lab.testing.plugin.hanging import watch
-from foundation_lab.testing.plugin.name_conflicts import uses_our_fixture
+from foundation_lab.testing.plugin.name_conflicts import is_needed_only_by, uses_our_fixture
 from foundation_lab.testing.plugin.plan import BOUND, runs_unchanged
 from foundation_lab.testing.plugin.repetitions import bench_of
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
 
+    from foundation_lab.simulation.component import Component
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.clock_and_events import Clock, Events
     from foundation_lab.testing.monitoring.monitors import Monitor
@@ -108,19 +109,20 @@ def _conclude(monitors: list[Monitor], request: pytest.FixtureRequest, bench: Be
 def _watching_calls(simulation: Simulation, item: Any) -> Iterator[None]:
     """Watch for unstarted calls between runs, too, once there is a component to call."""
 
-    def begin() -> None:
+    def add_the_first(component: Component) -> None:
+        type(simulation).add(simulation, component)
         calls = simulation._ending._calls
         if calls is None or simulation.running:  # a run has its own watch, which ends with it
             return
-        simulation._on_add = None
+        del vars(simulation)["add"]
         fixtures = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {}).values()
         calls.look_at([getattr(item, "obj", None), [found[-1].func for found in fixtures]])
         watching.enter_context(calls.watching())
 
     with ExitStack() as watching:
-        simulation._on_add = begin
+        vars(simulation)["add"] = add_the_first
+        watching.callback(vars(simulation).pop, "add", None)
         yield
-        simulation._on_add = None
 
 
 def _warn_of_defects(simulation: Simulation, item: Any) -> None:
@@ -230,7 +232,15 @@ def pytest_itemcollected(item: pytest.Item) -> None:
     Asyncio plugins create the event loop for that fixture. A loop that is older than virtual time
     does not belong to the simulation, so `sim.do` and waits refuse it. Fixtures of modules and
     sessions keep their place.
+
+    Likewise, set up the simulation of a named wait before the fixtures that start the application,
+    whose first events the wait needs.
     """
+    has_a_named_wait = any(
+        name.startswith("wait_for_") for name in getattr(item, "fixturenames", ())
+    )
+    if has_a_named_wait and uses_our_fixture(item, "sim") and is_needed_only_by(item, "sim", BOUND):
+        _set_up_early(item, "sim")
     if not uses_our_fixture(item, _FIRST):
         return
     names = getattr(item, "fixturenames", ())
@@ -241,6 +251,16 @@ def pytest_itemcollected(item: pytest.Item) -> None:
             rest = [other for other in names[number:] if other != _FIRST]
             item.fixturenames = [*names[:number], _FIRST, *rest]  # type: ignore[attr-defined]
             return
+
+
+def _set_up_early(item: Any, fixture: str) -> None:
+    """Move a fixture before the other fixtures of the test's own scope."""
+    definitions = item._fixtureinfo.name2fixturedefs
+    others = [name for name in item.fixturenames if name != fixture]
+    wider = [
+        name for name in others if name in definitions and definitions[name][-1].scope != "function"
+    ]
+    item.fixturenames = [*wider, fixture, *(name for name in others if name not in wider)]
 
 
 def _needs_a_loop(name: str, definitions: Any, seen: set[str]) -> bool:

@@ -37,6 +37,10 @@ IN_REAL_TIME: Final = "To run this test in real time: @pytest.mark.real_time"
 EXACT: Final = (
     "For exact times, without a microsecond for each reading of the clock: --lab-read-cost=0"
 )
+TOO_EXACT: Final = (
+    "Times are exact there. If the test expects to be past the end of a sleep, as in real time, "
+    "give --lab-read-cost=1e-6, or use --lab-virtual in place of the fixture"
+)
 MANUAL: Final = "All limits: docs/testing/virtual_time.md in the manual of foundation-lab"
 
 ENDED_THREADS: Final = (
@@ -62,7 +66,7 @@ def describe_limits(
         lines = [SOME if met else NONE, *(f"  - {limit.value}" for limit in met), IN_REAL_TIME]
         lines += [EXACT] if Limit.COMPUTING in met else []
     else:
-        lines = [OF_THE_FIXTURE]
+        lines = [OF_THE_FIXTURE, *([TOO_EXACT] if Limit.COMPUTING in met else [])]
     if ENDED and ("DeadlockError" in report or "loop is closed" in report):
         lines.append(ENDED_THREADS.format(", ".join(dict.fromkeys(ENDED))))
     return "\n".join([*lines, MANUAL])

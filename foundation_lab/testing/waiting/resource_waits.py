@@ -13,6 +13,11 @@ from foundation_lab.telemetry import events
 from foundation_lab.testing.expecting.history import past_records
 from foundation_lab.testing.formatting import describe_record, describe_wanted
 from foundation_lab.testing.guarding.activity import services_in, unstarted_users
+from foundation_lab.testing.waiting.reported_states import (
+    MetricReports,
+    PoolReports,
+    ResourceReports,
+)
 from foundation_lab.testing.waiting.service_waits import metrics_of, of_class, what_is_there
 from foundation_lab.testing.waiting.waits import MatchingEvents, Wait, until
 
@@ -36,7 +41,8 @@ def wait_for_resource_cleanup(
 ) -> Any:
     """Wait until all tokens of a resource have been returned to every resource manager that has it.
 
-    The result is ``True``. The wait times out if no resource manager has such a resource. The
+    The result is ``True``. If no resource manager has such a resource, the application must have
+    emitted ``resource.released`` as often as ``resource.acquired``, and at least once. The
     `block` should not itself wait for the tokens. Other arguments and errors are those of
     `wait_for`.
 
@@ -50,8 +56,13 @@ def wait_for_resource_cleanup(
         >>> wait_for_resource_cleanup(sim, "cad"), sim.now
         (True, 3.0)
     """
+    reports = ResourceReports(sim, resource)
 
     def out() -> dict[str, float]:
+        reported = reports.in_use()
+        return managed() or ({} if reported is None else {"the application": max(0, reported)})
+
+    def managed() -> dict[str, float]:
         return {
             manager.name: manager.metrics()[f"{resource}.used"]
             for manager in of_class(sim, ResourceManager)
@@ -64,14 +75,16 @@ def wait_for_resource_cleanup(
 
     def seen() -> list[str]:
         lines = [f"{name} still has {used:g} tokens in use" for name, used in out().items()]
-        return lines or [f"no resource manager has {resource!r}"]
+        return lines or [f"no resource manager has {resource!r}", *reports.seen()]
 
     def holders() -> list[str]:
         managers = [each for each in of_class(sim, ResourceManager) if each.name in out()]
         return unstarted_users(sim, managers, resource=resource)
 
     what = f"all tokens of {resource!r} to be returned"
-    wait = Wait(cleaned_up, within, what, seen, unstarted=holders)
+    wait = Wait(
+        cleaned_up, within, what, seen, during=None if managed() else reports, unstarted=holders
+    )
     return until(sim, "wait_for_resource_cleanup", wait, since=since, block=block)
 
 
@@ -85,8 +98,10 @@ def wait_for_connection_pool_ready(
 ) -> Any:
     """Wait until a pool can lease a connection at once: it is up, one is free, no request waits.
 
-    The result is the pool. The wait times out if there is no such pool. Other arguments and errors
-    are those of `wait_for`.
+    The result is the pool. For a pool of the application, it is the last of the events
+    ``connection.pool_created`` (with `size`), ``.pool_health`` (with `idle`),
+    ``.connection_acquired`` and ``.connection_released``. Other arguments and errors are those of
+    `wait_for`.
 
     Examples:
         >>> from foundation_lab import ConnectionManager, Simulation
@@ -111,8 +126,18 @@ def wait_for_connection_pool_ready(
         users = [] if pool is None else unstarted_users(sim, [pool])
         return users if pool is not None and len(users) >= pool.free else []
 
-    seen = what_is_there(sim, pool_id, ConnectionManager.kind)
-    wait = Wait(ready, within, f"pool {pool_id!r} to be ready", seen, unstarted=borrowers)
+    reports, simulated = (
+        PoolReports(sim, pool_id),
+        what_is_there(sim, pool_id, ConnectionManager.kind),
+    )
+    wait = Wait(
+        lambda: ready() or reports.ready(),
+        within,
+        f"pool {pool_id!r} to be ready",
+        lambda: [*([] if reports.records else simulated()), *reports.seen()],
+        during=reports,
+        unstarted=borrowers,
+    )
     return until(sim, "wait_for_connection_pool_ready", wait, since=since, block=block)
 
 
@@ -129,8 +154,9 @@ def wait_for_metric_threshold(
     """Wait until a metric is at least its threshold, or with ``comparison="<="`` at most.
 
     `metric` is a metric of a service's health check as ``<service>.<metric>``, for instance
-    ``db.waiting``, or a function that returns a number. The result is its value. The wait times out
-    if no service has such a metric. Other arguments and errors are those of `wait_for`.
+    ``db.waiting``, a field of an event as ``<event>.<field>``, or a function that returns a number.
+    The result is its latest value. The wait times out if there is no such metric.
+    Other arguments and errors are those of `wait_for`.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation
@@ -144,8 +170,10 @@ def wait_for_metric_threshold(
     if comparison not in (">=", "<="):
         raise ValueError(f"comparison={comparison!r}; use '>=' or '<='")
 
+    reports = MetricReports(sim, metric if isinstance(metric, str) else "")
+
     def value() -> float | None:
-        return metrics_of(sim).get(metric) if isinstance(metric, str) else metric()
+        return metrics_of(sim).get(metric, reports.value()) if isinstance(metric, str) else metric()
 
     def reached() -> tuple[float] | None:
         now = value()
@@ -171,7 +199,10 @@ def wait_for_metric_threshold(
 
     name = metric if isinstance(metric, str) else describe_wanted(metric)
     what = f"{name} {comparison} {threshold:g}"
-    wait = Wait(reached, within, what, seen, give=lambda found: found[0], unstarted=callers)
+    during = reports if isinstance(metric, str) and metric not in metrics_of(sim) else None
+    wait = Wait(
+        reached, within, what, seen, give=lambda found: found[0], during=during, unstarted=callers
+    )
     return until(sim, "wait_for_metric_threshold", wait, since=since, block=block)
 
 
@@ -209,12 +240,12 @@ def wait_for_agent_registration(
         >>> wait_for_agent_registration(sim, "ann").time
         2.0
     """
-    kinds = (events.agent.Registered, events.agent.Unregistered)
+    kinds = _with_and_without_prefix("agent.registered", "agent.unregistered")
     collected = MatchingEvents(sim, kinds, since, agent_id=agent_id)
 
     def registered() -> Record | None:
         last = collected.records[-1] if collected.records else None
-        return last if last and isinstance(last.event, events.agent.Registered) else None
+        return last if last and last.name.endswith(".registered") else None
 
     def seen() -> list[str]:
         last = [f"last: {describe_record(record)}" for record in collected.records[-1:]]
@@ -249,13 +280,13 @@ def wait_for_coordination_completion(
     """
     if not isinstance(session_id, str):
         session_id = session_id.session_id
-    failures = (events.coordination.Failed, events.coordination.PeerFailed)
-    kinds = (events.coordination.Completed, events.coordination.PeerCompleted, *failures)
+    endings = ("completed", "peer_completed", "failed", "peer_failed")
+    kinds = _with_and_without_prefix(*(f"coordination.{ending}" for ending in endings))
     collected = MatchingEvents(sim, kinds, since, session_id=session_id)
     what = f"session {session_id!r} to complete"
 
     def failed(record: Record) -> tuple[str, list[str]] | None:
-        if isinstance(record.event, failures):
+        if record.name.endswith("failed"):
             return f"waited for {what}, but it failed", [describe_record(record)]
         return None
 
@@ -268,6 +299,11 @@ def wait_for_coordination_completion(
         during=collected,
     )
     return until(sim, "wait_for_coordination_completion", wait, block=block)
+
+
+def _with_and_without_prefix(*names: str) -> list[str]:
+    """Return the names of built-in events of agents, and the shorter ones of an application."""
+    return [*(f"mabeam.{name}" for name in names), *names]
 
 
 def _others(sim: Simulation, kind: type[Event], field: str) -> list[str]:

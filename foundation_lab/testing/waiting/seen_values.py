@@ -10,6 +10,7 @@ import ast
 import linecache
 import sys
 from contextlib import suppress
+from itertools import islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from foundation_lab._own_code import is_installed_file
@@ -21,6 +22,9 @@ if TYPE_CHECKING:
 
 MOST = 8
 """The number of values that a failure message lists."""
+
+_FILE = "<condition>"
+"""The name of the file of the parts that are evaluated."""
 
 
 class _Return(NamedTuple):
@@ -38,13 +42,19 @@ def describe_seen(predicate: Callable[[], object]) -> list[str]:
         value, returned = _call(predicate)
     except Exception:  # noqa: BLE001  (it must not replace the failure of the wait)
         return []
-    lines: list[str] = []
-    if returned is not None:
-        expression = _expression_of(returned)
-        names = returned.globals | returned.variables
-        lines = [] if expression is None else list(dict.fromkeys(_explain(expression, names)))
-        lines = lines or [f"{name} is {describe_got(v)}" for name, v in returned.variables.items()]
-    return [f"the condition returns {describe_got(value)}", *(f"  {line}" for line in lines[:MOST])]
+    lines = islice(_explain_return(returned), MOST)
+    return [f"the condition returns {describe_got(value)}", *(f"  {line}" for line in lines)]
+
+
+def _explain_return(returned: _Return | None) -> Iterator[str]:
+    """Yield the parts of the expression that a function has returned, or else its variables."""
+    if returned is None:
+        return
+    expression = _expression_of(returned)
+    if expression is not None:
+        yield from _explain(expression, returned.globals | returned.variables)
+    else:
+        yield from (f"{name} is {describe_got(v)}" for name, v in returned.variables.items())
 
 
 def _call(predicate: Callable[[], object]) -> tuple[object, _Return | None]:
@@ -52,7 +62,8 @@ def _call(predicate: Callable[[], object]) -> tuple[object, _Return | None]:
     returns: list[_Return] = []
 
     def note(frame: FrameType, event: str, _value: object) -> None:
-        if event == "return" and not is_installed_file(frame.f_code.co_filename):
+        file = frame.f_code.co_filename
+        if event == "return" and file != _FILE and not is_installed_file(file):
             returns[:] = [
                 _Return(frame.f_code, frame.f_lineno, dict(frame.f_locals), frame.f_globals)
             ]
@@ -98,8 +109,10 @@ def _explain(node: ast.expr, names: dict[str, Any]) -> Iterator[str]:
                 yield from describe_differences(ast.unparse(left), wanted, got)
         case ast.GeneratorExp(generators=[loop, *_]) | ast.ListComp(generators=[loop, *_]):
             yield from _explain(loop.iter, names)
-        case ast.Call(func=ast.Name(), args=arguments):
+        case ast.Call(args=arguments):
             yield from _shown(node, names)
+            _, returned = _call(lambda: _value(node, names))
+            yield from (f"  {line}" for line in _explain_return(returned))
             for argument in arguments:
                 yield from _explain(argument, names)
         case _:
@@ -121,7 +134,7 @@ def _holds(node: ast.expr, names: dict[str, Any]) -> bool:
 
 def _value(node: ast.expr, names: dict[str, Any]) -> Any:
     try:
-        code = compile(ast.fix_missing_locations(ast.Expression(node)), "<condition>", "eval")
+        code = compile(ast.fix_missing_locations(ast.Expression(node)), _FILE, "eval")
         return eval(code, names)  # noqa: S307  (a part of the test's own condition)
     except Exception:  # noqa: BLE001  (a part may be invalid by itself, as a private name is)
         return _UNKNOWN

@@ -1,4 +1,8 @@
-"""Waits for services; see `foundation_lab.testing.waiting.waits`."""
+"""Waits for services; see `foundation_lab.testing.waiting.waits`.
+
+If no simulated service has the name, they follow the events of the application, and return the
+deciding record; see `reported_states`.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +16,11 @@ from foundation_lab.quantities import Seconds
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.history import Mark, Seen, past_records, sequence_at
 from foundation_lab.testing.guarding.activity import unstarted_users
+from foundation_lab.testing.waiting.reported_states import ServiceReports
 from foundation_lab.testing.waiting.waits import MatchingEvents, Wait, nothing_since, until
 
 
@@ -34,6 +40,11 @@ def wait_for_service_ready(
     mark, the wait warns if the service was in the expected state there and was not restarted since.
     Other arguments and errors are those of `wait_for`.
 
+    A service of your own application is up from its event ``service.started`` or
+    ``service.restarted`` until ``service.stopped``, each with its name in the field `service`. Its
+    health is the `status` of its last ``service.health_check``. For such a service, the waits
+    return the record of that event, and ignore the events before `since`.
+
     Examples:
         >>> from foundation_lab import Backend, Simulation
         >>> from foundation_lab.testing import wait_for_service_ready
@@ -45,6 +56,7 @@ def wait_for_service_ready(
         (True, 4.0)
     """
     wait = _state(sim, name, kind, since, within, what="ready", good=lambda up, _: up)
+    wait = _or_as_reported(wait, ServiceReports(sim, _name(name), since), ServiceReports.start)
     return until(sim, "wait_for_service_ready", wait, block=block)
 
 
@@ -74,6 +86,9 @@ def wait_for_service_health(
     """
     health = _health(expected)
     wait = _state(sim, name, kind, since, within, what=health, good=lambda _, now: now is health)
+    wait = _or_as_reported(
+        wait, ServiceReports(sim, _name(name), since), _check_with(lambda now: now is health)
+    )
     return until(sim, "wait_for_service_health", wait, block=block)
 
 
@@ -107,13 +122,14 @@ def wait_for_health_improvement(
         >>> wait_for_health_improvement(sim, "db") is db, sim.now
         (True, 4.0)
     """
+    if _is_of_the_application(sim, name, kind):
+        wait = _reported_improvement(sim, name, within, than, since)
+        return until(sim, "wait_for_health_improvement", wait, block=block)
     service = require_service(sim, name, kind)
     if than is None and since is not None and (seen := _seen(since, service)) is not None:
         than = seen.health
     before = last_health(sim, service) if than is None else _health(than)
-    if before is Health.HEALTHY:
-        message = f"{name!r} was healthy, which cannot improve; say what it was with than=..."
-        raise ValueError(message)
+    _require_room_to_improve(name, before)
 
     def is_better(_up: object, now: Health) -> bool:
         return _RANK[now] > _RANK[before]
@@ -154,6 +170,10 @@ def wait_for_process_restart(
         >>> wait_for_process_restart(sim, "db", block=db.kill) is db, sim.now
         (True, 3.0)
     """
+    if _is_of_the_application(sim, name, kind):
+        first = sim.telemetry.sequence if since is None and block and not above else since
+        wait = _reported_restart(sim, name, within, above, first)
+        return until(sim, "wait_for_process_restart", wait, block=block)
     service = require_service(sim, name, kind)
     if isinstance(since, Mark):
         sequence_at(sim, since)
@@ -161,7 +181,7 @@ def wait_for_process_restart(
         above = max(above, 0 if seen is None else seen.restart_count)
     elif since is not None:
         after = MatchingEvents(
-            sim, [events.service.Restarted], since, service=name, kind=service.kind
+            sim, [events.service.Restarted.event_name], since, service=name, kind=service.kind
         )
         with after:
             above = max(above, service.restart_count - len(after.records))
@@ -213,6 +233,86 @@ def _state(
         return good(seen.up, Health(seen.health)) and seen.restart_count == service.restart_count
 
     return msgspec.structs.replace(wait, held_before=held_at_the_mark)
+
+
+# -- Services of the application -------------------------------------------------------------------
+
+
+def _is_of_the_application(sim: Simulation, name: str, kind: str | None) -> bool:
+    """Return whether a name is not that of a simulated service, nor likely a misspelt one."""
+    if find_service(sim, _name(name), kind) is not None:
+        return False
+    with ServiceReports(sim, name) as reports:
+        return bool(reports.records) or not of_class(sim, Service)
+
+
+def _or_as_reported(
+    wait: Wait, reports: ServiceReports, found: Callable[[ServiceReports], Record | None]
+) -> Wait:
+    """Return a wait that the events of the application can end, too."""
+    return msgspec.structs.replace(
+        wait,
+        predicate=lambda: wait.predicate() or found(reports),
+        seen=lambda: [*([] if reports.records else wait.seen()), *reports.seen()],
+        during=reports,
+    )
+
+
+def _check_with(is_good: Callable[[Health], bool]) -> Callable[[ServiceReports], Record | None]:
+    def found(reports: ServiceReports) -> Record | None:
+        check = reports.health_check()
+        return check if check is not None and is_good(_status_of(check)) else None
+
+    return found
+
+
+def _reported_improvement(
+    sim: Simulation, name: str, within: float, than: Health | str | None, since: Mark | int | None
+) -> Wait:
+    first = sim.telemetry.sequence if since is None else sequence_at(sim, since)
+    with ServiceReports(sim, name) as past:
+        checks = [check for check in past.of("health_check") if check.sequence < first]
+    reported = _status_of(checks[-1]) if checks else Health.UNKNOWN
+    before = reported if than is None else _health(than)
+    _require_room_to_improve(name, before)
+    reports, found = ServiceReports(sim, name), _check_with(lambda now: _RANK[now] > _RANK[before])
+    what = f"service {name!r} to be better than {before}"
+    return Wait(lambda: found(reports), within, what, reports.seen, during=reports)
+
+
+def _reported_restart(
+    sim: Simulation, name: str, within: float, above: int, since: Mark | int | None
+) -> Wait:
+    reports, first = ServiceReports(sim, name), sequence_at(sim, since or 0)
+
+    def restarted() -> Record | None:
+        restarts = reports.restarts()
+        if not restarts or restarts[-1].sequence < first or reports.start() is None:
+            return None
+        return restarts[-1] if restarts[-1].get("restart_count", len(restarts)) > above else None
+
+    what = f"service {name!r} to be restarted (restart_count above {above})"
+    return Wait(restarted, within, what, reports.seen, during=reports)
+
+
+def _status_of(check: Record) -> Health:
+    status = check.get("status")
+    return Health(status) if status in list(Health) else Health.UNKNOWN
+
+
+# -- Names and states ------------------------------------------------------------------------------
+
+
+def _name(name: object) -> str:
+    if not isinstance(name, str):
+        raise TypeError(f"name={name!r}; give the name of the service, such as db.name")
+    return name
+
+
+def _require_room_to_improve(name: str, before: Health) -> None:
+    if before is Health.HEALTHY:
+        message = f"{name!r} was healthy, which cannot improve; say what it was with than=..."
+        raise ValueError(message)
 
 
 def _health(name: Health | str) -> Health:

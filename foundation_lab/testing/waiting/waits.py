@@ -22,7 +22,8 @@ import msgspec
 
 from foundation_lab.quantities import Seconds
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.telemetry.event import Event
+from foundation_lab.telemetry.application import EMITTING
+from foundation_lab.telemetry.pattern import OwnName
 from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.expecting.conditions import ConditionExpectation
 from foundation_lab.testing.expecting.expected_event import wanted_event
@@ -192,7 +193,9 @@ def unchanged(
 
 
 class MatchingEvents:
-    """The past events of some kinds and, while the block lasts, new ones.
+    """The past events of some names and, while the block lasts, new ones.
+
+    They may be built-in events, or an application's own with the same names.
 
     Attributes:
         records: The events.
@@ -201,25 +204,31 @@ class MatchingEvents:
     def __init__(
         self,
         sim: Simulation,
-        kinds: Iterable[type[Event]],
+        kinds: Iterable[str],
         since: Mark | int | None = None,
         **fields: str,
     ) -> None:
         self.records: list[Record] = []
         self._sim = sim
-        self._wanted = [wanted_event(kind, fields) for kind in kinds]
-        self._fields = fields
+        self._wanted = [wanted_event(OwnName(kind), fields) for kind in kinds]
         self._since = sequence_at(sim, since or 0)
         self._handler = ""
 
     def __enter__(self) -> Self:
-        names = {one.pattern for one in self._wanted}
-        past = past_records(self._sim, names.__contains__, since=self._since)
-        self.records += [r for r in past if any(one.matches(r) for one in self._wanted)]
+        def is_wanted(name: str) -> bool:
+            return any(wanted.matches_name(name) for wanted in self._wanted)
+
         telemetry = self._sim.telemetry
         self._handler = free_id(telemetry, "wait")
-        telemetry.attach_many(self._handler, sorted(names), self.records.append, where=self._fields)
+        with EMITTING:
+            past = past_records(self._sim, is_wanted, since=self._since)
+            self.records += filter(self._matches, past)
+            names = [wanted.spelt for wanted in self._wanted]
+            telemetry.attach_many(self._handler, names, self.records.append, where=self._matches)
         return self
+
+    def _matches(self, record: Record) -> bool:
+        return any(wanted.matches(record) for wanted in self._wanted)
 
     def __exit__(self, *_error: object) -> None:
         if any(one.id == self._handler for one in self._sim.telemetry.handlers()):

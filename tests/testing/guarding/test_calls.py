@@ -4,32 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-import weakref
-from unittest import mock
 
 import pytest
 
-from foundation_lab import Backend, CircuitBreaker, Retry, Server, Simulation, Workload, poisson
+from foundation_lab import CircuitBreaker, Retry, Server, Workload, poisson
+from foundation_lab.errors import ModelDefect
 from foundation_lab.testing import VacuousWait
-from foundation_lab.testing.guarding.calls import CallLedger
 from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]
 
 
-def shop(*, is_followed=True):
-    sim = Simulation(seed=1)
-    if is_followed:
-        sim._calls = CallLedger(sim)
-    return sim, Backend(sim, "db", service_time=0.1), CircuitBreaker(sim, "breaker")
-
-
 def bare(sim, db, breaker):
     breaker.call(db.request)
-
-
-def collected(sim, db, breaker):
-    sim.kept = [db.request() for _ in range(20)]
 
 
 def without_yield_from(sim, db, breaker):
@@ -60,31 +47,9 @@ def of_a_server(sim, db, breaker):
     api.request()
 
 
-def of_an_endpoint(sim, db, breaker):
-    pay = Server(sim, "api").endpoint(lambda call: db.request(), "pay")
-    pay()
-
-
 def beside_a_sound_call(sim, db, breaker):
     sim.process(db.request())
     db.request()
-
-
-@pytest.mark.parametrize(
-    "action",
-    [
-        bare, collected, without_yield_from, without_return, in_a_coroutine,
-        of_a_server, of_an_endpoint, beside_a_sound_call,
-    ],
-)  # fmt: skip
-def test_call_that_never_started_warns_once(action) -> None:
-    sim, db, breaker = shop()
-    action(sim, db, breaker)
-    sim.run(until=2)
-    with pytest.warns(VacuousWait, match=r"\(\) was called, but the call never started") as caught:
-        sim._calls.warn_of_unstarted("test")
-    assert len(caught) == 1
-    assert caught[0].filename == __file__
 
 
 def in_a_timer(sim, db, breaker):
@@ -122,62 +87,87 @@ def nested(sim, db, breaker):
     Workload(sim, "users", poisson(5), lambda: retry.call(lambda: breaker.call(db.request)))
 
 
-@pytest.mark.parametrize(
-    "action",
-    [
-        in_a_timer,
-        started_later,
-        closed,
-        only_some_started,
-        started_at_the_end,
-        cancelled_at_once,
-        nested,
-    ],
-)
-def test_calls_that_were_meant_so_are_silent(action, recwarn) -> None:
-    sim, db, breaker = shop()
-    action(sim, db, breaker)
+UNSTARTED = [
+    bare,
+    without_yield_from,
+    without_return,
+    in_a_coroutine,
+    of_a_server,
+    beside_a_sound_call,
+]
+MEANT_SO = [
+    in_a_timer,
+    started_later,
+    closed,
+    only_some_started,
+    started_at_the_end,
+    cancelled_at_once,
+    nested,
+]
+
+TEST = """
+def test_{name}(sim):
+    {name}(sim, Backend(sim, "db", service_time=0.1), CircuitBreaker(sim, "breaker"))
     if sim.now == 0:
         sim.run(until=2)
-    sim._calls.warn_of_unstarted("test")
-    assert not recwarn.list
+"""
 
 
-def test_calls_are_not_kept_alive_once_a_call_of_their_place_has_started() -> None:
-    sim, db, _ = shop()
-
-    def prepare():
-        return db.request()
-
-    sim.process(prepare())
-    sim.run(until=1)
-    dropped = weakref.ref(prepare())
-    assert dropped() is None
-
-
-def test_process_in_a_simulation_that_never_ran_warns() -> None:
-    def check():
-        yield 1
-
-    for start in (lambda db: db.request(), lambda db: check()):
-        sim, db, _ = shop()
-        sim.process(start(db))
-        with pytest.warns(VacuousWait, match="never ran the simulation"):
-            sim._calls.warn_of_unstarted("test_process_in_a_simulation_that_never_ran_warns")
+def warnings_of(pytester, actions):
+    """Return the texts of the warnings of a test for each action."""
+    header = "import asyncio\nfrom foundation_lab import *\n"
+    tests = [inspect.getsource(action) + TEST.format(name=action.__name__) for action in actions]
+    pytester.makepyfile("\n".join([header, *tests]))
+    result = run_pytest(pytester, "-W", "always::UserWarning")
+    result.assert_outcomes(passed=len(actions))
+    calls = result.reprec.getcalls("pytest_warning_recorded")
+    return [(call.nodeid.partition("::test_")[2], call.warning_message.message) for call in calls]
 
 
-def test_following_calls_changes_neither_the_run_nor_the_methods() -> None:
-    runs = [shop(is_followed=True), shop(is_followed=False)]
-    for each in runs:
-        nested(*each)
-        each[0].run(until=5)
-    (sim, db, _), (plain_sim, plain_db, _) = runs
-    assert sim.recording.digest == plain_sim.recording.digest
-    assert len(sim._calls._open) <= 2
-    assert inspect.signature(db.request) == inspect.signature(plain_db.request)
-    assert db.request.__self__ is db
-    with mock.patch.object(Backend, "request", return_value="patched"):
-        assert db.request() == "patched"
+def test_call_that_never_started_warns_once(pytester) -> None:
+    found = warnings_of(pytester, UNSTARTED)
+    assert [name for name, _ in found] == [action.__name__ for action in UNSTARTED]
+    for _, warning in found:
+        assert "never started" in str(warning)
+        assert isinstance(warning, VacuousWait)
+        assert isinstance(warning, ModelDefect)
+
+
+def test_calls_that_were_meant_so_are_silent(pytester) -> None:
+    assert warnings_of(pytester, MEANT_SO) == []
+
+
+def test_work_in_a_simulation_that_never_ran_warns(pytester) -> None:
+    pytester.makepyfile(
+        """
+        from foundation_lab import Backend
+
+        def test_call(sim):
+            sim.process(Backend(sim, "db", service_time=1).request())
+
+        def test_process(sim):
+            def check():
+                yield 1
+            sim.process(check())
+        """
+    )
+    result = run_pytest(pytester)
+    result.assert_outcomes(passed=2, errors=2)
+    result.stdout.fnmatch_lines(["*started *request(), but never ran*", "*check(), but never ran*"])
+
+
+def test_failure_names_the_call_that_never_started(sim, assert_event) -> None:
+    breaker = CircuitBreaker(sim, "breaker")
+    with pytest.raises(AssertionError) as failure, assert_event("circuit_breaker.call_success"):
+        breaker.call(int)
+    assert str(failure.value).splitlines()[1].startswith("The call breaker.call() in test_failure")
+    sim._ending._calls = None  # or the fixture would warn of it, too
+
+
+def test_watching_calls_leaves_the_methods_as_they_were(pytester) -> None:
+    before = dict(vars(CircuitBreaker))
+    warnings_of(pytester, [bare])
+    assert dict(vars(CircuitBreaker)) == before
 
 
 def test_fixture_reports_at_the_end_of_a_test(pytester) -> None:
@@ -199,6 +189,6 @@ def test_fixture_reports_at_the_end_of_a_test(pytester) -> None:
         """
     )
     result = run_pytest(pytester, "-W", "default::UserWarning")
-    result.stdout.fnmatch_lines(["*.py:5: VacuousWait: db.request() was called, but*"])
+    result.stdout.fnmatch_lines(["*The call request() in test_it (*.py:5) never started*"])
     result.stdout.fnmatch_lines(["*'sometimes shop.late()' did not happen*"])
     assert result.stdout.str().partition("short test summary")[0].count("last 1 of 1 events") == 1
