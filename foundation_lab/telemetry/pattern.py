@@ -52,7 +52,7 @@ def is_own_name(text: str) -> bool:
     return text != NAMESPACE and _WORDS.fullmatch(text) is not None
 
 
-_WORDS = re.compile(r"[\w-]+(\.[\w-]+)*")
+_WORDS = re.compile(r"\w+|[\w-]+(\.[\w-]+)+")
 
 
 def dotted(name: EventName) -> str:

@@ -7,8 +7,8 @@ import linecache
 import re
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass
-from itertools import islice, zip_longest
-from os.path import commonprefix
+from itertools import islice, takewhile, zip_longest
+from operator import eq
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.testing.configuration import current
@@ -59,7 +59,7 @@ def describe_got(value: object) -> str:
 
 
 def describe_differences(name: str, wanted: object, got: object) -> list[str]:
-    """Return a line on each part in which two values differ, if they are too long to compare by eye.
+    """Return a line on each part in which two values differ, if they are too long to read.
 
     Examples:
         >>> stock = dict.fromkeys(range(50), "full")
@@ -94,7 +94,8 @@ def _parts(name: str, wanted: Any, got: Any) -> Iterator[str]:
         yield from sorted(f"{name}: {describe_got(item)} is missing" for item in wanted - got)
         yield from sorted(f"{name}: {describe_got(item)} is not wanted" for item in got - wanted)
     elif isinstance(wanted, str | bytes) and type(got) is type(wanted) and wanted != got:
-        start = max(0, len(commonprefix([wanted, got])) - LONGEST // 3)  # type: ignore[type-var]
+        equal = sum(takewhile(bool, map(eq, wanted, got)))
+        start = max(0, equal - LONGEST // 3)
         end = start + LONGEST
         yield f"{name}[{start}:{end}]: wanted {wanted[start:end]!r}, got {got[start:end]!r}"
     elif type(wanted) is type(got):

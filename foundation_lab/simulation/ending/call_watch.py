@@ -208,8 +208,6 @@ def _returns_unstarted_work(value: Any) -> bool:
         value = value.func if type(value) is partial else value.__func__
     if type(value) is not FunctionType:
         return False
-    if str(value.__globals__.get("__name__")).startswith(f"{PRODUCT}.testing"):
-        return False  # the fixture `sim` follows these calls itself
     if _has_flag(value, CO_GENERATOR | CO_COROUTINE) or _is_built_in_call(value):
         return True
     passed_on = call_sites(value.__code__).returned

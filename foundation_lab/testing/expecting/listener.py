@@ -8,10 +8,9 @@ from contextlib import ExitStack
 from itertools import count
 from typing import TYPE_CHECKING, Any, Self
 
-from foundation_lab.telemetry.application import receiving
+from foundation_lab.telemetry.application import receiver, receiving
 from foundation_lab.testing.expecting.history import past_records, sequence_at
 from foundation_lab.testing.expecting.pending import attempt
-from foundation_lab.testing.expecting.run_until import is_running
 from foundation_lab.testing.following import crashes
 from foundation_lab.testing.following.application import Application
 from foundation_lab.testing.following.real_threads import stray_thread
@@ -91,8 +90,9 @@ class Listener:
         self._attach()
         if self._mark is not None:
             self._read_past_events(self._mark)
-        if self._is_a_block_of_a_script():
+        if not (crashes.is_collecting() or self._application.is_simulated):  # outside of pytest
             self._following.enter_context(crashes.collecting())
+        if receiver() is None and not self._application.is_simulated:
             self._following.enter_context(receiving(self._sim.telemetry))
         return self
 
@@ -181,12 +181,6 @@ class Listener:
             warn(f"{self} counted an event of another test: {self._stray}")
 
     # -- private -------------------------------------------------------------------------------
-
-    def _is_a_block_of_a_script(self) -> bool:
-        """Return whether the block must follow an application itself, as the plugin otherwise does."""
-        return not (
-            crashes.is_collecting() or is_running(self._sim) or self._application.is_simulated
-        )
 
     def _attach(self) -> None:
         telemetry = self._sim.telemetry

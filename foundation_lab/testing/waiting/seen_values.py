@@ -95,15 +95,11 @@ def _explain(node: ast.expr, names: dict[str, Any]) -> Iterator[str]:
     """Yield the values of the parts of an expression."""
     match node:
         case ast.BoolOp(op=operator, values=parts):
-            for part in parts:
-                yield from _explain(part, names)
-                if isinstance(operator, ast.And) and not _holds(part, names):
-                    break  # Python has not evaluated the rest
+            yield from _explain_each(parts, names, stops_if_false=isinstance(operator, ast.And))
         case ast.UnaryOp(op=ast.Not(), operand=operand):
             yield from _explain(operand, names)
         case ast.Compare(left=left, comparators=others, ops=operators):
-            for part in (left, *others):
-                yield from _explain(part, names)
+            yield from _explain_each([left, *others], names)
             if [type(operator) for operator in operators] == [ast.Eq]:
                 got, wanted = _value(left, names), _value(others[0], names)
                 yield from describe_differences(ast.unparse(left), wanted, got)
@@ -113,10 +109,18 @@ def _explain(node: ast.expr, names: dict[str, Any]) -> Iterator[str]:
             yield from _shown(node, names)
             _, returned = _call(lambda: _value(node, names))
             yield from (f"  {line}" for line in _explain_return(returned))
-            for argument in arguments:
-                yield from _explain(argument, names)
+            yield from _explain_each(arguments, names)
         case _:
             yield from _shown(node, names)
+
+
+def _explain_each(
+    parts: list[ast.expr], names: dict[str, Any], *, stops_if_false: bool = False
+) -> Iterator[str]:
+    for part in parts:
+        yield from _explain(part, names)
+        if stops_if_false and not _holds(part, names):
+            return  # Python has not evaluated the rest
 
 
 def _shown(node: ast.expr, names: dict[str, Any]) -> Iterator[str]:

@@ -332,6 +332,8 @@ def _submit(real: Any, pool: Any, /, *args: Any, **options: Any) -> Any:
             pool._work_queue, pool._threads = _PythonQueue(), set()
         elif scheduler.outside is None:
             scheduler.outside = OlderLoop()
+    if scheduler is not None and scheduler.accepts_a_late_job(pool):
+        return scheduler.submit_late(pool, lambda: real(pool, *args, **options))
     return real(pool, *args, **options)
 
 

@@ -55,6 +55,13 @@ LAST_INSTANTS = 100
 A thread that is about to finish needs a few. One that polls forever uses them up in milliseconds.
 """
 
+LATE_JOBS = 1000
+"""Jobs that pools still accept while the end of a block waits for its threads.
+
+The program is not ending, so a worker that the code has abandoned may go on using pools. But a
+thread that submits jobs forever must get the error that ends it at the exit of a program.
+"""
+
 REFUSALS = 100
 """Times that a terminated thread may try to wait again before it is abandoned."""
 
@@ -115,6 +122,8 @@ class ThreadScheduler:
         self.is_ending = False
         self.outside: Hold | None = None
         self._refusals = 0
+        self._late_jobs = 0
+        self._shut_pools: WeakSet[Any] | None = None
 
     @classmethod
     def on(cls, sim: Simulation, *, blocks_loops: bool) -> ThreadScheduler:
@@ -306,16 +315,47 @@ class ThreadScheduler:
         after `LAST_INSTANTS`, or when only something outside of the simulation could end it.
         """
         self.is_closing = True
-        in_use = [pool for pool in self.pools if not pool._shutdown]
-        with replaced([(pools, "_shutdown", True)]):
+        shut = WeakSet(pool for pool in self.pools if pool._shutdown)
+        self._late_jobs = 0
+        with replaced([(pools, "_shutdown", True), (self, "_shut_pools", shut)]):
             for work in list(pools._threads_queues.values()):
                 work.put(None)
             if not self._is_disturbed() or self._let_threads_finish():
                 # In real time, the end of a test would not wait for any thread.
                 for _ in range(1 if poller_of(self.sim).is_of_a_suite else GENERATIONS):
                     self._join_present()
-        for pool in in_use:
-            pool._shutdown = False  # the ended threads have set it
+                self._join_late_workers()
+        for pool in self.pools:
+            pool._shutdown = pool in shut  # the ended threads have set it
+
+    def accepts_a_late_job(self, pool: Any) -> bool:
+        """Return whether a pool seems shut down only because `join_all` is ending its workers."""
+        is_in_use = self._shut_pools is not None and pool not in self._shut_pools
+        return is_in_use and self._late_jobs < LATE_JOBS
+
+    def submit_late(self, pool: Any, submit: Callable[[], Any]) -> Any:
+        """Submit a job for which `accepts_a_late_job` holds; its worker ends after it."""
+        self._late_jobs += 1
+        pool._threads = {thread for thread in pool._threads if thread.is_alive()}
+        pool._idle_semaphore = threading.Semaphore(0)
+        pool._shutdown = vars(pools)["_shutdown"] = False
+        try:
+            return submit()
+        finally:
+            vars(pools)["_shutdown"] = self._shut_pools is not None
+            pool._work_queue.put(None)
+            # A worker ends at the first `None` in the queue, so the jobs must come before it.
+            waiting = getattr(pool._work_queue, "_queue", deque())
+            for _ in range(waiting.count(None)):
+                waiting.remove(None)
+                waiting.append(None)
+
+    def _join_late_workers(self) -> None:
+        """Accept no more jobs, and wait for the workers that the late ones have started."""
+        has_late_jobs, self._late_jobs = self._late_jobs > 0, LATE_JOBS
+        for process, thread in list(self._processes.items()) if has_late_jobs else ():
+            if self._is_awaited(process) and thread is not None and thread in pools._threads_queues:
+                self.block(process)
 
     def _is_disturbed(self) -> bool:
         return self.sim.disturber is not None and self.sim.disturber.has_disturbed

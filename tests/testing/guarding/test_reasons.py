@@ -75,7 +75,7 @@ def test_name_in_the_family_of_a_component_is_in_doubt_before_its_first_event(sh
 
 
 def test_recording_knows_its_services_and_the_families_that_it_has(shop):
-    recorded = Subject(shop.recording)
+    recorded = Subject(shop._recording)
     assert recorded.parts == shop.parts
     assert (recorded.is_imported, recorded.is_empty_recording) == (False, False)
     sim = Simulation()

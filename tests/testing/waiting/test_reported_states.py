@@ -4,9 +4,9 @@ import threading
 
 import pytest
 
-import foundation_lab as lab
-from foundation_lab import Backend, Cache, Recording, Simulation, telemetry, testing
+from foundation_lab import Backend, Cache, Recording, Simulation, lab, telemetry, testing
 from foundation_lab.errors import UnknownName
+from foundation_lab.recording.replay import records
 from foundation_lab.telemetry import events
 from tests.testing.inner import run_pytest
 
@@ -158,7 +158,7 @@ def test_recording_with_ordinary_names_can_be_saved_read_and_reported(sim, tmp_p
     sim.run(until=1)
     sim.recording.save(tmp_path / "run")
     recording = Recording.load(tmp_path / "run")
-    assert [record.name for record in recording.records()] == ORDINARY
+    assert [record.name for record in records(recording)] == ORDINARY
     assert recording.frame("cache.hit")["user"].to_list() == ["ann"]
     lab.report(recording, tmp_path / "report.html")
     assert "cache.hit" in (tmp_path / "report.html").read_text(encoding="utf-8")

@@ -15,11 +15,12 @@ from functools import partial
 import pytest
 
 from foundation_lab import Simulation
-from foundation_lab.simulation.asyncio_loop.poller import GRACE
+from foundation_lab.simulation.asyncio_loop.poller import GRACE, poller_of
 from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime.threads import parked as parked_threads
 from foundation_lab.virtual_runtime.threads.patching import locks_for_all_threads
 from foundation_lab.virtual_runtime.threads.real_loops import OlderThreads
+from foundation_lab.virtual_runtime.threads.scheduler import LATE_JOBS
 from tests.systems import needs
 from tests.virtual_runtime.blocks import in_a_real_thread, started
 
@@ -286,3 +287,45 @@ def test_idle_older_threads_hold_short_steps_less_after_a_while():
     assert hold.lasts(0.1, silence)
     hold.spent = 5.0
     assert (hold.lasts(0.1, silence), hold.lasts(5.0, silence)) == (False, True)
+
+
+@pytest.mark.parametrize("is_of_a_suite", [False, True])
+@pytest.mark.parametrize("delay", [0, 5])
+def test_abandoned_worker_can_use_pools_while_the_block_ends(delay, is_of_a_suite, caplog):
+    done = []
+
+    def abandoned():
+        time.sleep(delay)
+        done.append(shared.submit(int, "1").result())
+        with ThreadPoolExecutor(1) as own:
+            done.extend(own.map(int, "23"))
+        shared.submit(lambda: (time.sleep(1), done.append(4)))
+
+    sim = Simulation()
+    poller_of(sim).is_of_a_suite = is_of_a_suite
+    with virtual_time(sim):
+        shared, timed_out = ThreadPoolExecutor(1), ThreadPoolExecutor(1)
+        shared.submit(int).result()
+        job = timed_out.submit(abandoned)
+        timed_out.shutdown(wait=False)
+    job.result()
+    assert done == [1, 2, 3, 4]
+    assert not caplog.records
+    assert shared.submit(int, "5").result() == 5
+    shared.shutdown()
+
+
+def test_thread_that_submits_jobs_forever_ends_with_the_block():
+    def submit_forever():
+        while True:
+            time.sleep(1)
+            try:
+                pool.submit(int)
+            except RuntimeError:
+                return
+
+    with virtual_time(Simulation()) as sim:
+        pool = ThreadPoolExecutor(1)
+        thread = threading.Thread(target=submit_forever)
+        thread.start()
+    assert (thread.is_alive(), sim.now) == (False, LATE_JOBS + 1)
