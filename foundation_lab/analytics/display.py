@@ -36,6 +36,7 @@ _SHARES: Final = (
     "errors",
     "error_ratio",
     "usual_error_ratio",
+    "stream_error_ratio",
     "utilisation",
     "own_work",
     "waiting",

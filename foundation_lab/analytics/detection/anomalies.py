@@ -2,37 +2,18 @@
 
 from __future__ import annotations
 
-import math
-from bisect import bisect_left, insort
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from functools import partial
+from collections.abc import Mapping, Sequence
 from typing import cast
 
-import numpy as np
-import polars as pl
-
 from foundation_lab._suggestions import explains_keywords
-from foundation_lab.analytics.arguments import (
-    group_columns,
-    require_count,
-    require_not_negative,
-    require_positive,
-    require_unused_names,
-)
-from foundation_lab.analytics.floats import Numbers, tick_count, ticks
-from foundation_lab.analytics.frames import Frame, Rows, Timed
+from foundation_lab.analytics.detection.periods import find_unusual_periods
+from foundation_lab.analytics.detection.sources import holds_calls, needs_series
+from foundation_lab.analytics.detection.values import Rule, unusual_values, unusual_values_of_series
+from foundation_lab.analytics.frames import Frame, Rows
+from foundation_lab.analytics.named_series.table import series_of
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
-from foundation_lab.analytics.series.anomaly_scores import may_be_anomalies
-from foundation_lab.analytics.series.unusual_periods import (
-    NORMAL_MAD,
-    find_unusual_periods,
-    holds_calls,
-)
-from foundation_lab.analytics.subjects import messages_instead
-from foundation_lab.quantities import seconds
 
-_WINDOW, _THRESHOLD, _MIN_POINTS, _MIN_DEVIATION = 300.0, 3.5, 10, 1e-9
-_TICK, _ROW = "__tick", "__row"
+_THRESHOLD, _MIN_POINTS, _MIN_DEVIATION = 3.5, 10, 1e-9
 
 
 @explains_keywords
@@ -57,14 +38,23 @@ def anomalies(
     Fewer calls make a period only in a freeze: they took ten times as long as usual, and no other
     call began meanwhile although 30 were due. A call is compared with those of its own operation,
     and nested calls count once. A steady rise to less than ten times counts as usual; see `trend`.
-    A quarter of the calls must be healthy. The messages of consumers are not requests; to search
-    them, give `recording.work("messages")`.
+    The usual level is that of the best quarter of the calls, or after a collapse that of the first
+    30 or more. Each stream of work (see `time_series`) is also searched on its own, and the caption
+    names it. Of imported traces only the requests are; give `recording.work("messages")` for more.
+
+    `conclusion` gives the outcome. It is undecided if a large and lasting rise may be chance, or if
+    there are too few rows. A share of failures that is high throughout is no period, but a caution.
+
+    **Several series.** Each series in a result of `time_series`, a recording of metrics, a wide
+    frame or a long frame is searched for lasting rises, and for values as below. The more series
+    there are, the more a value must stand out.
 
     **Values.** For any other frame, or if an argument other than `by` and `time` is given, the
     result has the rows whose robust z-score against a trailing window reaches a threshold. If
     `window` is not given, a row must also score above 1 in `anomaly_scores`. This second check
-    avoids many false alarms on skewed values, such as latencies, and on counts of rare events. It
-    applies only to rows with at least 58 earlier values.
+    avoids many false alarms on skewed values, such as latencies, and on counts of rare events. The
+    first 58 rows, which have no such score, are judged by the rows after them. The check is left
+    out only for a row with fewer than 58 values on both sides.
 
     The baseline of a row at time t is the rows in [t - window, t), so rows at the same instant are
     not part of it. The score is (value - median) / (1.4826 MAD), where MAD is the median absolute
@@ -104,11 +94,15 @@ def anomalies(
         `is_start` (each period is an episode), `spread` (the estimated standard deviation around
         `baseline`) and `points` (the calls outside all periods). The other columns of the calls
         follow, such as `correlation_id`. They are those of the period's most unusual call: the
-        slowest one, or in a failing period the slowest that failed.
+        slowest one, or in a failing period the slowest that failed. Without `by`, the last columns
+        are `stream`, the name of the stream in which the period is clearest, and that stream's own
+        `stream_duration` and `stream_error_ratio`. Periods that only a single stream shows follow
+        the others; all their figures are of that stream.
 
         Or the flagged rows in the order of the frame: its columns, `baseline` (median), `spread`
         (estimated standard deviation), `score`, `points` (rows in the window), `episode` (Int64,
-        from 0 in each group) and `is_start` (Boolean, first row of its episode).
+        from 0 in each group) and `is_start` (Boolean, first row of its episode). For several
+        series, these are rows of `time_series`, and `end` is the end of the window or of the rise.
 
     Raises:
         ValueError: `window` or `threshold` is not above 0, `refractory` or `min_deviation` is
@@ -153,175 +147,7 @@ def anomalies(
     defaults = (None, None, _THRESHOLD, 0.0, _MIN_POINTS, _MIN_DEVIATION)
     if options == defaults and holds_calls(frame):
         return find_unusual_periods(frame, by, time)
-    frame = messages_instead(frame, by, column)
-    timed = Timed.of(frame, time, "duration" if column is None else column)
-    column = timed.column
-    given = timed.rows
-    groups = group_columns(given, by)
-    given = timed.in_time_order(groups).rows
-    length = (
-        _default_window(given, groups, min_points) if window is None else seconds(window, "window")
-    )
-    refractory = seconds(refractory, "refractory")
-    require_positive("window", length)
-    threshold = require_positive("threshold", threshold)
-    require_not_negative("refractory", refractory)
-    min_deviation = require_not_negative("min_deviation", min_deviation)
-    min_points = require_count("min_points", min_points, least=2)
-    require_unused_names(
-        given, ["baseline", "spread", "score", "points", "episode", "is_start"], frame
-    )
-    value = pl.col(column).cast(pl.Float64)
-    rows = (
-        given.with_row_index(_ROW)
-        .with_columns(ticks(given["time"]).alias(_TICK))
-        .filter(value.is_not_null(), value.is_not_nan())
-    )
-    period = tick_count("window", length)
-    gap = tick_count("refractory", refractory)
-    unusual = (pl.col("score").abs() >= threshold) & (
-        (value - pl.col("baseline")).abs() > min_deviation
-    )
-    parts = rows.partition_by(groups, maintain_order=True) if groups else [rows]
-    judged = partial(_scored, column=column, period=period, min_points=min_points)
-    flagged = [
-        _with_episodes(judged(part, selects=window is None).filter(unusual), gap) for part in parts
-    ]
-    empty = _with_episodes(judged(rows.clear(), selects=False), gap)
-    found = pl.concat([empty, *flagged]).sort(_ROW).drop(_ROW, _TICK)
-    timed = timed.used_by("anomalies", "Anomalies of {}", groups, keeps_series=True)
-    if holds_calls(frame):
-        timed = timed.noting("these are single calls; without further arguments, you get periods")
-    return timed.restored(found, "baseline", "spread")
-
-
-def _default_window(rows: pl.DataFrame, groups: Sequence[str], min_points: int) -> float:
-    """Return the default length of the window, in seconds."""
-    steps = pl.col("time").cast(pl.Float64).diff()
-    steps = steps.over(groups) if groups else steps
-    gap = rows.select(steps.median().fill_null(0)).item()
-    return 100.0 * gap if min_points * gap > _WINDOW else _WINDOW
-
-
-def _scored(
-    part: pl.DataFrame, column: str, period: int, min_points: int, *, selects: bool
-) -> pl.DataFrame:
-    """Return the rows with their scores; with `selects`, only those that may be anomalies."""
-    value = pl.col(column).cast(pl.Float64)
-    times, values = part[_TICK], part.select(value).to_series()
-    found: Iterable[tuple[float, float, int]]
-    if selects:
-        instants = part["time"].cast(pl.Float64).to_numpy()
-        chosen = np.flatnonzero(may_be_anomalies(values.to_numpy(), instants))
-        past_of = partial(spread_before, times.to_numpy(), values.to_numpy(), period)
-        found, part = map(past_of, chosen), part[chosen]
-    else:
-        found = trailing_spread(times.to_list(), values.to_list(), period)
-    past = pl.DataFrame(
-        list(found),
-        schema={"baseline": pl.Float64, "spread": pl.Float64, "points": pl.Int64},
-        orient="row",
-    )
-    return (
-        part.hstack(past)
-        .filter(pl.col("points") >= min_points)
-        .with_columns(score=(value - pl.col("baseline")) / pl.col("spread"))
-        .select(*part.columns, "baseline", "spread", "score", "points")
-    )
-
-
-def _with_episodes(flagged: pl.DataFrame, gap: int) -> pl.DataFrame:
-    episodes = pl.Series("episode", list(_episodes(flagged[_TICK], gap)), dtype=pl.Int64)
-    return flagged.with_columns(episodes).with_columns(
-        is_start=pl.col("episode").diff().fill_null(1) > 0
-    )
-
-
-def _episodes(ticks_of_flagged: Iterable[int], gap: int) -> Iterable[int]:
-    episode, start = -1, 0
-    for tick in ticks_of_flagged:
-        if episode < 0 or tick - start >= gap:
-            episode, start = episode + 1, tick
-        yield episode
-
-
-# -- Trailing spread -------------------------------------------------------------------------------
-# The window is a sorted list with the median in the middle. Deviations from the median grow
-# outwards from there, so a binary search finds their median. A row costs microseconds, and memory
-# holds one window, however many rows there are.
-
-NORMAL_MEAN = 1.2533
-"""Standard deviation of a normal distribution, divided by its mean absolute deviation."""
-
-ROUNDING = 1e-9
-"""Share of the median below which a median absolute deviation is rounding, that is 0."""
-
-
-def trailing_spread(
-    ticks: Sequence[int], values: Sequence[float], period: int
-) -> Iterator[tuple[float, float, int]]:
-    """Yield median, estimated standard deviation and number of the values before each row.
-
-    Args:
-        ticks: The time of each row as a whole number; it does not go back.
-        values: The value of each row; none is NaN.
-        period: The length of the window: a row at t has the values of [t - period, t).
-    """
-    window: list[float] = []
-    first = added = 0
-    for tick in ticks:
-        while ticks[added] < tick:
-            insort(window, values[added])
-            added += 1
-        while first < added and ticks[first] < tick - period:
-            del window[bisect_left(window, values[first])]
-            first += 1
-        if window:
-            median = _median(window)
-            yield median, _spread(window, median), len(window)
-        else:
-            yield math.nan, math.nan, 0
-
-
-def spread_before(
-    ticks: Numbers, values: Numbers, period: int, row: int
-) -> tuple[float, float, int]:
-    """Return what `trailing_spread` yields for a single row."""
-    first, last = np.searchsorted(ticks, [ticks[row] - period, ticks[row]])
-    window = np.sort(values[first:last]).tolist()
-    if not window:
-        return math.nan, math.nan, 0
-    median = _median(window)
-    return median, _spread(window, median), len(window)
-
-
-def _median(ordered: list[float]) -> float:
-    half, is_odd = divmod(len(ordered), 2)
-    return ordered[half] if is_odd else (ordered[half - 1] + ordered[half]) / 2
-
-
-def _spread(window: list[float], median: float) -> float:
-    """Return the standard deviation that the deviations from the median stand for."""
-    by_median = _median_deviation(window, median) * NORMAL_MAD
-    if by_median > ROUNDING * abs(median):
-        return by_median
-    return math.fsum(abs(value - median) for value in window) / len(window) * NORMAL_MEAN
-
-
-def _median_deviation(window: list[float], median: float) -> float:
-    """Return the median of the absolute deviations from the median."""
-    half, is_odd = divmod(len(window), 2)
-    count = half + 1 if is_odd else half  # of values that are nearest to the median
-    low, high = 0, len(window) - count
-    while low < high:
-        begin = (low + high) // 2
-        if median - window[begin] > window[begin + count] - median:
-            low = begin + 1
-        else:
-            high = begin
-    last = max(median - window[low], window[low + count - 1] - median)
-    if is_odd:
-        return last
-    left = median - window[low - 1] if low else math.inf
-    right = window[low + count] - median if low + count < len(window) else math.inf
-    return (last + min(left, right)) / 2
+    rule = Rule.checked(window, threshold, refractory, min_points, min_deviation)
+    if column is None and not by and needs_series(frame, "duration", time):
+        return unusual_values_of_series(series_of(frame, time=time), frame, rule)
+    return unusual_values(frame, column, by, time, rule)

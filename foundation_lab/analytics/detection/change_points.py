@@ -2,48 +2,54 @@
 
 from __future__ import annotations
 
-from functools import partial
-from typing import Final
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final, NamedTuple, cast
 
 import numpy as np
 import polars as pl
 
 from foundation_lab._suggestions import explains_keywords
-from foundation_lab.analytics.arguments import (
-    require_count,
-    require_positive,
+from foundation_lab.analytics.arguments import require_count, require_positive
+from foundation_lab.analytics.detection.periods import clearest_period
+from foundation_lab.analytics.detection.sources import (
+    STREAM,
+    StreamRows,
+    holds_calls,
+    needs_series,
+    streams_in,
 )
-from foundation_lab.analytics.floats import Numbers, magnitude
+from foundation_lab.analytics.detection.values import matters
+from foundation_lab.analytics.detection.words import MOST_SENTENCES, in_unit, when
+from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.frames import Frame, Rows, Timed
-from foundation_lab.analytics.series.piecewise_trends import replace_stairs
-from foundation_lab.analytics.series.segmentation import (
-    explained,
-    noise,
-    significant_changes,
-    without_spikes,
-)
+from foundation_lab.analytics.named_series import grid
+from foundation_lab.analytics.named_series.table import SeriesTable, series_of
+from foundation_lab.analytics.outcomes import Outcome, is_large_change, next_step, undecided
+from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
+from foundation_lab.analytics.series.levels import WINDOWS, Levels, find_levels
 from foundation_lab.analytics.subjects import messages_instead, unmixed
-from foundation_lab.clock import Clock
-from foundation_lab.formatting import value_text
 
-MAX_VALUES: Final = 20_000
-"""The largest number of values: the search takes seconds for as many."""
+_TIMES: Final = ("time", "low", "high")
 
-_LIKELIHOOD: Final = 7.35  # -2 log(1 - sqrt(0.95)), see `change_points`
+_NEAR: Final = 0.1
+"""A change of one stream and one of all work are the same if they lie within this share of the run.
+A queue passes a slowdown on to other streams only when it has filled."""
 
-
-_NAMED: Final = 4
-"""The number of changes that the caption describes."""
+_MOST_STREAMS_NAMED: Final = 2
+"""The streams that the sentence on one change describes."""
 
 
 @explains_keywords
 def change_points(
-    frame: Rows[Frame],
+    frame: Rows[Frame] | Runs[Frame] | Sweep,
     column: str = "value",
     *,
     least: int = 5,
     strictness: float = 3.0,
     time: str = "time",
+    by: str | Sequence[str] = (),
 ) -> Frame:
     """Return when the mean of a series changed, or the course of a series that drifts.
 
@@ -56,7 +62,7 @@ def change_points(
 
     Each change has a 95 % confidence interval for its time, valid if the noise is normal and
     independent (Siegmund, "Confidence sets in change-point problems", International Statistical
-    Review 56, 1988).
+    Review 56, 1988). For correlated values it is widened, and a caution says that it is rough.
 
     Spikes of fewer than `least` values are clipped before the search. A change is kept only if it
     is significant given the distribution and autocorrelation of the surrounding values, so that
@@ -69,21 +75,34 @@ def change_points(
     are its jumps and bends: the start and the end of a ramp, or a peak. The interval of a bend is
     only a rough guide. A smooth rise or fall has no change; `trend` finds it.
 
+    More than 20 000 values are searched by their means in 500 windows. If the means show no change,
+    the edges of a large rise count that `anomalies` would call a period, and that covers a tenth of
+    the values. If such a rise may be chance, the outcome is undecided; see `conclusion`.
+
+    In a recording or its requests, the changes are those of the durations of all requests, and the
+    caption says what each stream saw. Failures are no durations, so a caution names their rises.
+    Each series in a result of `time_series`, a recording of metrics, a wide frame or a long frame
+    is searched on its own. The more series there are, the higher is the penalty.
+
     Args:
         frame: A polars or pandas frame with rows in any order, such as the result of `tumbling`.
-            Null and NaN in `column` are ignored.
+            Null and NaN in `column` are ignored. A dict of runs gives the result of each.
         column: Numeric column to examine.
         least: The smallest number of values between two changes.
         strictness: Larger values give fewer changes.
         time: Time column: seconds, dates, durations, or dates as text.
+        by: Columns whose values name several series, as in `time_series`.
 
     Returns:
         One row per change in time order: `time` (of the first value after it), `low` and `high`
         (the ends of its interval), `before` and `after` (the means of the parts on both sides).
+        Work of several streams has a further column `stream`. It is null, except in the large
+        changes that only one stream shows, which follow the others. For several series, the
+        columns `series` and `unit` follow.
 
     Raises:
-        ValueError: A column is unknown or not numeric, a time is missing, there are more than
-            20 000 values, `least` is below 2, or `strictness` is not above 0.
+        ValueError: A column is unknown or not numeric, a time is missing, `least` is below 2, or
+            `strictness` is not above 0.
 
     Examples:
         >>> import polars as pl
@@ -91,70 +110,246 @@ def change_points(
         >>> change_points(load).select("time", "before", "after").rows()
         [(20, 5.5, 8.5)]
     """
-    frame = messages_instead(frame, column=column)
-    timed: Timed[Frame] = Timed.of(
-        unmixed(frame) if column == "value" else frame, time, column
-    ).in_time_order()
-    timed = timed.used_by("change_points", "Changes in the level of {}", keeps_series=True)
-    column = timed.column
+    if isinstance(frame, Mapping | Sweep):
+        options = {"least": least, "strictness": strictness, "time": time, "by": by}
+        return cast("Frame", for_each_run(change_points, frame, column, **options))
     least = require_count("least", least, least=2)
     strictness = require_positive("strictness", strictness)
-    points = timed.rows.select("time", value=pl.col(column).cast(pl.Float64))
-    points = points.filter(pl.col("value").is_finite())
-    if len(points) > MAX_VALUES:
-        raise ValueError(
-            f"column={column!r} has {len(points)} values, above the limit of {MAX_VALUES}; "
-            "aggregate them first with tumbling"
-        )
-    values = points["value"].to_numpy()
-    changes, levels = [], values
-    if len(values) >= 2 * least:
-        levels = without_spikes(values, least)
-        steps = significant_changes(values, levels, least, strictness)
-        changes = replace_stairs(levels, steps, least, strictness)
-        if changes != steps:
-            timed = timed.noting(
-                "the series drifts, so only its bends and jumps count; see analytics.trend"
-            )
-    rows = []
-    bounds = [0, *changes, len(values)]
-    for begin, change, end in zip(bounds, changes, bounds[2:], strict=False):
-        low, high = _interval(levels[begin:end], change - begin, least)
-        means = values[begin:change].mean(), values[change:end].mean()
-        rows.append((change, begin + low, begin + high, *map(float, means)))
-    names = ["time", "low", "high"]
-    schema = {**dict.fromkeys(names, pl.Int64), "before": pl.Float64, "after": pl.Float64}
-    found = pl.DataFrame(rows, schema=schema, orient="row")
-    instants = points["time"]
-    dated = found.with_columns(instants[found[name]].alias(name) for name in names)
-    return timed.noting(*_list_changes(dated, timed)).summary(dated, *names)
+    if by or (column == "value" and needs_series(frame, column, time)):
+        named = None if column == "value" else column
+        table = series_of(frame, column=named, by=by or None, time=time)
+        return _of_series(table, frame, least, strictness)
+
+    chosen = messages_instead(frame, column=column)
+    chosen = unmixed(chosen) if column == "value" else chosen
+    timed: Timed[Frame] = Timed.of(chosen, time, column).in_time_order()
+    timed = timed.used_by("change_points", "Changes in the level of {}", keeps_series=True)
+    unit = grid.SECONDS if timed.about.is_seconds else grid.NUMBER
+    whole = _Searched.of(timed.rows, timed.column, "", "the mean", unit)
+    whole = whole._replace(levels=find_levels(whole.values, least, strictness))
+    is_work = timed.column == "duration" and holds_calls(chosen) and not _are_nested(timed.rows)
+    work = streams_in(frame, timed.rows) if is_work else []
+    work = [stream for stream in work if stream.is_main or timed.name == "time"]
+    streams = _search_streams(work, timed, whole, least, strictness)
+    found, sentences = _combine(whole, streams, timed)
+
+    cautions = []
+    if is_work:  # failures and brief incidents change no level, but must not seem to be denied
+        work = work or [StreamRows("", "", timed.rows, is_main=True)]
+        if period := clearest_period(work, timed, must_fail=bool(sentences)):
+            cautions.append(f"{period}; for such periods, see analytics.anomalies")
+    if len(streams) > 1:
+        timed = _with_drawn_streams(timed, streams)
+    if whole.levels.window > 1:
+        timed = timed.noting(f"the search averaged windows of {whole.levels.window:,} values")
+    timed = _concluded(timed, frame, streams or [whole], sentences, least, cautions=cautions)
+    return timed.summary(found, *_TIMES)
 
 
 # -- private ---------------------------------------------------------------------------------------
 
 
-def _list_changes(found: pl.DataFrame, timed: Timed[Frame]) -> list[str]:
-    """Return a sentence for each of the first changes, or that there is none."""
-    if found.is_empty():
-        return ["no change of level was found"] * bool(len(timed.rows))
-    clock = Clock.of(timed.origin or timed.about.start, timed.rows["time"][-1])
-    as_text = partial(value_text, is_seconds=timed.about.is_seconds)
-    sentences = []
-    for time, before, after in found.select("time", "before", "after").head(_NAMED).rows():
-        when = f"{clock.text(time)} {clock.zone}".rstrip()
-        if timed.about.in_model_time:
-            when = f"time {time:,g}"
+class _Searched(NamedTuple):
+    """One series with what the search saw in it; `words` is the subject of its sentences."""
+
+    name: str
+    words: str
+    unit: str
+    times: pl.Series
+    values: Numbers
+    levels: Levels = Levels([])
+
+    @classmethod
+    def of(cls, rows: pl.DataFrame, column: str, name: str, words: str, unit: str) -> _Searched:
+        points = rows.select("time", value=pl.col(column).cast(pl.Float64))
+        points = points.filter(pl.col("value").is_finite())
+        return cls(name, words, unit, points["time"], points["value"].to_numpy())
+
+    def rows(self) -> pl.DataFrame:
+        """Return the rows of its changes."""
+        schema = {**dict.fromkeys(_TIMES, pl.Int64), "before": pl.Float64, "after": pl.Float64}
+        found = pl.DataFrame(self.levels.changes, schema=schema, orient="row")
+        return found.with_columns(self.times[found[name]].alias(name) for name in _TIMES)
+
+    def step_text(self, before: float, after: float) -> str:
         verb = "rose" if after > before else "fell"
-        sentences.append(f"at {when}, the mean {verb} from {as_text(before)} to {as_text(after)}")
-    if len(found) > _NAMED:
-        sentences.append(f"these are the first of {len(found):,} changes")
-    return sentences
+        return (
+            f"{self.words} {verb} from {in_unit(before, self.unit)} to {in_unit(after, self.unit)}"
+        )
+
+    def means_around(self, rise: slice) -> tuple[float, float]:
+        """Return the mean outside a stretch, and within it."""
+        return float(np.delete(self.values, rise).mean()), float(self.values[rise].mean())
+
+    def rise_text(self, rise: slice, timed: Timed[Any]) -> str:
+        usual, level = (in_unit(mean, self.unit) for mean in self.means_around(rise))
+        time = when(timed, self.times[rise.start], self.times[rise.stop - 1])
+        return f"{time}, {self.words} was {level} instead of {usual}"
 
 
-def _interval(part: Numbers, change: int, least: int) -> tuple[int, int]:
-    """Return the first and the last place that are hardly less likely than the best one."""
-    count = len(part)
-    places = np.arange(min(least, change), max(count - least, change) + 1)
-    gains = explained(part, places)
-    likely = places[gains >= gains.max() - _LIKELIHOOD * noise(part / magnitude(part)) ** 2]
-    return int(min(likely[0], change)), int(max(likely[-1], change))
+class _Sentence(NamedTuple):
+    """The words for a change; the caption has room only for those with the highest `rank`."""
+
+    time: float
+    rank: tuple[float, ...]
+    text: str
+
+
+def _are_nested(calls: pl.DataFrame) -> bool:
+    return "parent" in calls.columns and calls["parent"].count() > 0
+
+
+def _among(count: int, values: int, strictness: float) -> float:
+    """Return the strictness for one of several series: together they have that many more values."""
+    return strictness * (1 + math.log(count) / math.log(max(values, 2)))
+
+
+def _size(before: float, after: float) -> float:
+    """Return the size of a change, from 0 to 1, whatever its unit."""
+    return abs(after - before) / ((abs(after) + abs(before)) or 1.0)
+
+
+def _search_streams(
+    streams: list[StreamRows], timed: Timed[Any], whole: _Searched, least: int, strictness: float
+) -> list[_Searched]:
+    searched = []
+    for name, words, rows, is_main in streams:
+        own = _Searched.of(
+            rows.sort("time"), "duration", name, f"the mean duration of the {words}", whole.unit
+        )
+        if is_main and len(rows) == len(timed.rows):
+            searched.append(own._replace(levels=whole.levels))
+            continue
+        penalty = _among(len(streams), len(own.values), strictness)
+        levels = find_levels(own.values, least, penalty, most=WINDOWS)
+        if is_main or any(is_large_change(*change[-2:]) for change in levels.changes):
+            searched.append(own._replace(levels=levels))
+    return searched
+
+
+def _combine(
+    whole: _Searched, streams: list[_Searched], timed: Timed[Any]
+) -> tuple[pl.DataFrame, list[_Sentence]]:
+    """Return the changes of all rows and then those of single streams, and their sentences."""
+    found, sentences = whole.rows(), []
+    bounds = [-math.inf, *found["time"], math.inf]
+    for number, (time, _, _, before, after) in enumerate(found.rows()):
+        steps = _steps_of_streams(streams, bounds[number : number + 3]) if len(streams) > 1 else []
+        single = streams[0] if len(streams) == 1 else whole
+        text = ", and ".join(steps) or single.step_text(before, after)
+        sentences.append(_Sentence(time, (_size(before, after),), f"{when(timed, time)}, {text}"))
+    if len(streams) <= 1:
+        return found, sentences
+
+    parts = [found.with_columns(pl.lit(None, pl.String).alias(STREAM))]
+    for stream in streams:
+        rows = stream.rows().with_columns(pl.lit(stream.name).alias(STREAM))
+        for number, (time, _, _, before, after, _) in enumerate(rows.rows()):
+            distances = np.abs(found["time"].to_numpy() - time)
+            is_new = not np.any(distances <= _NEAR * timed.about.span)
+            # Among many streams, some have a slight change by chance.
+            if is_new and is_large_change(before, after):
+                parts.append(rows[number])
+                text = f"{when(timed, time)}, {stream.step_text(before, after)}"
+                sentences.append(_Sentence(time, (_size(before, after),), text))
+    return pl.concat(parts, how="vertical_relaxed"), sentences
+
+
+def _steps_of_streams(streams: list[_Searched], bounds: list[float]) -> list[str]:
+    """Return what the streams that changed most saw between three times."""
+    steps = []
+    for stream in streams:
+        begin, place, end = stream.times.to_numpy().searchsorted(bounds)
+        if begin < place < end:
+            before, after = stream.values[begin:place].mean(), stream.values[place:end].mean()
+            if is_large_change(before, after):
+                steps.append((_size(before, after), stream.step_text(before, after)))
+    return [text for _, text in sorted(steps, reverse=True)[:_MOST_STREAMS_NAMED]]
+
+
+def _with_drawn_streams(timed: Timed[Frame], streams: list[_Searched]) -> Timed[Frame]:
+    parts = [
+        pl.DataFrame({"time": stream.times, "duration": stream.values}).with_columns(
+            pl.lit(stream.name).alias(STREAM)
+        )
+        for stream in streams
+    ]
+    series = timed.with_given_times(pl.concat(parts, how="vertical_relaxed"), "time")
+    return replace(timed, about=replace(timed.about, series=series))
+
+
+def _of_series(table: SeriesTable[Frame], source: Any, least: int, strictness: float) -> Frame:
+    parts = table.rows.partition_by("series", maintain_order=True)
+    timed = table.used_by("change_points", f"Changes in the level of {len(parts):,} series")
+    empty = _Searched.of(table.rows.clear(), "value", "", "", "").rows()
+    found = [empty.with_columns(series=pl.lit(""), unit=pl.lit(""))]
+    searched, sentences = [], []
+    for part in parts:
+        name, role, unit = part.select("series", "role", "unit").row(0)
+        own = _Searched.of(part, "value", name, f"the {name}", unit)
+        levels = find_levels(own.values, least, _among(len(parts), len(own.values), strictness))
+        changes = [change for change in levels.changes if matters(part, *change[-2:])]
+        brief, doubt = (
+            rise if rise and matters(part, *own.means_around(rise)) else None
+            for rise in (levels.brief, levels.undecided)
+        )
+        own = own._replace(levels=levels._replace(changes=changes, brief=brief, undecided=doubt))
+        searched.append(own)
+        found.append(own.rows().with_columns(series=pl.lit(name), unit=pl.lit(unit)))
+        for time, _, _, before, after in own.rows().rows():
+            text = f"{when(timed, time)}, {own.step_text(before, after)}"
+            sentences.append(_Sentence(time, (role == grid.STREAM, _size(before, after)), text))
+    timed = _concluded(timed, source, searched, sentences, least)
+    series = timed.with_given_times(table.rows, "time")
+    about = replace(timed.about, column="value", groups=("series",), series=series)
+    return replace(timed, about=about).summary(pl.concat(found), *_TIMES)
+
+
+def _concluded(
+    timed: Timed[Frame],
+    source: Any,
+    searched: list[_Searched],
+    sentences: list[_Sentence],
+    least: int,
+    *,
+    cautions: Sequence[str] = (),
+) -> Timed[Frame]:
+    """Return the rows with the outcome, the cautions and the notes of their result."""
+    doubts = [own.rise_text(rise, timed) for own in searched if (rise := own.levels.undecided)]
+    is_judged = any(len(own.values) >= 2 * least for own in searched)
+    outcome = Outcome.of(is_significant=bool(sentences), is_large=bool(doubts) or not is_judged)
+    largest = sorted(sentences, key=lambda sentence: sentence.rank, reverse=True)[:MOST_SENTENCES]
+    lead = [sentence.text for sentence in sorted(largest)]
+    notes, said = [], []
+    if len(sentences) > len(largest):
+        lead.append(f"these are the largest of {len(sentences):,} changes")
+    if not is_judged:
+        said.append(
+            f"these rows cannot be judged: it takes {2 * least} values; {next_step(source)}"
+        )
+    elif outcome is Outcome.UNDECIDED:
+        said.append(undecided(doubts[0], source))
+    elif outcome is Outcome.NOT_FOUND:
+        notes.append("no change of level was found")
+        rises = [own.rise_text(rise, timed) for own in searched if (rise := own.levels.brief)]
+        said += [
+            f"{rise}, which is too brief for a level; see analytics.anomalies"
+            for rise in rises[:1]
+            if not cautions
+        ]
+    said += cautions
+    if sentences and any(own.levels.is_correlated for own in searched):
+        said.append(
+            "the intervals rest on one run of correlated values, and may be too narrow; "
+            f"for more evidence, {next_step(source)}"
+        )
+    if any(own.levels.drifts for own in searched):
+        subject = "the series" if len(searched) == 1 else "a series"
+        notes.append(f"{subject} drifts, so only its bends and jumps count; see analytics.trend")
+    notes = [*notes, *timed.about.notes]
+    return replace(
+        timed,
+        about=replace(
+            timed.about, lead=tuple(lead), outcome=outcome, cautions=tuple(said), notes=tuple(notes)
+        ),
+    )

@@ -27,7 +27,7 @@ _SEGMENT: Final = 24  # values in a segment
 _SECTION: Final = 25  # successive segments of which only the most similar one is compared
 _MOST_SECTIONS: Final = 40  # that are searched for similar segments
 _MOST_DISTANCES: Final = 1200  # earlier distances with which a distance is compared
-_FEWEST_VALUES: Final = 58  # before the first one that gets a score
+FEWEST_VALUES: Final = 58  # before the first one that gets a score
 _MARGIN: Final = 1.05  # factor by which an anomaly exceeds everything before it
 _GROWTH: Final = 1.5  # factor by which a value soon after an anomaly exceeds it to be another one
 
@@ -121,30 +121,39 @@ def anomaly_scores(
     return timed.restored(rows.hstack(found), "expected", "low", "high")
 
 
-def may_be_anomalies(values: Numbers, times: Numbers) -> Numbers:
-    """Return which values have a score above 1 or none: infinities and the first values."""
-    found = np.ones(len(values), dtype=bool)
+def scores_both_ways(values: Numbers, times: Numbers) -> Numbers:
+    """Return the score of each value; the first ones, which lack a past, by what follows them.
+
+    An infinite value has an infinite score. It is NaN with too few values on either side.
+    """
     is_finite = np.isfinite(values)
-    scores = _scores(values[is_finite], times[is_finite])[:, 0]
-    found[is_finite] = ~(scores <= 1)  # NaN is not below 1
+    values, times = values[is_finite], times[is_finite]
+    scores = _scores(values, times)[:, 0]
+    first = slice(FEWEST_VALUES + _MOST_DISTANCES, None, -1)
+    backwards = _scores(values[first], -times[first])[::-1, 0][:FEWEST_VALUES]
+    # Seen from its end, a lasting step shows in the last value before it, and not in its first.
+    of_previous = np.append(0.0, backwards[:-1])[: len(backwards)]
+    scores[:FEWEST_VALUES] = np.maximum(backwards, of_previous)
+    found = np.full(len(is_finite), np.inf)
+    found[is_finite] = scores
     return found
 
 
 def _scores(values: Numbers, times: Numbers) -> Numbers:
     """Return score, expected value and band of each of some finite numbers in order of time."""
-    if len(values) <= _FEWEST_VALUES:
+    if len(values) <= FEWEST_VALUES:
         return np.full((len(values), len(_RESULTS)), np.nan)
     distances, expected = _distances(values)
     with np.errstate(divide="ignore", invalid="ignore"):
         novelty = distances / _largest_before(distances, _MOST_DISTANCES)
     extremeness = np.fmax(_extremeness(values), _spikes(values, times))
     unusual = np.fmax(novelty, extremeness) / _MARGIN  # NaN, for 0 / 0, is ignored
-    unusual[:_FEWEST_VALUES] = np.nan
+    unusual[:FEWEST_VALUES] = np.nan
     is_soon = _largest_before(unusual > 1, _SEGMENT) > 0
     score = np.where(is_soon, unusual / _GROWTH, unusual)
     errors = np.nan_to_num(np.abs(values - expected))
     room = _largest_before(errors, _MOST_DISTANCES)
-    expected[:_FEWEST_VALUES] = np.nan
+    expected[:FEWEST_VALUES] = np.nan
     return np.column_stack([score, expected, expected - room, expected + room])
 
 

@@ -9,6 +9,7 @@ dissolve by chance. So the series is its own yardstick:
 3. Excursions would hide each other if they counted as the rest. So all candidates are set aside,
    and the weakest is put back until one passes the test, as in Rosner's test for several outliers.
 4. Two excursions become one if the values between them may be a lucky streak within it.
+5. If the series rose far and never came back, the steps are repeated with its beginning as usual.
 
 The margins were measured on simulated queues; docs/evidence.md has the rates of error.
 """
@@ -16,7 +17,7 @@ The margins were measured on simulated queues; docs/evidence.md has the rates of
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -28,6 +29,7 @@ from foundation_lab.analytics.autocorrelation import (
     variance_of_steps,
 )
 from foundation_lab.analytics.floats import Numbers
+from foundation_lab.analytics.outcomes import is_large_change
 from foundation_lab.analytics.series.segmentation import best_division, explained
 
 FEWEST_VALUES: Final = 30
@@ -43,7 +45,15 @@ _MOST_CANDIDATES: Final = 100
 """What happens more often than this is usual."""
 
 _USUAL_SHARE: Final = 0.25
-"""The share of the values that must be healthy."""
+"""The share of the values that must be healthy, unless they are the first ones."""
+
+_SECTIONS: Final = 20
+"""The parts of a series of which `find_undecided` combines neighbours."""
+
+LASTING: Final = 0.1
+_LONG_LASTING: Final = 0.25
+"""The least shares of a series on each side of an undecided rise, if it is huge or only large. In
+4,000 requests of a healthy queue, some shorter stretch is nearly always twice as slow."""
 
 _FEWEST_STRETCHES: Final = 8
 """The rest is cut into at least as many stretches, so that their highest one means something."""
@@ -63,6 +73,13 @@ _FEWEST_BLOCKS: Final = 10
 _PREFERENCE: Final = 0.75
 """A step can choose its place, so it must leave at most this share of the deviations of a line."""
 
+_LARGEST_LOGARITHM: Final = 700.0
+"""The power of a larger one is no float."""
+
+
+def _is_large_in_logarithms(usual: float, level: float) -> bool:
+    return is_large_change(1.0, math.exp(min(level - usual, _LARGEST_LOGARITHM)))
+
 
 class Scale(NamedTuple):
     """What differences mean for one kind of values.
@@ -71,11 +88,17 @@ class Scale(NamedTuple):
         least_rise: A smaller rise above the usual level does not matter.
         huge_rise: A queue does not rise this far by chance.
         least_noise: The standard deviation that is assumed even if the values vary less.
+        is_large: Whether the step from one mean to a higher one is large; see `outcomes`.
     """
 
     least_rise: float
     huge_rise: float
     least_noise: float
+    is_large: Callable[[float, float], bool] = _is_large_in_logarithms
+
+
+OF_LOGARITHMS: Final = Scale(least_rise=math.log(1.25), huge_rise=math.log(10), least_noise=0.01)
+"""A quarter more is noticed, and the wait in a queue at 90 % seldom reaches ten times."""
 
 
 class Excursion(NamedTuple):
@@ -98,24 +121,70 @@ def find_excursions(values: Numbers, scale: Scale) -> list[Excursion]:
         return []
     scale = scale._replace(least_noise=scale.least_noise / math.sqrt(size))
 
-    candidates = _find_candidates(blocks, scale)
-    is_usual = np.ones(len(blocks), dtype=bool)
-    for candidate in candidates:
-        is_usual[candidate] = False
-    while candidates and not _score(blocks[candidates[-1]], blocks, is_usual, scale):
-        is_usual[candidates.pop()] = True
+    parts = _divide(blocks, scale)
+    lengths = np.diff(parts)
+    levels = np.add.reduceat(blocks, parts[:-1]) / lengths
+    usual = float(np.quantile(np.repeat(levels, lengths), _USUAL_SHARE))
 
-    rest = blocks[is_usual]
-    found = []
-    for candidate in candidates:
-        halfway = (blocks[candidate].mean() + rest.mean()) / 2
-        begin, end = bounds[candidate.start], bounds[candidate.stop]
-        begin, end = _find_edges(values, halfway, begin, end, reach=2 * size)
-        affected = np.sum(values[begin:end] > halfway)
-        score = _score(blocks[candidate], blocks, is_usual, scale)
-        if score and affected >= FEWEST_AFFECTED:
-            found.append(Excursion(begin, end, score))
-    return _join_across_streaks(values, sorted(found), scale.least_noise * math.sqrt(size))
+    def above(level: float) -> list[Excursion]:
+        candidates = _find_candidates(blocks, parts, level, scale)
+        is_usual = np.ones(len(blocks), dtype=bool)
+        for candidate in candidates:
+            is_usual[candidate] = False
+        while candidates and not _score(blocks[candidates[-1]], blocks, is_usual, scale):
+            is_usual[candidates.pop()] = True
+
+        rest = blocks[is_usual]
+        found = []
+        for candidate in candidates:
+            halfway = (blocks[candidate].mean() + rest.mean()) / 2
+            begin, end = bounds[candidate.start], bounds[candidate.stop]
+            begin, end = _find_edges(values, halfway, begin, end, reach=2 * size)
+            affected = np.sum(values[begin:end] > halfway)
+            score = _score(blocks[candidate], blocks, is_usual, scale)
+            if score and affected >= FEWEST_AFFECTED:
+                found.append(Excursion(begin, end, score))
+        return _join_across_streaks(values, sorted(found), scale.least_noise * math.sqrt(size))
+
+    # After an early collapse, even the best quarter of the values is bad.
+    beginning = float(values[: max(bounds[parts[1]], FEWEST_VALUES)].mean())
+    if beginning < usual and scale.is_large(beginning, usual):
+        collapse = above(beginning)
+        is_lasting = sum(end - begin for begin, end, _ in collapse) > len(values) / 2
+        if is_lasting and collapse[0].begin >= FEWEST_VALUES:
+            return collapse
+    return above(usual)
+
+
+def find_undecided(values: Numbers, scale: Scale) -> slice | None:
+    """Return the lasting stretch of finite values that lies highest, if its rise is large.
+
+    If a search has found nothing, this stretch is its reason not to say that nothing is there.
+    """
+    if len(values) < _SECTIONS:
+        return None
+    bounds = np.linspace(0, len(values), _SECTIONS + 1).astype(int)
+    sums = np.cumsum(np.append(0.0, values))[bounds]
+    first, last = np.triu_indices(len(bounds), 1)
+    shares = np.minimum(last - first, _SECTIONS - (last - first)) / _SECTIONS  # of the smaller side
+    first, last, shares = (column[shares >= LASTING] for column in (first, last, shares))
+    counts, totals = bounds[last] - bounds[first], sums[last] - sums[first]
+    inside, outside = totals / counts, (sums[-1] - totals) / (len(values) - counts)
+    best = int(np.argmax((inside - outside) * np.sqrt(shares * (1 - shares))))
+    is_huge = inside[best] - outside[best] >= scale.huge_rise
+    is_large = shares[best] >= _LONG_LASTING and scale.is_large(outside[best], inside[best])
+    return slice(int(bounds[first[best]]), int(bounds[last[best]])) if is_huge or is_large else None
+
+
+def logarithms(values: Numbers) -> Numbers | None:
+    """Return finite values on the scale `OF_LOGARITHMS`; ``None`` if their ratios mean nothing.
+
+    Zeros have no logarithm, so a series that has any is first raised by half of its mean.
+    """
+    if not len(values) or values.min() < 0 or not values.any():
+        return None
+    scaled = values / values.max()
+    return np.asarray(np.log(scaled if scaled.all() else scaled + scaled.mean() / 2))
 
 
 def fit_drift(values: Numbers) -> Numbers:
@@ -164,14 +233,16 @@ def _join_across_streaks(
     return joined
 
 
-def _find_candidates(blocks: Numbers, scale: Scale) -> list[slice]:
-    """Return the stretches above the usual level, the strongest first."""
+def _divide(blocks: Numbers, scale: Scale) -> Numbers:
+    """Return the bounds of the parts that have different levels."""
     variance = max(float(variance_of_steps(blocks)), scale.least_noise**2)
     changes = best_division(blocks, least=2, penalty=3 * variance * math.log(len(blocks)))
-    bounds = np.array([0, *changes, len(blocks)])
-    lengths = np.diff(bounds)
-    levels = np.add.reduceat(blocks, bounds[:-1]) / lengths
-    usual = np.quantile(np.repeat(levels, lengths), _USUAL_SHARE)
+    return np.array([0, *changes, len(blocks)])
+
+
+def _find_candidates(blocks: Numbers, bounds: Numbers, usual: float, scale: Scale) -> list[slice]:
+    """Return the stretches of neighbouring parts above the usual level, the strongest first."""
+    levels = np.add.reduceat(blocks, bounds[:-1]) / np.diff(bounds)
     is_high = levels - usual > scale.least_rise
     runs = np.flatnonzero(np.diff(is_high, prepend=False, append=False)).reshape(-1, 2)
     sums = np.cumsum(np.append(0.0, blocks - usual))
@@ -198,6 +269,8 @@ def _split_run(bounds: Numbers, sums: Numbers) -> Iterator[tuple[float, int, int
 def _score(candidate: Numbers, blocks: Numbers, is_usual: Numbers, scale: Scale) -> float:
     """Return by how many standard errors a candidate lies above the rest; 0 if it may be chance."""
     rest = blocks[is_usual]
+    if not len(rest):
+        return 0.0
     rise = float(candidate.mean() - rest.mean())
     highest_of_rest = _highest_stretch(rest - rest.mean(), len(candidate))
     if rise <= max(_MARGIN * highest_of_rest, scale.least_rise):

@@ -4,47 +4,34 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
-from typing import Any, Final, NamedTuple, cast
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 import polars as pl
 from numpy.lib.stride_tricks import sliding_window_view
 
-from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.floats import Numbers
-from foundation_lab.analytics.frames import Frame, Rows, Timed, as_polars
+from foundation_lab.analytics.outcomes import is_large_change_of_share
 from foundation_lab.analytics.series.excursions import (
     FEWEST_AFFECTED,
     FEWEST_VALUES,
+    OF_LOGARITHMS,
     Scale,
     find_excursions,
+    find_undecided,
     fit_drift,
 )
 from foundation_lab.analytics.series.gaps import find_gaps, waits_through
-from foundation_lab.analytics.subjects import (
-    lack_of_calls,
-    note_on_messages,
-    note_on_other_work,
-    unmixed,
-)
-from foundation_lab.clock import Clock
-from foundation_lab.errors import warn
-from foundation_lab.formatting import count_text, duration_text, share_text
-from foundation_lab.recording.calls import imported_calls
-from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.kinds import MESSAGES, SESSIONS, kind_of_rows, work_named
 
 NORMAL_MAD: Final = 1.4826
 """Standard deviation of a normal distribution, divided by its median absolute deviation."""
 
-_OF_DURATIONS: Final = Scale(least_rise=math.log(1.25), huge_rise=math.log(10), least_noise=0.01)
-"""For logarithms: a quarter more is noticed, and a queue at 90 % seldom reaches ten times."""
-
-_OF_FAILURES: Final = Scale(least_rise=0.01, huge_rise=0.5, least_noise=0.1)
+_OF_FAILURES: Final = Scale(
+    least_rise=0.01, huge_rise=0.5, least_noise=0.1, is_large=is_large_change_of_share
+)
 """For shares: the least noise is that of 1 % of failures, so that a few are no period."""
 
-_OF_STALLS: Final = _OF_DURATIONS._replace(least_rise=_OF_DURATIONS.huge_rise)
+_OF_STALLS: Final = OF_LOGARITHMS._replace(least_rise=OF_LOGARITHMS.huge_rise)
 """For calls in the order of their ends, where the slower ones gather by chance, too."""
 
 _FREEZE_FACTOR: Final = 3
@@ -54,15 +41,10 @@ everywhere, and may show a freeze of five seconds as one of less than four."""
 _SHORTEST: Final = 1e-6
 """The seconds that replace a duration of 0, which has no logarithm."""
 
-_NOTABLE_DRIFT: Final = 1.5
-"""The factor of a steady change that the caption mentions; smaller ones are often chance."""
-
-_MOST_SENTENCES: Final = 4
-
 _ROUTE: Final = ("service", "operation", "protocol", "model")
 """The columns whose values each have their own usual duration."""
 
-_COLUMNS: Final[dict[str, Any]] = {
+COLUMNS: Final[dict[str, Any]] = {
     "time": pl.Float64,
     "end": pl.Float64,
     "finding": pl.String,
@@ -78,10 +60,8 @@ _COLUMNS: Final[dict[str, Any]] = {
     "points": pl.Int64,
 }
 
-_MAIN_COLUMNS: Final = (*list(_COLUMNS)[:9], "correlation_id")
-"""The columns that a notebook shows."""
-
-_ROW, _END, _FAILED, _SLOWNESS = "__row", "__end", "__failed", "__slowness"
+ROW: Final = "__row"
+_END, _FAILED, _SLOWNESS = "__end", "__failed", "__slowness"
 
 IS_OK: Final = pl.col("outcome").cast(pl.String).eq_missing("ok")
 """Whether a call has succeeded."""
@@ -103,85 +83,41 @@ class _Period(NamedTuple):
         return int(self.calls[-1]) + 1
 
 
-def holds_calls(frame: Rows[Frame]) -> bool:
-    """Return whether a frame or a recording has calls or other work as its rows."""
-    rows, _ = as_polars(frame)
-    has_columns = {"sequence", "start", "duration", "outcome"} <= set(rows.columns)
-    return has_columns and not lack_of_calls(frame)
+class Group(NamedTuple):
+    """What the search saw in the calls of one group, beside their periods.
+
+    Attributes:
+        key: Its values in the columns of the groups.
+        is_judged: Whether it has enough calls to show what is usual.
+        drift: The logarithm of the factor by which its durations changed steadily.
+        usual_calls: The number of its calls outside all periods.
+        usual_failures: How many of these failed.
+        undecided: The row of a large rise that may be chance, if the group has no period.
+    """
+
+    key: tuple[Any, ...]
+    is_judged: bool
+    drift: float
+    usual_calls: int
+    usual_failures: int
+    undecided: dict[str, Any] | None
 
 
-def find_unusual_periods(frame: Rows[Frame], by: str | Sequence[str], time: str) -> Frame:
-    """Return the result of `anomalies` for calls."""
-    timed: Timed[Frame] = Timed.of(unmixed(frame, by, with_peers=True), time, "duration")
-    groups = group_columns(timed.rows, by, reserved=list(_COLUMNS))
-    timed = timed.in_time_order()
-    calls = _drop_nested(timed.rows, groups).with_row_index(_ROW)
-    by_start = _order_by_start(calls, timed.name, has_dates=timed.origin is not None)
-    calls = calls.drop(_ROW)
-    kind = kind_of_rows(calls)
-    plural = "calls" if kind is None else (SESSIONS if kind.name == SESSIONS.name else kind).plural
-    title = "Unusual periods" if kind is None else f"Unusual periods of {plural}"
-    timed = timed.of_rows(calls).used_by("anomalies", title, groups, keeps_series=True)
+class Search(NamedTuple):
+    """The periods of some calls, with the `ROW` of each one's most unusual call, and the groups."""
 
-    found, drifts, too_small = _periods_by_group(by_start, groups)
-    found = found.sort("time", maintain_order=True)
-
-    notes = _list_periods(found, timed) if drifts else []
-    if too_small or not drifts:
-        subject = count_text(too_small, "group") if groups else "these rows"
-        notes.append(
-            f"{subject} cannot be judged: it takes {FEWEST_VALUES} {plural} to see the usual"
-        )
-    if max(drifts, default=0.0) > math.log(_NOTABLE_DRIFT):
-        notes.append("a steady change of the durations counts as usual; analytics.trend shows it")
-    series = cast("pl.DataFrame", timed.about.series).with_columns(calls["outcome"])
-    starts = timed.with_given_times(by_start.select("time"), "time")
-    series = series[by_start[_ROW]].with_columns(starts).sort("time", maintain_order=True)
-    timed = replace(timed, about=replace(timed.about, series=series, time="time"))
-    # The first note is also that of the plot, so the findings come before all others.
-    notes += [*timed.about.notes, *(note_on_other_work(frame) or note_on_messages(frame))]
-    if found.is_empty() and kind is None and isinstance(frame, Recording):
-        _warn_of_other_periods(frame, groups)
-    timed = replace(timed, about=replace(timed.about, notes=tuple(notes)))
-    timed = replace(timed, about=replace(timed.about, main_columns=(*groups, *_MAIN_COLUMNS)))
-    worst_calls = timed.as_given(calls[found[_ROW]]).drop(found.columns, strict=False)
-    found = pl.DataFrame([*found.drop(_ROW), *worst_calls])
-    seconds = ["duration", "baseline", "spread"] if timed.about.is_seconds else []
-    result: Frame = timed.converted(found, "time", "end", seconds=seconds)
-    return result
+    periods: pl.DataFrame
+    groups: list[Group]
 
 
 def periods_of_calls(calls: pl.DataFrame, groups: Sequence[str] = ()) -> pl.DataFrame:
-    """Return the same periods for a recording's calls, as if each group were given alone."""
-    outermost = _drop_nested(calls, groups).with_row_index(_ROW)
-    by_start = _order_by_start(outermost, "time", groups, has_dates=False)
-    found, _, _ = _periods_by_group(by_start, groups)
-    return found.drop(_ROW)
+    """Return the periods of a recording's calls, as if each group were given alone."""
+    outermost = drop_nested(calls, groups).with_row_index(ROW)
+    by_start = order_by_start(outermost, "time", groups, has_dates=False)
+    return search_calls(by_start, groups).periods.drop(ROW)
 
 
-# -- private ---------------------------------------------------------------------------------------
-
-
-def _warn_of_other_periods(recording: Recording, groups: Sequence[str]) -> None:
-    """Warn if messages or services of imported traces have a period; a script prints no caption."""
-    if not imported_calls(recording):
-        return
-    messages = work_named(recording, MESSAGES.name).ended
-    if len(periods_of_calls(messages, ["service"])):
-        warn(
-            "the calls have no unusual period, but the messages of a consumer do; give "
-            f"recording.work({MESSAGES.name!r}) with by='service'"
-        )
-    elif not groups and recording.calls["parent"].count():
-        found = periods_of_calls(unmixed(recording, "service", with_peers=True), ["service"])
-        if names := sorted(map(str, set(found["service"]))):
-            warn(
-                f"the requests as a whole have no unusual period, but the calls of "
-                f"{', '.join(names)} do; give by='service'"
-            )
-
-
-def _drop_nested(calls: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:
+def drop_nested(calls: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:
     """Return the calls that are not part of another call of their group."""
     if "parent" not in calls.columns or not calls["parent"].count():
         return calls
@@ -190,7 +126,7 @@ def _drop_nested(calls: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:
     return calls.join(enclosing, on=keys, how="anti", nulls_equal=True, maintain_order="left")
 
 
-def _order_by_start(
+def order_by_start(
     calls: pl.DataFrame, time: str, groups: Sequence[str] = (), *, has_dates: bool
 ) -> pl.DataFrame:
     """Return the calls in the order in which they began, with that moment as their `time`.
@@ -213,14 +149,8 @@ def _order_by_start(
     return calls.with_columns(end.alias(_END), time=start).sort(place, maintain_order=True)
 
 
-def _within(groups: Sequence[str], figure: pl.Expr) -> pl.Expr:
-    return figure.over(groups) if groups else figure
-
-
-def _periods_by_group(
-    calls: pl.DataFrame, groups: Sequence[str]
-) -> tuple[pl.DataFrame, list[float], int]:
-    """Return the periods, the drift of each group that was judged, and the number of the others.
+def search_calls(calls: pl.DataFrame, groups: Sequence[str] = ()) -> Search:
+    """Search each group in a result of `order_by_start`, which also has a column `ROW`.
 
     The columns are prepared for all groups at once, so a group without a period needs no query.
     """
@@ -232,19 +162,28 @@ def _periods_by_group(
         (~IS_OK).cast(pl.Float64).alias(_FAILED), pl.Series(_SLOWNESS, slowness)
     )
     parts = calls.partition_by(groups, maintain_order=True) if groups else [calls]
-    judged = [part for part in parts if len(part) >= FEWEST_VALUES]
-    rows, drifts = [], []
-    for part in judged:
-        key = [part.item(0, name) for name in groups]
-        periods, drift = _find_periods(part)
+    rows, seen = [], []
+    for part in filter(len, parts):
+        key = tuple(part.item(0, name) for name in groups)
+        is_judged = len(part) >= FEWEST_VALUES
+        periods, drift, doubt = _find_periods(part) if is_judged else ([], 0.0, None)
         rows += [(*key, *row) for row in _describe_periods(part, periods)]
-        drifts.append(drift)
-    schema = {name: calls.schema[name] for name in groups} | _COLUMNS | {_ROW: pl.UInt32}
-    return pl.DataFrame(rows, schema=schema, orient="row"), drifts, len(parts) - len(judged)
+        failures = part[_FAILED].to_numpy()[_outside(periods, len(part))]
+        undecided = doubt and dict(zip(COLUMNS, _describe_periods(part, [doubt])[0], strict=False))
+        seen.append(Group(key, is_judged, drift, len(failures), int(failures.sum()), undecided))
+    schema = {name: calls.schema[name] for name in groups} | COLUMNS | {ROW: pl.UInt32}
+    return Search(pl.DataFrame(rows, schema=schema, orient="row"), seen)
 
 
-def _find_periods(calls: pl.DataFrame) -> tuple[list[_Period], float]:
-    """Return the periods of one group, and the logarithm of the steady change of its durations."""
+# -- private ---------------------------------------------------------------------------------------
+
+
+def _within(groups: Sequence[str], figure: pl.Expr) -> pl.Expr:
+    return figure.over(groups) if groups else figure
+
+
+def _find_periods(calls: pl.DataFrame) -> tuple[list[_Period], float, _Period | None]:
+    """Return the periods of one group, its `Group.drift`, and without periods an undecided one."""
     failures, slowness = calls[_FAILED].to_numpy(), calls[_SLOWNESS].to_numpy()
     periods = [
         _Period(np.arange(begin, end), score, frozenset({"failing"}))
@@ -254,15 +193,25 @@ def _find_periods(calls: pl.DataFrame) -> tuple[list[_Period], float]:
     slowness = slowness[numbers]
     drift = fit_drift(slowness)
     change = float(np.ptp(drift)) if len(drift) else 0.0
-    if change >= _OF_DURATIONS.huge_rise:  # an overload, which is not usual
+    if change >= OF_LOGARITHMS.huge_rise:  # an overload, which is not usual
         drift, change = np.zeros(len(drift)), 0.0
-    for begin, end, score in find_excursions(slowness - drift, _OF_DURATIONS):
+    for begin, end, score in find_excursions(slowness - drift, OF_LOGARITHMS):
         inside = np.arange(numbers[begin], numbers[end - 1] + 1)
         periods.append(_Period(inside, score, frozenset({"slow"})))
     for stall in (*_find_freezes(calls), *_find_releases(calls, numbers, slowness - drift)):
         if not any(each.begin < stall.end and stall.begin < each.end for each in periods):
             periods.append(stall)
-    return _merge_overlaps(periods), change
+    doubt = None if periods else _find_doubt(failures, numbers, slowness - drift)
+    return _merge_overlaps(periods), change, doubt
+
+
+def _find_doubt(failures: Numbers, numbers: Numbers, slowness: Numbers) -> _Period | None:
+    """Return a large and lasting rise of the failures, or else of the calls with some numbers."""
+    if failures.sum() >= FEWEST_AFFECTED and (rise := find_undecided(failures, _OF_FAILURES)):
+        return _Period(np.arange(rise.start, rise.stop), 0.0, frozenset({"failing"}))
+    if rise := find_undecided(slowness, OF_LOGARITHMS):
+        return _Period(numbers[rise], 0.0, frozenset({"slow"}))
+    return None
 
 
 def _find_freezes(calls: pl.DataFrame) -> Iterator[_Period]:
@@ -334,16 +283,22 @@ def _merge_overlaps(periods: list[_Period]) -> list[_Period]:
     return merged
 
 
+def _outside(periods: list[_Period], count: int) -> Numbers:
+    """Return which of so many calls belong to no period."""
+    is_outside = np.ones(count, dtype=bool)
+    for period in periods:
+        is_outside[period.calls] = False
+    return is_outside
+
+
 def _describe_periods(calls: pl.DataFrame, periods: list[_Period]) -> list[tuple[Any, ...]]:
-    """Return a row with the values of `_COLUMNS` for each period, and its most unusual call.
+    """Return a row with the values of `COLUMNS` for each period, and its most unusual call.
 
     That is its slowest call; if calls failed in the period, the slowest of these.
     """
     if not periods:
         return []
-    is_usual = np.ones(len(calls), dtype=bool)
-    for period in periods:
-        is_usual[period.calls] = False
+    is_usual = _outside(periods, len(calls))
     seconds = pl.col("duration").cast(pl.Float64).fill_nan(None)
     figures = seconds.filter(IS_OK).median(), (~IS_OK).mean()
     usual = calls.select("duration", "outcome").filter(is_usual)
@@ -357,33 +312,6 @@ def _describe_periods(calls: pl.DataFrame, periods: list[_Period]) -> list[tuple
         what = " and ".join(sorted(period.findings, reverse=True)), len(inside)
         how_much = duration, baseline, errors, usual_errors, period.score
         keys = [~IS_OK, seconds] if "failing" in period.findings else [IS_OK, seconds]
-        worst = inside.select(pl.col(_ROW).sort_by(keys, maintain_order=True).last()).item()
+        worst = inside.select(pl.col(ROW).sort_by(keys, maintain_order=True).last()).item()
         rows.append((*when, *what, *how_much, number, True, spread, len(usual), worst))
     return rows
-
-
-def _list_periods(found: pl.DataFrame, timed: Timed[Any]) -> list[str]:
-    """Return a sentence for each of the clearest periods."""
-    if found.is_empty():
-        return ["no period was unusually slow or had unusually many failures"]
-    clock = Clock.of(timed.origin or timed.about.start, timed.rows["time"][-1])
-    as_text = duration_text if timed.about.is_seconds else "{:.3g}".format
-    clearest = found.sort("score", descending=True, maintain_order=True).head(_MOST_SENTENCES)
-    sentences = []
-    for row in clearest.sort("time", maintain_order=True).iter_rows(named=True):
-        facts = []
-        if "slow" in row["finding"]:
-            usual = as_text(row["baseline"] or 0.0)
-            facts.append(f"the median was {as_text(row['duration'])} instead of {usual}")
-        if "failing" in row["finding"]:
-            usual = share_text(row["usual_error_ratio"] or 0.0)
-            facts.append(f"{share_text(row['error_ratio'])} failed instead of {usual}")
-        group = " ".join(str(row[name]) for name in timed.about.groups)
-        when = f"from {clock.period(row['time'], row['end'])}"
-        if timed.about.in_model_time:
-            when = f"from time {row['time']:,g} to {row['end']:,g}"
-        where = f"in {group}, " if group else ""
-        sentences.append(f"{where}{when}, {' and '.join(facts)}")
-    if len(found) > len(clearest):
-        sentences.append(f"these are the clearest of {len(found):,} periods")
-    return sentences

@@ -7,7 +7,7 @@ from hypothesis import given, strategies as st
 from scipy import stats
 
 from foundation_lab.analytics import anomalies
-from foundation_lab.analytics.detection.anomalies import trailing_spread
+from foundation_lab.analytics.detection.trailing_spread import trailing_spread
 
 SEED = 20_260_105
 QUIET = [9.0, 10.0, 11.0, 10.0, 9.0, 10.0, 11.0, 10.0, 9.0, 11.0]

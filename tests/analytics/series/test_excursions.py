@@ -57,8 +57,13 @@ def test_series_needs_thirty_values(count, expected):
 
 
 @pytest.mark.parametrize(("stop", "expected"), [(240, [(30, 240)]), (270, [])])
-def test_quarter_of_the_values_must_be_usual(stop, expected):
-    assert bounds(levels((30, stop, 3))) == expected
+def test_quarter_of_the_values_must_be_usual_if_the_rise_is_small(stop, expected):
+    assert bounds(levels((30, stop, 0.6))) == expected
+
+
+@pytest.mark.parametrize(("first", "expected"), [(30, [(30, 3000)]), (12, [])])
+def test_calm_beginning_of_thirty_values_is_usual_before_a_large_rise(first, expected):
+    assert bounds(levels((first, 3000, 0.8), count=3000)) == expected
 
 
 @pytest.mark.parametrize(

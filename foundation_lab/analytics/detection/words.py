@@ -1,0 +1,35 @@
+"""Times and values as the captions of searches give them."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from foundation_lab.analytics.frames import Timed
+from foundation_lab.analytics.named_series.grid import PER_SECOND, SECONDS, SHARE
+from foundation_lab.clock import Clock
+from foundation_lab.formatting import share_text, value_text
+
+MOST_SENTENCES: Final = 4
+"""The number of findings that a caption describes."""
+
+
+def when(timed: Timed[Any], time: float, end: float | None = None) -> str:
+    """Return ``at ...`` for a moment on the scale of some rows, or ``from ... to ...``."""
+    if timed.about.in_model_time:
+        return f"at time {time:,g}" if end is None else f"from time {time:,g} to {end:,g}"
+    last = timed.rows["time"].cast(float).to_numpy().max()
+    clock = Clock.of(timed.origin or timed.about.start, float(last))
+    if end is None:
+        return f"at {clock.text(time)} {clock.zone}".rstrip()
+    return f"from {clock.period(time, end)}"
+
+
+def in_unit(value: float, unit: str) -> str:
+    """Return a value of a result of `time_series`.
+
+    >>> [in_unit(0.25, unit) for unit in ("s", "share", "1/s", "")]
+    ['250 ms', '25 %', '0.25 per second', '0.25']
+    """
+    if unit == SHARE:
+        return share_text(value)
+    return value_text(value, is_seconds=unit == SECONDS) + " per second" * (unit == PER_SECOND)

@@ -1,0 +1,155 @@
+"""The changes in the level of one series, with their intervals; see `change_points`."""
+
+from __future__ import annotations
+
+import math
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.autocorrelation import INDEPENDENT, inflation_of_mean
+from foundation_lab.analytics.floats import Numbers, magnitude
+from foundation_lab.analytics.outcomes import is_large_change
+from foundation_lab.analytics.series.excursions import (
+    LASTING,
+    OF_LOGARITHMS,
+    Excursion,
+    find_excursions,
+    find_undecided,
+    fit_drift,
+    logarithms,
+)
+from foundation_lab.analytics.series.piecewise_trends import replace_stairs
+from foundation_lab.analytics.series.segmentation import (
+    explained,
+    noise,
+    significant_changes,
+    without_spikes,
+)
+
+MAX_VALUES: Final = 20_000
+"""More values are searched in windows, because the search takes seconds for as many."""
+
+WINDOWS: Final = 500
+"""The windows of a longer series. A change needs five of them, which are 1 % of its values."""
+
+_FEWEST_WINDOWS: Final = 5
+
+_SAME_EDGE: Final = 0.1
+"""A change within this share of a rise's length from its edge stands for that edge."""
+
+_LIKELIHOOD: Final = 7.35  # -2 log(1 - sqrt(0.95)), see `change_points`
+
+
+class Change(NamedTuple):
+    """The index of the first value after a change, its interval, and the means on both sides."""
+
+    place: int
+    low: int
+    high: int
+    before: float
+    after: float
+
+
+class Levels(NamedTuple):
+    """What the search saw in a series.
+
+    Attributes:
+        changes: Its changes in their order.
+        window: The number of successive values that were averaged for the search.
+        drifts: Whether it rises or falls steadily, at least in a part.
+        is_correlated: Whether successive values around a change are correlated.
+        brief: Without changes, its clearest rise that is too short to be a level.
+        undecided: Without changes, a large and lasting rise that may be chance.
+    """
+
+    changes: list[Change]
+    window: int = 1
+    drifts: bool = False
+    is_correlated: bool = False
+    brief: slice | None = None
+    undecided: slice | None = None
+
+
+def find_levels(values: Numbers, least: int, strictness: float, most: int = MAX_VALUES) -> Levels:
+    """Search finite values; if there are more than `most`, search their means in windows."""
+    if len(values) < 2 * least:
+        return Levels([])
+    window = math.ceil(len(values) / WINDOWS) if len(values) > most else 1
+    edges = np.append(np.arange(0, len(values) - window + 1, window), len(values))
+    means = np.add.reduceat(values, edges[:-1]) / np.diff(edges)
+    fewest = least if window == 1 else max(math.ceil(least / window), min(least, _FEWEST_WINDOWS))
+    levels = without_spikes(means, fewest)
+    steps = significant_changes(means, levels, fewest, strictness)
+    places = list(replace_stairs(levels, steps, fewest, strictness))
+    found = Levels([], window, drifts=places != steps)
+    if window == 1 and (places or found.drifts):
+        return _with_changes(found, values, _Windows(levels, edges, fewest), places)
+
+    # An incident varies far more than the usual values, so its mean passes for noise, and its
+    # growing queue for a drift. In logarithms and against the rest of the time, it stands out.
+    scaled = logarithms(values)
+    rises = [] if scaled is None else find_excursions(scaled - fit_drift(scaled), OF_LOGARITHMS)
+    for begin, end, _ in filter(lambda rise: _is_level(values, rise), rises):
+        reach = max(fewest, _SAME_EDGE * (end - begin) / window)
+        for edge in (round(begin / window), round(end / window)):
+            is_new = all(abs(edge - place) >= reach for place in places)
+            places += [edge] if is_new and fewest <= edge <= len(levels) - fewest else []
+    if places:
+        searched = scaled if window == 1 and scaled is not None else levels
+        return _with_changes(found, values, _Windows(searched, edges, fewest), sorted(places))
+    if scaled is None or found.drifts:
+        return found
+    clearest = max(rises, key=lambda rise: rise.score, default=None)
+    brief = None if clearest is None else slice(clearest.begin, clearest.end)
+    return found._replace(brief=brief, undecided=find_undecided(scaled, OF_LOGARITHMS))
+
+
+# -- private ---------------------------------------------------------------------------------------
+
+
+class _Windows(NamedTuple):
+    """The searched levels, the indices of the values between them, and the fewest in a part."""
+
+    levels: Numbers
+    edges: Numbers
+    least: int
+
+
+def _is_level(values: Numbers, rise: Excursion) -> bool:
+    """Return whether a rise is lasting and large; heavy tails cause many others by chance."""
+    inside = slice(rise.begin, rise.end)
+    is_lasting = LASTING * len(values) <= rise.end - rise.begin < len(values)
+    return is_lasting and is_large_change(np.delete(values, inside).mean(), values[inside].mean())
+
+
+def _with_changes(found: Levels, values: Numbers, windows: _Windows, places: list[int]) -> Levels:
+    """Add the changes at some places among the windows."""
+    levels, edges, least = windows
+    changes, is_correlated = [], False
+    bounds = [0, *places, len(levels)]
+    for begin, place, end in zip(bounds, places, bounds[2:], strict=False):
+        low, high, inflation = _interval(levels[begin:end], place - begin, least)
+        is_correlated |= inflation > INDEPENDENT
+        # The change may lie anywhere within the windows at the ends of the interval.
+        first, last = edges[begin + low - 1] + 1, edges[begin + high + 1] - 1
+        before, after = values[edges[begin] : edges[place]], values[edges[place] : edges[end]]
+        figures = int(edges[place]), int(first), int(last)
+        changes.append(Change(*figures, float(before.mean()), float(after.mean())))
+    return found._replace(changes=changes, is_correlated=is_correlated)
+
+
+def _interval(part: Numbers, change: int, least: int) -> tuple[int, int, float]:
+    """Return the range of places hardly less likely than the best, and the inflation of the noise.
+
+    Correlated noise has smaller steps between neighbours, but moves a change further.
+    """
+    count, scaled = len(part), part / magnitude(part)
+    residuals = np.concatenate([side - side.mean() for side in np.split(scaled, [change])])
+    variance, inflation = noise(scaled) ** 2, inflation_of_mean(residuals)
+    if inflation > INDEPENDENT:
+        variance = max(variance, inflation * float(residuals.var()))
+    places = np.arange(min(least, change), max(count - least, change) + 1)
+    gains = explained(part, places)
+    likely = places[gains >= gains.max() - _LIKELIHOOD * variance]
+    return int(min(likely[0], change)), int(max(likely[-1], change)), inflation
