@@ -340,7 +340,7 @@ def _concluded(
     said += cautions
     if sentences and any(own.levels.is_correlated for own in searched):
         said.append(
-            "the intervals rest on one run of correlated values, and may be too narrow; "
+            "the intervals may be too narrow; they rest on one run of correlated values; "
             f"for more evidence, {next_step(source)}"
         )
     if any(own.levels.drifts for own in searched):

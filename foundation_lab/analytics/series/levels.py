@@ -35,9 +35,6 @@ WINDOWS: Final = 500
 
 _FEWEST_WINDOWS: Final = 5
 
-_SAME_EDGE: Final = 0.1
-"""A change within this share of a rise's length from its edge stands for that edge."""
-
 _LIKELIHOOD: Final = 7.35  # -2 log(1 - sqrt(0.95)), see `change_points`
 
 
@@ -83,22 +80,24 @@ def find_levels(values: Numbers, least: int, strictness: float, most: int = MAX_
     steps = significant_changes(means, levels, fewest, strictness)
     places = list(replace_stairs(levels, steps, fewest, strictness))
     found = Levels([], window, drifts=places != steps)
-    if window == 1 and (places or found.drifts):
-        return _with_changes(found, values, _Windows(levels, edges, fewest), places)
+    if found.drifts and not places:
+        return found
+    searched = levels
 
     # An incident varies far more than the usual values, so its mean passes for noise, and its
     # growing queue for a drift. In logarithms and against the rest of the time, it stands out.
     scaled = logarithms(values)
     rises = [] if scaled is None else find_excursions(scaled - fit_drift(scaled), OF_LOGARITHMS)
+    if not places and window == 1 and scaled is not None:
+        searched = scaled
     for begin, end, _ in filter(lambda rise: _is_level(values, rise), rises):
-        reach = max(fewest, _SAME_EDGE * (end - begin) / window)
+        reach = max(fewest, (end - begin) / window / 2)  # a nearer change stands for this edge
         for edge in (round(begin / window), round(end / window)):
             is_new = all(abs(edge - place) >= reach for place in places)
             places += [edge] if is_new and fewest <= edge <= len(levels) - fewest else []
     if places:
-        searched = scaled if window == 1 and scaled is not None else levels
         return _with_changes(found, values, _Windows(searched, edges, fewest), sorted(places))
-    if scaled is None or found.drifts:
+    if scaled is None:
         return found
     clearest = max(rises, key=lambda rise: rise.score, default=None)
     brief = None if clearest is None else slice(clearest.begin, clearest.end)
@@ -129,8 +128,8 @@ def _with_changes(found: Levels, values: Numbers, windows: _Windows, places: lis
     changes, is_correlated = [], False
     bounds = [0, *places, len(levels)]
     for begin, place, end in zip(bounds, places, bounds[2:], strict=False):
-        low, high, inflation = _interval(levels[begin:end], place - begin, least)
-        is_correlated |= inflation > INDEPENDENT
+        low, high, has_memory = _interval(levels[begin:end], place - begin, least)
+        is_correlated |= has_memory
         # The change may lie anywhere within the windows at the ends of the interval.
         first, last = edges[begin + low - 1] + 1, edges[begin + high + 1] - 1
         before, after = values[edges[begin] : edges[place]], values[edges[place] : edges[end]]
@@ -139,17 +138,22 @@ def _with_changes(found: Levels, values: Numbers, windows: _Windows, places: lis
     return found._replace(changes=changes, is_correlated=is_correlated)
 
 
-def _interval(part: Numbers, change: int, least: int) -> tuple[int, int, float]:
-    """Return the range of places hardly less likely than the best, and the inflation of the noise.
+def _interval(part: Numbers, change: int, least: int) -> tuple[int, int, bool]:
+    """Return the range of places hardly less likely than the best, and whether it was widened.
 
-    Correlated noise has smaller steps between neighbours, but moves a change further.
+    Correlated noise has smaller steps between neighbours, but moves a change further. Each end of
+    the range gets the noise of its own side, because an incident varies more than the time before.
     """
     count, scaled = len(part), part / magnitude(part)
-    residuals = np.concatenate([side - side.mean() for side in np.split(scaled, [change])])
-    variance, inflation = noise(scaled) ** 2, inflation_of_mean(residuals)
-    if inflation > INDEPENDENT:
-        variance = max(variance, inflation * float(residuals.var()))
     places = np.arange(min(least, change), max(count - least, change) + 1)
     gains = explained(part, places)
-    likely = places[gains >= gains.max() - _LIKELIHOOD * variance]
-    return int(min(likely[0], change)), int(max(likely[-1], change)), inflation
+    variance = noise(scaled) ** 2
+    is_likely = gains >= gains.max() - _LIKELIHOOD * variance
+    sides = [side - side.mean() for side in np.split(scaled, [change])]
+    is_correlated = inflation_of_mean(np.concatenate(sides)) > INDEPENDENT
+    if is_correlated:
+        before, after = (max(inflation_of_mean(side) * side.var(), variance) for side in sides)
+        room = _LIKELIHOOD * np.where(places < change, before, after)
+        is_likely |= gains >= gains[change - places[0]] - room
+    likely = places[is_likely]
+    return int(min(likely[0], change)), int(max(likely[-1], change)), is_correlated

@@ -9,7 +9,9 @@ from typing import Any, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.detection.sources import IS_MAIN, STREAM
 from foundation_lab.analytics.display import About
+from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.runs import RUN
 from foundation_lab.analytics.series.unusual_periods import IS_OK
 from foundation_lab.formatting import count_text, number_text, share_text
@@ -64,6 +66,11 @@ _PART: Final = "__part"
 def unusual_periods(found: pl.DataFrame, about: About) -> Chart:
     """Return the median duration and the failures of each group, with the unusual periods."""
     calls = about.series if about.series is not None and "outcome" in about.series else None
+    if calls is not None and IS_MAIN in calls.columns:
+        if about.groups:  # the lines are those of several runs
+            calls = calls.filter(pl.col(IS_MAIN).fill_null(value=True))
+        else:
+            about, found = replace(about, groups=(STREAM,)), _as_their_streams(found)
     windows = found if calls is None else _summarise(calls, found, about)
     most_failed = 100 * float(floats(windows["error_ratio"]).max())
     are_runs = RUN in about.groups
@@ -96,11 +103,18 @@ def unusual_periods(found: pl.DataFrame, about: About) -> Chart:
     else:
         _shade_periods(canvas, time, clearest, panels)
         _label_periods(canvas, time, clearest, about, room=_LABEL_WIDTH * np.ptp(time.at(times)))
-    if len(found) <= 1 and about.notes and not are_runs:
+    if len(found) <= 1 and about.outcome != Outcome.UNDECIDED and about.notes and not are_runs:
         canvas.notes.append(about.notes[0])
-    else:
+    elif len(found) or are_runs or about.outcome != Outcome.UNDECIDED:
         canvas.notes.append(count_text(len(found), "unusual period"))
     return canvas.finish()
+
+
+def _as_their_streams(found: pl.DataFrame) -> pl.DataFrame:
+    """Return the periods with the figures of the stream in which each is clearest."""
+    if "stream_error_ratio" not in found.columns:
+        return found
+    return found.with_columns(error_ratio=pl.coalesce("stream_error_ratio", "error_ratio"))
 
 
 def _summarise(calls: pl.DataFrame, found: pl.DataFrame, about: About) -> pl.DataFrame:
@@ -186,7 +200,11 @@ def _label_periods(
         if any(abs(middle - other) < room for other in labelled):
             continue
         labelled.append(middle)
-        if about.groups:
+        if about.groups == (STREAM,) and "stream_error_ratio" in row:
+            # The baseline of a row is that of all streams, so it gives no factor for one of them.
+            what = _describe(row | {"baseline": None}).replace("\n", ", ")
+            text = "\n".join(filter(None, [shortened(row[STREAM] or ""), what]))
+        elif about.groups:
             at_once = found.filter((starts <= middle) & (middle <= ends)).select(about.groups)
             text = shortened(", ".join(map(group_name, at_once.rows())))
         else:

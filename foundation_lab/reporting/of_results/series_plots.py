@@ -8,7 +8,10 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.detection.sources import STREAM
 from foundation_lab.analytics.frames import Timed
+from foundation_lab.analytics.named_series.of_frames import is_table
+from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.series.slopes import course_text, evidence_text
 from foundation_lab.formatting import count_text
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS
@@ -166,33 +169,49 @@ def expected_band(rows: pl.DataFrame, about: About) -> Chart:
 
 def anomalies(found: pl.DataFrame, about: About) -> Chart:
     """Return the flagged rows, on the series if it is known, with a panel for each group."""
-    series = found if about.series is None else about.series
+    series, found = _for_panels(found if about.series is None else about.series, found, about)
     plot, groups = _in_panels(f"Anomalies of {about.column}", series, about)
     flagged = dict(parts_of(found, about.groups))
     for panel, group in enumerate(groups if about.series is not None else ()):
         plot.add_values(group, panel)
     for panel, group in enumerate(groups):
-        plot.mark_unusual(flagged.get(group.name, found.clear()), panel)
+        own = flagged.get(group.name, found.clear())
+        if _are_named(series, about):  # the row of a lasting rise has its median, and gets no ring
+            _shade(plot, own["time"], own["end"], panel)
+            own = own.join(group.rows, on=[about.time, about.column], how="semi")
+        plot.mark_unusual(own, panel)
     return plot.canvas.finish()
 
 
 def change_points(found: pl.DataFrame, about: About) -> Chart:
-    """Return the levels between the changes and the intervals of the changes, on the series."""
-    series = found if about.series is None else about.series
+    """Return the levels between the changes and their intervals, for each stream or series."""
     title = f"Changes of {about.column}" if about.column else "Changes"
-    plot = _Plot(title, series, about, drawn="after" if about.series is None else about.column)
-    if about.series is not None:
-        plot.add_values(Group("", series, GREY))
-    if len(found):
-        first, last = plot.time.at(series[about.time].drop_nulls().sort()[[0, -1]])
-        times = np.concatenate([[first], plot.time.at(found["time"]), [last]])
-        levels = pl.Series([found["before"][0], *found["after"], found["after"][-1]])
-        plot.canvas.add(Steps("level", times, plot.y.at(levels), BLUE, width=2, unit=plot.y.unit))
-    colour = translucent(RED, _BAND_OPACITY)
-    for low, high in zip(plot.time.at(found["low"]), plot.time.at(found["high"]), strict=True):
-        plot.canvas.annotate(period(low, high, colour, outline=colour))
+    if about.series is None:
+        plot = _Plot(title, found, about, drawn="after")
+        _add_changes(plot, found, found[about.time], 0)
+    else:
+        by_stream = STREAM in about.series.columns and about.column != STREAM
+        keys = (*about.groups, *[STREAM] * by_stream)
+        series, found = _for_panels(about.series, found, about)
+        plot, groups = _in_panels(title, series, replace(about, groups=keys))
+        for panel, group in enumerate(groups):
+            # A change without a stream is one of all work, so the panel of each stream shows it.
+            is_own = [pl.col(key).is_null() | (pl.col(key) == group.rows[key][0]) for key in keys]
+            own = (found.filter(is_own) if keys else found).sort("time")
+            if by_stream and len(own):
+                parts = own["time"].search_sorted(group.rows[about.time], "right")
+                means = [
+                    group.rows[about.column].filter(parts == n).mean() for n in range(len(own) + 1)
+                ]
+                own = own.with_columns(
+                    pl.Series("before", means[:-1], pl.Float64),
+                    pl.Series("after", means[1:], pl.Float64),
+                )
+            plot.add_values(group, panel)
+            _add_changes(plot, own, group.rows[about.time], panel)
     changes = f"{count_text(len(found), 'change')}; red: 95 % intervals of their times"
-    plot.canvas.notes.append(changes if len(found) else "no change")
+    if len(found) or about.outcome != Outcome.UNDECIDED:
+        plot.canvas.notes.append(changes if len(found) else "no change")
     return plot.canvas.finish()
 
 
@@ -301,6 +320,45 @@ class _Plot:
             line = self.line("unusual", shown, self._about.column, RED)
             rings = Points(line.name, line.x, line.y, RED, marker=Marker(8, "circle-open"))
             self.canvas.add(replace(rings, panel=panel, unit=line.unit))
+
+
+def _add_changes(plot: _Plot, changes: pl.DataFrame, times: pl.Series, panel: int) -> None:
+    """Add the levels between some changes of a series with these times, and their intervals."""
+    if len(changes):
+        first, last = plot.time.at(times.drop_nulls().sort()[[0, -1]])
+        x = np.concatenate([[first], plot.time.at(changes["time"]), [last]])
+        levels = pl.Series(
+            [changes["before"][0], *changes["after"], changes["after"][-1]], dtype=pl.Float64
+        )
+        steps = Steps("level", x, plot.y.at(levels), BLUE, width=2, unit=plot.y.unit)
+        plot.canvas.add(replace(steps, panel=panel))
+    _shade(plot, changes["low"], changes["high"], panel)
+
+
+def _shade(plot: _Plot, starts: pl.Series, ends: pl.Series, panel: int) -> None:
+    colour = translucent(RED, _BAND_OPACITY)
+    for start, end in zip(plot.time.at(starts), plot.time.at(ends), strict=True):
+        plot.canvas.annotate(period(start, end, colour, outline=colour, panel=panel))
+
+
+def _are_named(series: pl.DataFrame, about: About) -> bool:
+    return "series" in about.groups and is_table(series) and about.series is not None
+
+
+def _for_panels(
+    series: pl.DataFrame, found: pl.DataFrame, about: About
+) -> tuple[pl.DataFrame, pl.DataFrame]:
+    """Return named series and their findings with the unit in each name, and others as they are.
+
+    Only some series get a panel, so these are those with a finding, and first what users see.
+    """
+    if not _are_named(series, about):
+        return series, found
+    if len(found):
+        series = series.filter(pl.col("series").is_in(found["series"].implode()))
+    with_unit = pl.format("{} ({})", "series", "unit")
+    name = pl.when(pl.col("unit") == "").then("series").otherwise(with_unit).alias("series")
+    return series.with_columns(name), found.with_columns(name)
 
 
 def _have_failed(rows: pl.DataFrame) -> Numbers:

@@ -198,6 +198,7 @@ class Detector:
         groups = [*self._group(others), *self._group(mix)]
         weighed = [replace(each, weight=self._weigh_all(each)) for each in groups]
         changes = [self._with_kind(each) for each in weighed if each.weight >= 1]
+        changes = [_confirmed(change, anomalies) for change in changes]
         for anomaly in anomalies:
             if not any(_shows(each, anomaly) for each in changes):
                 changes.append(self._with_kind(self._as_change(anomaly), anomalies))
@@ -419,6 +420,21 @@ def _shows(change: Change, anomaly: Episode) -> bool:
     """Return whether a change covers an anomaly; a harmless one that is far longer does not."""
     is_comparable = change.period.length < FAR_LONGER * anomaly.length
     return change.period.overlaps(anomaly.period) and (change.is_disturbance or is_comparable)
+
+
+def _confirmed(change: Change, anomalies: Sequence[Episode]) -> Change:
+    """Return a change with at least the weight that its unusual period would have on its own.
+
+    The weight of an episode falls as the recording grows, because the unit of time grows with it.
+    But more healthy time makes a period of the requests clearer, not more doubtful.
+    """
+    weights = [
+        anomaly.score / LEAST_SCORE
+        for anomaly in anomalies
+        if anomaly.signal is change.lead.signal and anomaly.service is None
+        if _overlap_of(anomaly, change.period) == 1
+    ]
+    return replace(change, weight=max([change.weight, *weights]))
 
 
 def _is_load_of_job(change: Change, jobs: list[Change]) -> bool:
