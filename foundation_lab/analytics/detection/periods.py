@@ -234,11 +234,16 @@ def _concluded(
     is_judged = any(group.is_judged for group in of_all.groups)
     overdue = note_on_overdue(unmixed(source, names, with_peers=True))
     # Work that hangs is the largest effect of all, but has no row that a test could see.
-    outcome = Outcome.of(
-        is_significant=bool(told), is_large=bool(doubts or overdue or not is_judged)
+    is_large = bool(told or doubts or overdue or not is_judged)
+    is_clear = any(
+        group.has_clear_period for group in [*of_all.groups, *(own for own, _ in groups)]
     )
+    outcome = Outcome.of(is_significant=bool(told) and is_clear, is_large=is_large)
 
     cautions = [undecided(_describe(doubt, timed), source) for doubt in doubts[:MOST_SENTENCES]]
+    if told and not is_clear:
+        tail = f"the slowest 1 % of the other {plural} were about as slow as those in the periods"
+        cautions.append(f"undecided: {tail}; to decide, {next_step(source)}")
     cautions += [*overdue, *_on_usual_failures(groups, plural, names, has_periods=bool(told))]
     notes = _list_periods(told, timed)
     if outcome is Outcome.NOT_FOUND:

@@ -93,6 +93,7 @@ class Group(NamedTuple):
         usual_calls: The number of its calls outside all periods.
         usual_failures: How many of these failed.
         undecided: The row of a large rise that may be chance, if the group has no period.
+        has_clear_period: Whether it has a period that its heavy tail does not explain.
     """
 
     key: tuple[Any, ...]
@@ -101,6 +102,7 @@ class Group(NamedTuple):
     usual_calls: int
     usual_failures: int
     undecided: dict[str, Any] | None
+    has_clear_period: bool
 
 
 class Search(NamedTuple):
@@ -168,9 +170,12 @@ def search_calls(calls: pl.DataFrame, groups: Sequence[str] = ()) -> Search:
         is_judged = len(part) >= FEWEST_VALUES
         periods, drift, doubt = _find_periods(part) if is_judged else ([], 0.0, None)
         rows += [(*key, *row) for row in _describe_periods(part, periods)]
-        failures = part[_FAILED].to_numpy()[_outside(periods, len(part))]
+        is_usual = _outside(periods, len(part))
+        failures = part[_FAILED].to_numpy()[is_usual]
+        is_clear = not all(_is_in_tail(period, part, is_usual) for period in periods)
         undecided = doubt and dict(zip(COLUMNS, _describe_periods(part, [doubt])[0], strict=False))
-        seen.append(Group(key, is_judged, drift, len(failures), int(failures.sum()), undecided))
+        counts = len(failures), int(failures.sum())
+        seen.append(Group(key, is_judged, drift, *counts, undecided, is_clear))
     schema = {name: calls.schema[name] for name in groups} | COLUMNS | {ROW: pl.UInt32}
     return Search(pl.DataFrame(rows, schema=schema, orient="row"), seen)
 
@@ -281,6 +286,21 @@ def _merge_overlaps(periods: list[_Period]) -> list[_Period]:
         both, score = np.union1d(last.calls, period.calls), max(last.score, period.score)
         merged[-1] = _Period(both, score, last.findings | period.findings)
     return merged
+
+
+def _is_in_tail(period: _Period, calls: pl.DataFrame, is_usual: Numbers) -> bool:
+    """Return whether a period is far slower than usual, but hardly slower than the usual p99.
+
+    With heavy tails, a single long call lets a queue grow tenfold. Three in four of the periods in
+    such healthy queues were of this kind, and none in queues with exponential times and a fault.
+    """
+    slowness = calls[_SLOWNESS].to_numpy()
+    inside, usual = (part[~np.isnan(part)] for part in (slowness[period.calls], slowness[is_usual]))
+    if period.findings != {"slow"} or len(inside) < FEWEST_VALUES or not len(usual):
+        return False
+    level, (middle, tail) = float(np.median(inside)), np.quantile(usual, [0.5, 0.99])
+    is_huge = bool(level - middle >= OF_LOGARITHMS.huge_rise)
+    return is_huge and (level <= tail or not OF_LOGARITHMS.is_large(tail, level))
 
 
 def _outside(periods: list[_Period], count: int) -> Numbers:

@@ -82,6 +82,14 @@ def test_large_rise_that_may_be_chance_is_undecided(chance):
     assert "o period" not in found._repr_html_() + lab.plot(found).to_json()
 
 
+@pytest.mark.parametrize(("factor", "outcome"), [(30, "undecided"), (300, "found")])
+def test_period_that_is_no_slower_than_the_usual_tail_is_undecided(chance, factor, outcome):
+    durations = chance.lognormal(0, 0.2, 2000) * np.where(ROWS % 50 == 0, 30, 1)
+    durations[800:900] = factor
+    found = anomalies(calls(durations))
+    assert (len(found), conclusion(found).outcome) == (1, outcome)
+
+
 def test_healthy_queues_are_seldom_undecided(chance):
     outcomes = [conclusion(anomalies(calls(sojourns(chance, 0.7)))).outcome for _ in range(10)]
     assert outcomes.count("not found") >= 9
