@@ -305,7 +305,8 @@ class Sections(NamedTuple):
         residuals = levels - times * (times @ levels) / (times @ times)
         if np.abs(residuals).max() <= _ROUNDING:
             return False
-        return neighbour_correlation(residuals) > _SIGNIFICANT_SCORE / math.sqrt(len(levels))
+        correlation = neighbour_correlation(residuals) + 2 / len(levels)  # the line has lowered it
+        return correlation > _SIGNIFICANT_SCORE / math.sqrt(len(levels))
 
     def error_of_slope(self, slope: float) -> tuple[float, float]:
         """Return the standard error of a slope, and its degrees of freedom.
