@@ -25,6 +25,8 @@ nav:
   - Analysis:
       - analytics.md
       - analyses/series.md
+      - analyses/percentiles.md
+      - analyses/trends.md
       - analyses/correlations.md
       - analyses/seeds.md
       - views.md

@@ -69,7 +69,7 @@ def test_plot_of_a_trend_has_a_panel_with_the_line_of_each_stream(run):
 
 
 def test_streams_share_the_chance_of_a_false_trend():
-    slight = pl.DataFrame({"time": TIMES, "value": NOISE + TIMES / 1800, "host": "a"})
+    slight = pl.DataFrame({"time": TIMES, "value": NOISE + TIMES / 5000, "host": "a"})
     assert 0.05 / 4 < trend(slight).p_value < 0.05
     others = [slight.with_columns(value=pl.lit(1.0), host=pl.lit(name)) for name in "bcd"]
     assert "A has no steady trend" in conclusion(trend(pl.concat([slight, *others]))).caption
@@ -171,7 +171,7 @@ def test_noise_around_zero_is_not_undecided():
     assert "undecided" not in {conclusion(trend(series(row))).outcome for row in values}
 
 
-@pytest.mark.parametrize(("rise", "is_weak"), [(3, True), (20, False)])
+@pytest.mark.parametrize(("rise", "is_weak"), [(1.5, True), (20, False)])
 def test_trend_of_correlated_values_that_is_barely_significant_says_so(rise, is_weak):
     found = trend(series(50 + lfilter([1], [1, -0.8], NOISE) + rise * TIMES / 1200))
     assert found.direction == "increasing"

@@ -40,8 +40,7 @@ _FIGURES = [field.name for field in fields(Trend)]
 _SCHEMA = dict.fromkeys(_FIGURES, pl.Float64) | {"direction": pl.String(), "count": pl.Int64()}
 
 _MOST_TESTED = 8
-"""A pooled trend names the trends of this many streams, as many as a plot has room for. Each takes
-as long to test as the pooled one."""
+"""A pooled trend names the trends of this many streams, as many as a plot has room for."""
 
 
 @overload
@@ -228,6 +227,12 @@ def _alone(one: _Tested, source: object) -> Trend:
     return described(replace(one.finding.trend), about)
 
 
+def _results(every: Sequence[_Tested], source: object) -> dict[str, Trend]:
+    """Return the trends of some streams or series for a plot, each with its name as the title."""
+    named = [one._replace(about=replace(one.about, title=one.subject)) for one in every]
+    return {one.subject: _alone(one, source) for one in named}
+
+
 def _about_pooled(source: object, timed: Timed[Any], whole: _Tested, confidence: float) -> About:
     """Return what the trend of all rows is about, which is also that of each stream among them."""
     pooled = parts_of(source, timed.rows, timed.column)
@@ -245,7 +250,7 @@ def _about_pooled(source: object, timed: Timed[Any], whole: _Tested, confidence:
     if len(chosen) < len(pooled):
         note = f"only the {len(chosen)} largest of {len(pooled):,} were tested on their own"
         about = replace(about, notes=(*about.notes, note))
-    drawn = {one.subject: _alone(one, source) for one in every}
+    drawn = _results(every, source)
     lead = tuple(one.clause for one in [*every[:MOST_NAMED], *together])
     return replace(about, lead=lead, parts=drawn)
 
@@ -265,7 +270,7 @@ def _of_series(source: object, timed: Timed[Any], series: list[Part], confidence
         _weighed(about, every, source),
         lead=tuple(found[:MOST_NAMED]),
         notes=tuple(_tally(every, len(table))),
-        parts={one.subject: _alone(one, source) for one in every},
+        parts=_results(every, source),
     )
     return described(dataframes.like(source, table), about)
 
@@ -287,7 +292,6 @@ def _tested_parts(
     timed: Timed[Any], about: About, given: Sequence[Part], confidence: float
 ) -> list[_Tested]:
     """Test the parts that have enough values. They share the chance of a false trend."""
-    each_confidence = 1 - (1 - confidence) / max(len(given), 1)
     every = []
     for part in given:
         points = _points(part.rows, part.column)
@@ -296,7 +300,7 @@ def _tested_parts(
             series = timed.with_given_times(shown, "time")
             own = replace(about, is_seconds=part.is_seconds, column=part.column, series=series)
             own = replace(own, groups=())
-            every.append(_Tested(part.subject, _finding(points, each_confidence, own), own))
+            every.append(_Tested(part.subject, _finding(points, confidence, own, len(given)), own))
     return every
 
 
@@ -372,9 +376,9 @@ def _require_enough(points: pl.DataFrame, column: str) -> None:
         )
 
 
-def _finding(points: pl.DataFrame, confidence: float, about: About) -> Finding:
+def _finding(points: pl.DataFrame, confidence: float, about: About, tests: int = 1) -> Finding:
     times, values = points["time"].to_numpy(), points["value"].to_numpy()
-    return tested(times, values, confidence, is_seconds=about.is_seconds)
+    return tested(times, values, confidence, is_seconds=about.is_seconds, tests=tests)
 
 
 def _untested(points: pl.DataFrame) -> list[int | None]:

@@ -86,8 +86,14 @@ def can_be_tested(times: Numbers) -> bool:
     return len(times) >= FEWEST_VALUES and times[0] < times[-1]
 
 
-def tested(times: Numbers, values: Numbers, confidence: float, *, is_seconds: bool) -> Finding:
-    """Return the trend of finite values in time order; `analytics.trend` describes the method."""
+def tested(
+    times: Numbers, values: Numbers, confidence: float, *, is_seconds: bool, tests: int = 1
+) -> Finding:
+    """Return the trend of finite values in time order; `analytics.trend` describes the method.
+
+    If the series is one of several `tests`, they share the chance of a false trend, and the time.
+    """
+    confidence = 1 - (1 - confidence) / tests
     count = len(values)
     levels = values.round(DURATION_DIGITS) if is_seconds else values
     rounding = RELATIVE_ROUNDING * float(np.abs(values).max())
@@ -104,7 +110,11 @@ def tested(times: Numbers, values: Numbers, confidence: float, *, is_seconds: bo
     shift, swing = _large_changes(levels, sections.levels, is_correlated=is_correlated)
     outcome = Outcome.of(is_significant=is_significant, is_large=shift is not None)
 
-    figures = _slope(times, values, inflation, confidence, may_grow=outcome != Outcome.NOT_FOUND)
+    points, may_grow = (times, values), outcome != Outcome.NOT_FOUND
+    if count > _MOST_PAIRED:  # the time grows with the square of the points
+        points = _averaged(times, values, _MOST_PAIRED / math.sqrt(tests))
+        inflation = inflation_of_tau(points[1])
+    figures = _slope(*points, inflation, confidence, may_grow=may_grow)
     # A line that rises by less than the rounding of its values is level.
     least_slope = max(rounding, 10.0**-DURATION_DIGITS * is_seconds) / (times[-1] - times[0])
     slope, low, high = (0.0 if abs(figure) < least_slope else figure for figure in figures)
@@ -164,18 +174,19 @@ def _corrected(p_value: float, z_score: float, count: int, inflation: float) -> 
     return 2 * float(stdtr(_degrees_of_freedom(count, inflation), score))
 
 
+def _averaged(times: Numbers, values: Numbers, most: float) -> tuple[Numbers, Numbers]:
+    """Return the means of successive points, of which at most so many remain."""
+    starts = np.arange(0, len(values), math.ceil(len(values) / most))
+    sizes = np.diff(np.append(starts, len(values)))
+    return np.add.reduceat(times, starts) / sizes, np.add.reduceat(values, starts) / sizes
+
+
 def _slope(
     times: Numbers, values: Numbers, inflation: float, confidence: float, *, may_grow: bool
 ) -> tuple[float, float, float]:
     """Return the slope and the ends of its interval."""
     from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
 
-    block = -(-len(values) // _MOST_PAIRED)
-    if block > 1:
-        starts = np.arange(0, len(values), block)
-        sizes = np.diff(np.append(starts, len(values)))
-        times, values = (np.add.reduceat(column, starts) / sizes for column in (times, values))
-        inflation = inflation_of_tau(values)
     sections = Sections.of(times, values, np.median)
     if not (may_grow and sections.wander()):
         return median_slope(times, values, _critical_score(len(values), inflation, confidence))

@@ -155,7 +155,9 @@ def plot(
     has_only_metrics = isinstance(result, Recording) and holds_series(result)
     result = time_series(result) if has_only_metrics else result
     about = about_of(result) or About()
-    if isinstance(result, Trend):
+    if about.parts and about.analysis in {"trend", "trends"} and RUN not in about.groups:
+        chart = series_plots.trends_of_parts([_with_about(part) for part in about.parts.values()])
+    elif isinstance(result, Trend):
         chart = _of_trend(result, about, series, column, time)
     elif isinstance(result, QuantileDifference):
         row = {"statistic": "quantile", "is_significant": result.is_significant, **asdict(result)}
@@ -287,6 +289,11 @@ def _of_trend(result: Trend, about: About, series: Any, column: str | None, time
     known = about.column if about.column in about.series.columns else None
     column = inference.value_column(about.series, "time", column or known)
     return series_plots.trend(result, about.series, replace(about, column=column))
+
+
+def _with_about(part: Trend) -> tuple[Trend, About]:
+    about = about_of(part) or About()
+    return part, replace(about, series=_dated(about.series, about))
 
 
 def _on_series(about: About, series: Any, time: str, name: str) -> About:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 import numpy as np
 import polars as pl
@@ -12,7 +12,7 @@ from foundation_lab.analytics.detection.sources import STREAM
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.named_series.of_frames import is_table
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.series.slopes import course_text, evidence_text
+from foundation_lab.analytics.series.slopes import course_of, course_text, evidence_text
 from foundation_lab.formatting import count_text
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS
 from foundation_lab.reporting.drawing.chart import Axis
@@ -25,7 +25,7 @@ from foundation_lab.reporting.drawing.marks import (
     horizontal_rule,
     period,
 )
-from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
 from foundation_lab.reporting.drawing.thinning import shape_of
 from foundation_lab.reporting.of_results.parts import (
     MOST_LINES,
@@ -217,28 +217,38 @@ def change_points(found: pl.DataFrame, about: About) -> Chart:
 
 def trend(found: Trend, series: pl.DataFrame, about: About) -> Chart:
     """Return a series with its trend and the interval of the slope."""
-    column = about.column
-    known = series.drop_nulls(["time", column]).sort("time")
-    known = known.filter(pl.col(column).cast(pl.Float64).is_finite())
+    known = _known(series, about.column)
     plot = _Plot(course_text(found, about), known, about)
-    plot.add_values(Group("", known, GREY))
-    seconds, drawn = floats(Timed.of(known).rows["time"]), plot.y.at(known[column])
-    if len(known) >= _MEDIANS * _IN_MEDIAN and not has_fixed_interval(seconds):
-        parts = np.array_split(np.arange(len(known)), _MEDIANS)
-        middles = known["time"][[int(np.median(part)) for part in parts]]
-        medians = [np.median(drawn[part]) for part in parts]
-        add_line(plot.canvas, Line("median", plot.time.at(middles), medians, BLACK, width=1))
-    slope, low, high = plot.y.at(pl.Series([found.slope_per_second, found.low, found.high]))
-    places = [0, len(known) // 2, len(known) - 1]
-    from_middle = seconds - seconds[places[1]]
-    level = np.median(drawn - slope * from_middle)
-    flattest, steepest = (level + each * from_middle[places] for each in (low, high))
-    times = plot.time.at(known["time"][places])
-    edges = np.minimum(flattest, steepest), np.maximum(flattest, steepest)
-    plot.canvas.add(Band("interval of the slope", times, *edges, translucent(BLUE, _BAND_OPACITY)))
-    plot.canvas.add(Line("trend", times, level + slope * from_middle[places], BLUE, width=2))
+    _add_trend(plot, found, known, about.column, 0)
     plot.canvas.notes.insert(0, evidence_text(found, about))
     return plot.canvas.finish()
+
+
+def trends_of_parts(parts: Sequence[tuple[Trend, About]]) -> Chart:
+    """Return a panel with the trend of each stream or series; the first is the main finding.
+
+    The title of each `About` names its stream or series.
+    """
+    shown = [(found, about) for found, about in parts[:_MOST_PANELS] if about.series is not None]
+    every = [_known(cast("pl.DataFrame", about.series), about.column) for _, about in shown]
+    headings = [f"{about.title} {course_of(found, about)}" for found, about in shown]
+    first = replace(shown[0][1], time="time")
+    title = headings[0][0].upper() + headings[0][1:]
+    if first.outcome is Outcome.NOT_FOUND:
+        title = f"None of {len(parts):,} has a steady trend"
+    rows = pl.concat([known.select("time", pl.lit(0.0).alias(first.column)) for known in every])
+    plot = _Plot(title, rows, first, [""] * len(shown))
+    for panel, ((found, about), known) in enumerate(zip(shown, every, strict=True)):
+        plot.set_unit(replace(about, time="time"), known, panel)
+        _add_trend(plot, found, known, about.column, panel)
+    if len(shown) < len(parts):
+        plot.canvas.notes.append(f"{len(shown)} of {len(parts)} series")
+    chart = plot.canvas.finish()
+    panels = [  # these headings are sentences, and longer than the names of groups may be
+        replace(panel, heading=shortened(heading, LONGEST_TITLE))
+        for panel, heading in zip(chart.panels, headings, strict=True)
+    ]
+    return replace(chart, panels=panels)
 
 
 # -- private ---------------------------------------------------------------------------------------
@@ -266,6 +276,11 @@ class _Plot:
             panel_height=max(PANEL_HEIGHT // len(headings), _SMALL_PANEL),
             in_model_time=about.in_model_time,
         )
+
+    def set_unit(self, about: About, rows: pl.DataFrame, panel: int) -> None:
+        """Give a panel an axis for its own values, which all further marks use."""
+        self._about, self.y = about, ValueAxis(about, rows[about.column])
+        self.canvas.set_axes(panel, y=Axis(self.y.unit, from_zero=about.is_seconds))
 
     def line(self, name: str, rows: pl.DataFrame, column: str, colour: str) -> Line:
         """Return a column as a line."""
@@ -320,6 +335,32 @@ class _Plot:
             line = self.line("unusual", shown, self._about.column, RED)
             rings = Points(line.name, line.x, line.y, RED, marker=Marker(8, "circle-open"))
             self.canvas.add(replace(rings, panel=panel, unit=line.unit))
+
+
+def _known(series: pl.DataFrame, column: str) -> pl.DataFrame:
+    known = series.drop_nulls(["time", column]).sort("time")
+    return known.filter(pl.col(column).cast(pl.Float64).is_finite())
+
+
+def _add_trend(plot: _Plot, found: Trend, known: pl.DataFrame, column: str, panel: int) -> None:
+    """Add the values of a series, its trend and the interval of the slope."""
+    plot.add_values(Group("", known, GREY), panel)
+    seconds, drawn = floats(Timed.of(known).rows["time"]), plot.y.at(known[column])
+    if len(known) >= _MEDIANS * _IN_MEDIAN and not has_fixed_interval(seconds):
+        parts = np.array_split(np.arange(len(known)), _MEDIANS)
+        middles = plot.time.at(known["time"][[int(np.median(part)) for part in parts]])
+        medians = [np.median(drawn[part]) for part in parts]
+        add_line(plot.canvas, Line("median", middles, medians, BLACK, width=1, panel=panel))
+    slope, low, high = plot.y.at(pl.Series([found.slope_per_second, found.low, found.high]))
+    places = [0, len(known) // 2, len(known) - 1]
+    from_middle = seconds - seconds[places[1]]
+    level = np.median(drawn - slope * from_middle)
+    flattest, steepest = (level + end * from_middle[places] for end in (low, high))
+    times, shade = plot.time.at(known["time"][places]), translucent(BLUE, _BAND_OPACITY)
+    edges = np.minimum(flattest, steepest), np.maximum(flattest, steepest)
+    plot.canvas.add(Band("interval of the slope", times, *edges, shade, panel=panel))
+    line = level + slope * from_middle[places]
+    plot.canvas.add(Line("trend", times, line, BLUE, width=2, panel=panel))
 
 
 def _add_changes(plot: _Plot, changes: pl.DataFrame, times: pl.Series, panel: int) -> None:
