@@ -28,7 +28,7 @@ from foundation_lab.analytics.series.slopes import (
     can_be_tested,
     course_of,
     evidence_text,
-    tested,
+    finding_of,
 )
 from foundation_lab.analytics.subjects import failures, messages_instead, require_calls, unmixed
 from foundation_lab.formatting import count_text, value_text
@@ -378,7 +378,7 @@ def _require_enough(points: pl.DataFrame, column: str) -> None:
 
 def _finding(points: pl.DataFrame, confidence: float, about: About, tests: int = 1) -> Finding:
     times, values = points["time"].to_numpy(), points["value"].to_numpy()
-    return tested(times, values, confidence, is_seconds=about.is_seconds, tests=tests)
+    return finding_of(times, values, confidence, is_seconds=about.is_seconds, tests=tests)
 
 
 def _untested(points: pl.DataFrame) -> list[int | None]:

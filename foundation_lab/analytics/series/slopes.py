@@ -82,11 +82,11 @@ class Finding(NamedTuple):
 
 
 def can_be_tested(times: Numbers) -> bool:
-    """Return whether values at these sorted times are enough for `tested`."""
+    """Return whether values at these sorted times are enough for `finding_of`."""
     return len(times) >= FEWEST_VALUES and times[0] < times[-1]
 
 
-def tested(
+def finding_of(
     times: Numbers, values: Numbers, confidence: float, *, is_seconds: bool, tests: int = 1
 ) -> Finding:
     """Return the trend of finite values in time order; `analytics.trend` describes the method.

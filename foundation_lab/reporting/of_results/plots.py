@@ -155,9 +155,7 @@ def plot(
     has_only_metrics = isinstance(result, Recording) and holds_series(result)
     result = time_series(result) if has_only_metrics else result
     about = about_of(result) or About()
-    if about.parts and about.analysis in {"trend", "trends"} and RUN not in about.groups:
-        chart = series_plots.trends_of_parts([_with_about(part) for part in about.parts.values()])
-    elif isinstance(result, Trend):
+    if isinstance(result, Trend) or _has_trends_of_parts(about):
         chart = _of_trend(result, about, series, column, time)
     elif isinstance(result, QuantileDifference):
         row = {"statistic": "quantile", "is_significant": result.is_significant, **asdict(result)}
@@ -281,7 +279,13 @@ def _over_time(
     return _titled(draw(rows, about), about)
 
 
+def _has_trends_of_parts(about: About) -> bool:
+    return bool(about.parts) and about.analysis in {"trend", "trends"} and RUN not in about.groups
+
+
 def _of_trend(result: Trend, about: About, series: Any, column: str | None, time: str) -> Chart:
+    if _has_trends_of_parts(about):
+        return series_plots.trends_of_parts([_with_about(part) for part in about.parts.values()])
     about = replace(about, series=_dated(about.series, about))
     about = _on_series(about, series, about.time if time == "time" else time, "time")
     if about.series is None:

@@ -10,9 +10,9 @@ import polars as pl
 
 from foundation_lab.analytics.detection.sources import STREAM
 from foundation_lab.analytics.frames import Timed
-from foundation_lab.analytics.named_series.of_frames import is_table
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.series.slopes import course_of, course_text, evidence_text
+from foundation_lab.analytics.subjects import are_named_series
 from foundation_lab.formatting import count_text
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS
 from foundation_lab.reporting.drawing.chart import Axis
@@ -383,7 +383,7 @@ def _shade(plot: _Plot, starts: pl.Series, ends: pl.Series, panel: int) -> None:
 
 
 def _are_named(series: pl.DataFrame, about: About) -> bool:
-    return "series" in about.groups and is_table(series) and about.series is not None
+    return "series" in about.groups and are_named_series(series) and about.series is not None
 
 
 def _for_panels(
