@@ -20,9 +20,10 @@ FORMULAS = {
     "mmc", "mmc_d", "mmck", "priority_waits", "processor_sharing",
 }  # fmt: skip
 NEED_NAMES = {"affected", "lag_correlation"}
+OF_RESULTS = {"conclusion"}
 ANALYSES = {
     name: function
-    for name in sorted(set(analytics.__all__) - FORMULAS - NEED_NAMES)
+    for name in sorted(set(analytics.__all__) - FORMULAS - NEED_NAMES - OF_RESULTS)
     if inspect.isfunction(function := getattr(analytics, name))
 }
 
@@ -37,7 +38,7 @@ OF_OTHER_ROWS = {
     "agent_activity", "anomalies", "best_lag", "causes", "confidence_interval", "correlate",
     "critical_path", "effects", "incoming", "investigate", "journeys", "known_messages", "messages",
     "model_usage", "requests", "resource_usage", "self_times", "service_map", "what_changed",
-    "worker_pools",
+    "time_series", "worker_pools",
 }  # fmt: skip
 OF_ALL_CALLS = ANALYSES.keys() - OF_VALUES - CHOOSING - OF_OTHER_ROWS
 """Like `percentiles`, these take all work of a recording, and warn if its calls are nested."""
@@ -47,6 +48,10 @@ OF_WORK = OF_DURATIONS | {"tumbling"}
 NEED_CALLS = {"critical_path", "effect_size", "littles_law", "quantile_difference", "what_changed"}
 NAMES_OF_DURATIONS = r"duration|value|mean|min|max|p\d+|low|high|before|after|expected"
 ELSEWHERE = {"metrics": "metric.sample"}
+OF_SERIES = {
+    "anomalies", "change_points", "correlations", "percentiles", "time_series", "trend", "trends",
+}  # fmt: skip
+"""Without `by`, these take each series of a recording of metrics."""
 
 OTHER_WORK = {
     "agents": "vote",
@@ -77,8 +82,10 @@ CELLS = [
 ]
 
 
-def refusal(kind, name):
+def refusal(kind, name, by):
     """Return the remedy that the error must name; None if there must be a result."""
+    if kind in ELSEWHERE and name in OF_SERIES and not by:
+        return None
     of_pandas = {
         **dict.fromkeys(OF_VALUES, "give one column"),
         **dict.fromkeys(["causes", "effects", "journeys"], "give a recording, or rows of"),
@@ -87,7 +94,8 @@ def refusal(kind, name):
         "agent_activity": "give a recording with agents",
         "resource_usage": "give the recording of a run",
     }
-    without_calls = dict.fromkeys(CHOOSING | OF_VALUES | NEED_CALLS, ELSEWHERE.get(kind))
+    need_work = CHOOSING | OF_VALUES | NEED_CALLS | {"time_series"}
+    without_calls = dict.fromkeys(need_work, ELSEWHERE.get(kind))
     if name == "critical_path" and kind in WITHOUT_TREES:
         return WITHOUT_TREES[kind]
     too_short = {"quantile_difference": "use a longer run"}
@@ -104,7 +112,7 @@ def refusal(kind, name):
 
 def warning(kind, name, by):
     """Return the remedy that a warning must name; None if there must be no warning."""
-    if kind in ELSEWHERE and name in OF_DURATIONS:
+    if kind in ELSEWHERE and name in OF_DURATIONS and (by or name not in OF_SERIES):
         return ELSEWHERE[kind]
     lacks_requests = name == "requests" and kind not in {"agents", "own_protocol"}
     if lacks_requests or name in {"incoming", "self_times", "service_map"}:
@@ -146,7 +154,7 @@ def test_analysis_is_shown_and_drawn_or_names_a_remedy(kind, name, by):
 
 
 def assert_is_shown_or_refused(kind, name, by):
-    if remedy := refusal(kind, name):
+    if remedy := refusal(kind, name, by):
         with pytest.raises((TypeError, ValueError), match=remedy):
             analyse(kind, name, by)
         return
@@ -176,7 +184,7 @@ def assert_is_shown_or_refused(kind, name, by):
 def assert_is_drawn(result, kind, name, by):
     chart = plot(result)
     assert " " in chart.title
-    assert "_" not in chart.title
+    assert "_" not in chart.title.replace("majority_vote", "")  # a finding names its stream
     if not chart.marks:
         assert "no rows" in result._repr_html_() or kind in ELSEWHERE
         return

@@ -130,10 +130,11 @@ def time_series(
         ['rate of shop', 'failures of shop', 'latency of shop', 'open work of shop']
     """
     if isinstance(source, Mapping | Sweep):
-        of_runs = for_each_run(time_series, source, window, column=column, by=by, time=time)
+        groups = {} if by is None else {"by": by}
+        of_runs = for_each_run(time_series, source, window, column=column, time=time, **groups)
         return cast("Frame", of_runs)
     table = series_of(source, window, column=column, by=by, time=time)
-    timed = table.used_by("time_series", f"{table.rows['series'].n_unique():,} series over time")
+    timed = table.used_by("time_series", "Series over time")
     timed = replace(timed, about=replace(timed.about, column="value", groups=("series",)))
     return timed.converted(table.rows, "time")
 

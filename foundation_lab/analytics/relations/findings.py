@@ -58,7 +58,9 @@ def among_all_pairs(pairs: pl.DataFrame, compared: Compared[Any], source: object
     stated = stated.sort(IS_SIGNIFICANT, strength, descending=True, maintain_order=True)
     repeats, others = stated.filter("is_repeat"), stated.filter(~pl.col("is_repeat"))
     exact = [] if compared.relays else repeats.head(1).to_dicts()
-    on_repeats = [f"{row['first']} and {row['second']} only repeat each other" for row in exact]
+    on_repeats = [
+        f"the series {row['first']} and {row['second']} only repeat each other" for row in exact
+    ]
     best = others.head(1).to_dicts()
     outcome = Outcome.of_all(map(_outcome, [*best, *exact])) or Outcome.NOT_FOUND
     if not best or _outcome(best[0]) == Outcome.NOT_FOUND:
@@ -67,7 +69,8 @@ def among_all_pairs(pairs: pl.DataFrame, compared: Compared[Any], source: object
         return Finding((*on_repeats, nothing) if best or not exact else (*on_repeats,), (), outcome)
 
     (row,) = best
-    sentences = [f"{row['second']} {_relation(row, row['first'], compared.timed)}", *on_repeats]
+    relation = _relation(row, row["first"], compared.timed)
+    sentences = [f"the series {row['second']} {relation}", *on_repeats]
     if (count := len(others.filter(IS_SIGNIFICANT))) and len(pairs) > 1:
         sentences.append(f"significant: {count:,} of {count_text(len(pairs), 'pair')}")
     cautions = _cautions(best, source)

@@ -57,7 +57,8 @@ _CORRELATION_COLOURS: Final = (
 def correlations(pairs: pl.DataFrame, about: About) -> Chart:
     """Return the leading pair over time; without one, the matrix of all correlations."""
     if RUN not in pairs.columns and about.series is not None:
-        return one_above_another(_capitalised(about.lead[0]), about.series, about)
+        finding = About(lead=about.lead[:1]).caption.removesuffix(".")
+        return one_above_another(finding, about.series, about)
     if len(of_streams := pairs.filter(IS_OF_A_STREAM)):
         pairs = of_streams
     draw = _correlations_by_run if RUN in pairs.columns else _matrix
@@ -144,11 +145,6 @@ class _Cell(NamedTuple):
     shade: float = np.nan
     label: str = ""
     tooltip: str = ""
-
-
-def _capitalised(sentence: str) -> str:
-    """Return a sentence as a title; the name of a series keeps its spelling."""
-    return f"The {sentence[4:]}" if sentence.startswith("the ") else sentence
 
 
 def _matrix(pairs: pl.DataFrame, about: About) -> Chart:

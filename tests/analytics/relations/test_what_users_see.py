@@ -161,7 +161,7 @@ def test_a_lag_that_fits_hardly_better_than_none_is_not_stated():
     assert (of_stream["lag"], of_stream["correlation"]) == (0, of_stream["unshifted"])
     pairs = analytics.correlations(pl.DataFrame({"time": range(120), "a": smooth, "b": both}))
     assert pairs.select("lag", "is_lag_clear").row(0) == (1, False)
-    assert plot(pairs).title == f"b goes with a ({np.corrcoef(smooth, both)[0, 1]:.2f})"
+    assert plot(pairs).title == f"The series b goes with a ({np.corrcoef(smooth, both)[0, 1]:.2f})"
 
 
 def test_the_matrix_does_not_show_the_strength_of_a_lag_that_is_chance():
@@ -190,8 +190,8 @@ def test_a_column_that_is_computed_from_another_does_not_lead():
     busy = noise(1)
     frame = pl.DataFrame({"time": range(120), "busy": busy, "idle": 9 - busy})
     caption = conclusion(frame.with_columns(p99=busy + noise(2) / 2)).caption
-    assert caption.startswith("P99 goes ")
-    assert "Busy and idle only repeat each other" in caption
+    assert caption.startswith("The series p99 goes ")
+    assert "The series busy and idle only repeat each other" in caption
 
 
 def test_metrics_and_long_frames_are_compared_in_all_pairs():
