@@ -255,10 +255,10 @@ def _is_secret_under(words: str, text: str) -> bool:
             return True
         case _Suspicion.CREDENTIAL if text.isdigit():
             return _may_be_secret_number(words) or len(text) >= _SHORTEST_RANDOM
-        case _Suspicion.CREDENTIAL:
+        case _Suspicion.CREDENTIAL if "://" not in text:  # the port of a URL is no secret
             is_unusual = len(text) >= _SHORTEST_QUOTED and bool(_unusual_parts(text))
             return is_unusual or bool(_SCHEME_WITH_TOKEN.match(text))
-        case _Suspicion.KEY:
+        case _Suspicion.CREDENTIAL | _Suspicion.KEY:
             return _looks_random(text)
     return False
 

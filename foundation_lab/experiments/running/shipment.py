@@ -15,7 +15,7 @@ import pickle
 import sys
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from types import CodeType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -154,7 +154,7 @@ def pickled(value: object) -> bytes:
     import cloudpickle  # noqa: PLC0415  (only workers need it)
 
     class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
-        def reducer_override(self, each: object) -> Any:
+        def reducer_override(self, each: object) -> Any:  # noqa: PLR0911  (one for each kind)
             # `random.seed` in a worker would not seed a copy of the caller's generator.
             if variable := object_of_the_process(each):
                 return _imported, tuple(variable)
@@ -167,6 +167,8 @@ def pickled(value: object) -> bytes:
                 return _CopiedModule, (shared,), state
             if structs.is_struct_class(each) and not _is_importable(each):
                 return structs.reduced(each)
+            if type(each) is cached_property:  # in Python 3.11, it holds a lock
+                return cached_property, (each.func,), {"attrname": each.attrname}
             if isinstance(each, CodeType):
                 _, arguments = self.dispatch_table[CodeType](each)
                 return _code_in_file, (each.co_filename, arguments)

@@ -4,6 +4,7 @@ import json
 import pickle
 import subprocess
 import sys
+from functools import cached_property
 from typing import ClassVar, Generic, TypeVar
 
 import msgspec
@@ -55,14 +56,14 @@ def test_fields_defaults_and_options_arrive():
 
 
 def test_class_may_refer_to_itself():
-    class Ticket(msgspec.Struct, Generic[T]):
+    class Ticket(msgspec.Struct, Generic[T], dict=True):
         issued: ClassVar[int] = 10
         number: int = msgspec.field(default_factory=lambda: Ticket.issued)
 
         def __post_init__(self):
             Ticket.issued += 1
 
-        @property
+        @cached_property
         def following(self):
             return Ticket()
 

@@ -39,6 +39,7 @@ SETTINGS = {
     "query_string": ["limit=10", "limit=1000"],
     "endpoint": ["/items?limit=10", "/items?limit=1000&sort_key=name"],
     "url": ["https://shop.test/search?q=tea#top", "postgres://app@db:5432/shop?sslmode=require"],
+    "dsn": ["sqlite:///shop.db", "postgresql://db:5432/shop"],
     "model": ["small-2026-08-06", "large-70b-instruct"],
 }
 
