@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final, TypeVar
@@ -24,6 +25,8 @@ CONFIDENCE: Final = 0.95
 """The confidence level for analyses that have no argument for it."""
 
 MORE_SEEDS: Final = "to decide, give the sweep more seeds"
+
+_SECOND_SENTENCE: Final = re.compile(r"\. ([A-Z][a-z]*\b)")
 
 _MOST_NAMED: Final = 3
 """The rows that a caption describes; the table has all of them."""
@@ -60,6 +63,9 @@ def answer(
     results = repeats.results
     table = results._table(list(places), rows, schema)
     varied = table.columns[: table.width - len(schema)]
+    if about.lines is not None:  # so that each setting has the same colour in all plots
+        labels = pl.Enum(dict.fromkeys(label(repeats, place) for place in range(len(results.runs))))
+        about = replace(about, lines=about.lines.cast({"setting": labels}))
     about = replace(
         about,
         rows="; ".join(filter(None, [basis(repeats), about.rows])),
@@ -114,5 +120,8 @@ def cautions_on_runs(repeats: Repeats[Any]) -> list[str]:
 
 
 def as_clauses(sentences: Sequence[str]) -> list[str]:
-    """Return the cautions of a sweep in the form of `About`, which adds the full stop."""
-    return [printable(sentence).removesuffix(".") for sentence in sentences]
+    """Return the cautions of a sweep as `About` has them: a plot shows them up to a semicolon."""
+    clauses = (printable(sentence).removesuffix(".") for sentence in sentences)
+    return [
+        _SECOND_SENTENCE.sub(lambda found: f"; {found[1].lower()}", text, 1) for text in clauses
+    ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
@@ -49,6 +50,9 @@ _OPACITY: Final = 0.2
 BANDS: Final = "lines are means across seeds, and bands their intervals"
 _SETTING: Final = "__setting"
 
+_DETAILS: Final = re.compile(r" \((?=slope|-?\d)|, on average|; ")
+"""Where the intervals and the examples of a finding begin."""
+
 _OF_SERIES: Final = {"time", "series", "unit", "value", "low", "high", "seeds"}
 """The columns of `time_series` for a sweep."""
 
@@ -87,13 +91,16 @@ def series(rows: pl.DataFrame) -> Chart:
 def _lines(lines: pl.DataFrame, about: About, findings: pl.DataFrame | None = None) -> Chart:
     """Return a panel for each series and a colour for each setting; `findings` are shaded."""
     panels = lines.partition_by("series", maintain_order=True)
-    settings = lines["setting"].unique(maintain_order=True).to_list()
+    names = lines["setting"]
+    settings = (
+        names.unique().sort() if names.dtype == pl.Enum else names.unique(maintain_order=True)
+    )
     colours = dict(zip(settings, SERIES_COLOURS, strict=False))
     shown = panels[:_MOST_PANELS]
     canvas, time = over_time(
-        _title(about),
+        about.title,
         lines["time"],
-        headings=[own["series"][0] for own in shown],
+        headings=[""] * len(shown),
         panel_height=max(PANEL_HEIGHT // len(shown), _LEAST_HEIGHT),
         in_model_time=about.in_model_time,
     )
@@ -123,7 +130,13 @@ def _lines(lines: pl.DataFrame, about: About, findings: pl.DataFrame | None = No
                 if " ".join(str(row[name]) for name in about.groups) == own["group"][0]:
                     colour = colours.get(row[_SETTING], GREY) if row[_SETTING] else FAULT_COLOUR
                     canvas.annotate(_shade(row, time, colour, panel))
-    return canvas.finish()
+    chart = canvas.finish()
+    # The name of a series is longer than the headings of a canvas may be.
+    headed = [
+        replace(panel, heading=shortened(own["series"][0], LONGEST_TITLE))
+        for panel, own in zip(chart.panels, shown, strict=True)
+    ]
+    return _with_finding(replace(chart, panels=headed), about)
 
 
 def _shade(finding: dict[str, Any], time: TimeColumn, colour: str, panel: int) -> Box:
@@ -160,12 +173,14 @@ def _axis_title(unit: str, drawn_unit: str) -> str:
     return f"{quantity} ({drawn_unit})" if quantity else drawn_unit
 
 
-def _title(about: About) -> str:
-    """Return the main finding without its details, or else what is shown."""
+def _with_finding(chart: Chart, about: About) -> Chart:
+    """Return a chart with the main finding as its title, or below it if that is too long."""
     if not about.lead:
-        return about.title
-    finding = about.lead[0].partition(" (")[0].partition(": ")[0]
-    return shortened(f"{finding[0].upper()}{finding[1:]}", LONGEST_TITLE)
+        return chart
+    finding = _DETAILS.split(about.lead[0])[0]
+    if len(finding) > LONGEST_TITLE:
+        return replace(chart, notes=(finding, *chart.notes))
+    return replace(chart, title=f"{finding[0].upper()}{finding[1:]}")
 
 
 def _correlations(rows: pl.DataFrame, about: About) -> Chart:
@@ -182,7 +197,7 @@ def _correlations(rows: pl.DataFrame, about: About) -> Chart:
         f"{shortened(pair, LONGEST_TITLE)}{f', {setting}' if setting else ''}"
         for pair, setting in shown.select("__pair", _SETTING).rows()
     ]
-    canvas = in_rows(_title(about), Axis("correlation", range=(-1.05, 1.05)), names)
+    canvas = in_rows(about.title, Axis("correlation", range=(-1.05, 1.05)), names)
     canvas.annotate(vertical_rule(0, GREY))
     for label, colour, is_significant in (("clear", BLUE, True), ("may be chance", GREY, False)):
         chosen = shown["significant"].fill_null(value=False) == is_significant
@@ -194,4 +209,4 @@ def _correlations(rows: pl.DataFrame, about: About) -> Chart:
             canvas.add(replace(points, x_intervals=ends))
     if len(shown) < len(pairs):
         canvas.notes.append(f"the first {len(shown)} of {len(pairs)} pairs")
-    return canvas.finish()
+    return _with_finding(canvas.finish(), about)
