@@ -64,8 +64,8 @@ def answer(
     table = results._table(list(places), rows, schema)
     varied = table.columns[: table.width - len(schema)]
     if about.lines is not None:  # so that each setting has the same colour in all plots
-        labels = pl.Enum(dict.fromkeys(label(repeats, place) for place in range(len(results.runs))))
-        about = replace(about, lines=about.lines.cast({"setting": labels}))
+        names = dict.fromkeys(label(repeats, place) for place in range(len(results.runs)))
+        about = replace(about, lines=about.lines.cast({"setting": pl.Enum(list(names))}))
     about = replace(
         about,
         rows="; ".join(filter(None, [basis(repeats), about.rows])),
