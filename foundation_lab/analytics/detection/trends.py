@@ -315,12 +315,14 @@ def _weighed(about: About, every: Sequence[_Tested], source: object) -> About:
     """Return an `About` with the outcome of some tests, and with what may mislead in them."""
     cautions, notes = [], []
     unproven = [
-        f"the median {one.subject} went from {one.figure(shift[0])} to {one.figure(shift[1])}"
+        f"the median {one.subject} went from {one.figure(shift[0])} to {one.figure(shift[1])} in "
+        "the last third"
         for one in every
         if one.finding.outcome is Outcome.UNDECIDED and (shift := one.finding.shift)
     ]
-    if unproven:
-        cautions.append(undecided(_listed(unproven), source))
+    if unproven:  # a plot has room for only one of them, before the semicolon
+        others = f". Likewise, {_listed(unproven[1:])}" * (len(unproven) > 1)
+        cautions.append(undecided(unproven[0], source) + others)
     if weak := [one.subject for one in every if one.finding.is_weak]:
         cautions.append(f"the run is too short to be sure of the trend in {_listed(weak)}")
     if any(one.finding.is_correlated for one in every):
@@ -342,7 +344,7 @@ def _weighed(about: About, every: Sequence[_Tested], source: object) -> About:
 
 
 def _listed(texts: Sequence[str]) -> str:
-    more = [f"likewise in {len(texts) - MOST_NAMED:,} more"] * (len(texts) > MOST_NAMED)
+    more = [f"so on in {len(texts) - MOST_NAMED:,} more"] * (len(texts) > MOST_NAMED)
     return ", and ".join([*texts[:MOST_NAMED], *more])
 
 

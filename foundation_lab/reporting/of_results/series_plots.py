@@ -67,6 +67,12 @@ _SMALL_PANEL: Final = 130
 _MOST_MARKS: Final = 1_000
 _BAND_OPACITY: Final = 0.25
 
+_WIDEST_BAND: Final = 1.25
+"""A band that is wider than the values by this factor is cut off, or it would flatten them."""
+
+_MARGIN: Final = 0.05
+"""The room above and below the values in such a panel, as a share of their range."""
+
 _MOST_JOINED: Final = 30
 """Up to this many values are joined by a line, even if their times are irregular."""
 
@@ -235,7 +241,7 @@ def trends_of_parts(parts: Sequence[tuple[Trend, About]]) -> Chart:
     first = replace(shown[0][1], time="time")
     title = headings[0][0].upper() + headings[0][1:]
     if first.outcome is Outcome.NOT_FOUND:
-        title = f"None of {len(parts):,} has a steady trend"
+        title = f"No steady trend in any of {len(parts):,} series"
     rows = pl.concat([known.select("time", pl.lit(0.0).alias(first.column)) for known in every])
     plot = _Plot(title, rows, first, [""] * len(shown))
     for panel, ((found, about), known) in enumerate(zip(shown, every, strict=True)):
@@ -268,10 +274,11 @@ class _Plot:
     ) -> None:
         self._about = about
         self.y = ValueAxis(about, rows[drawn or about.column])
+        self._axis = Axis(self.y.title, from_zero=about.is_seconds)
         self.canvas, self.time = over_time(
             title,
             rows[about.time],
-            Axis(self.y.title, from_zero=about.is_seconds),
+            self._axis,
             headings=headings,
             panel_height=max(PANEL_HEIGHT // len(headings), _SMALL_PANEL),
             in_model_time=about.in_model_time,
@@ -280,7 +287,15 @@ class _Plot:
     def set_unit(self, about: About, rows: pl.DataFrame, panel: int) -> None:
         """Give a panel an axis for its own values, which all further marks use."""
         self._about, self.y = about, ValueAxis(about, rows[about.column])
-        self.canvas.set_axes(panel, y=Axis(self.y.unit, from_zero=about.is_seconds))
+        self._axis = Axis(self.y.unit, from_zero=about.is_seconds)
+        self.canvas.set_axes(panel, y=self._axis)
+
+    def show_only(self, values: Numbers, panel: int) -> None:
+        """Limit the axis of a panel to the range of some drawn values."""
+        values = np.append(values, 0) if self._axis.from_zero else values
+        room = _MARGIN * float(np.ptp(values))
+        limits = float(values.min()) - room, float(values.max()) + room
+        self.canvas.set_axes(panel, y=replace(self._axis, range=limits))
 
     def line(self, name: str, rows: pl.DataFrame, column: str, colour: str) -> Line:
         """Return a column as a line."""
@@ -361,6 +376,8 @@ def _add_trend(plot: _Plot, found: Trend, known: pl.DataFrame, column: str, pane
     plot.canvas.add(Band("interval of the slope", times, *edges, shade, panel=panel))
     line = level + slope * from_middle[places]
     plot.canvas.add(Line("trend", times, line, BLUE, width=2, panel=panel))
+    if np.ptp(edges) > _WIDEST_BAND * np.ptp(drawn) > 0:
+        plot.show_only(np.append(drawn, line), panel)
 
 
 def _add_changes(plot: _Plot, changes: pl.DataFrame, times: pl.Series, panel: int) -> None:
