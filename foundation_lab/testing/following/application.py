@@ -290,12 +290,15 @@ class Application:
             return is_requested and is_all_real and not is_absence and not real.is_of_a_pool
         if real.state is State.IDLE:
             return False
-        if real.state > self._states.get(real.thread, State.IDLE):  # the action has given it work
+        has_new_work = real.state > self._states.get(real.thread, State.IDLE)
+        if has_new_work or self._may_emit_the_event(real):
             return True
-        if not is_all_real:
-            return self._names_the_event(real) or (is_requested and not is_absence)
-        # A check that is about to fail loses nothing by waiting for any thread.
-        return not is_absence or is_requested or self._is_involved(real) or self._may_emit(real)
+        is_own = thread_origins.is_of_this_test(real.thread) or real.work_of_its_loop is not None
+        if is_absence:  # the check would pass, so a needless wait slows down a sound test
+            return is_all_real and (is_own or (is_requested and real.runs_a_library))
+        # Any thread may fulfil a condition, and the code of a library may emit any event.
+        is_unknown = not self.wanted or real.runs_a_library
+        return is_requested or (is_all_real and (is_own or is_unknown))
 
     def _is_involved(self, real: RealThread) -> bool:
         """Return whether a thread with work is clearly a part of the test."""
@@ -303,20 +306,21 @@ class Application:
         return (
             real.work_of_its_loop is not None
             or thread_origins.is_of_this_test(real.thread)
-            or (was_woken and self._names_the_event(real))
+            or (was_woken and self._may_emit_the_event(real))
         )
 
-    def _may_emit(self, real: RealThread) -> bool:
-        return self._texts_of(real) is not None
-
-    def _names_the_event(self, real: RealThread) -> bool:
-        texts = self._texts_of(real) or ()
-        return any(wanted.matches_name(text) for wanted in self.wanted for text in texts)
-
-    def _texts_of(self, real: RealThread) -> set[str] | None:
+    def _may_emit_the_event(self, real: RealThread) -> bool:
+        """Return whether a thread's code emits a wanted name, or names that it does not spell."""
         if real.thread not in self._emitted_names:
             self._emitted_names[real.thread] = real.emitted_names()
-        return self._emitted_names[real.thread]
+        names = self._emitted_names[real.thread]
+        if names is None or not self.wanted:
+            return False
+        beginnings = tuple(name for name in names if name.endswith("."))  # as in f"shop.{step}"
+        return not names or any(
+            any(map(wanted.matches_name, names)) or wanted.pattern.startswith(beginnings)
+            for wanted in self.wanted
+        )
 
     def _why_the_loop_stood_still(self, *, blocks: bool) -> str | None:
         loop = running_loop()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import sys
 import threading
 from dataclasses import dataclass
@@ -17,10 +18,11 @@ from foundation_lab.simulation.ending.user_code import UserCode
 from foundation_lab.simulation.patching.originals import TOOLS, running_thread
 from foundation_lab.telemetry.application import emit
 from foundation_lab.telemetry.event import Event
+from foundation_lab.telemetry.pattern import is_own_name
 from foundation_lab.testing.thread_origins import earlier_test_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
     from types import FrameType
 
     from foundation_lab.simulation.engine import Simulation
@@ -85,24 +87,25 @@ class RealThread:
         """Whether it is a worker of a pool, which only threads of this process can give work."""
         return any(_module(frame) == "concurrent.futures.thread" for frame in self.frames)
 
+    @property
+    def runs_a_library(self) -> bool:
+        """Whether it runs an installed package, whose code is not searched for events."""
+        installed = (frame for frame in self.frames if is_installed_file(frame.f_code.co_filename))
+        return not {*map(_package, installed)} <= {*sys.stdlib_module_names, *_NOT_THE_APPLICATION}
+
     def emitted_names(self) -> set[str] | None:
-        """Return the texts in the user's code that it can reach; ``None`` if that emits nothing."""
+        """Return the names in the user's code that it can reach; ``None`` if that emits nothing."""
         own = [frame for frame in self.frames if not is_installed_file(frame.f_code.co_filename)]
         roots = [(_as_function(frame), list(frame.f_locals.values())) for frame in own]
-        timer = getattr(self.thread, "function", None)
-        user = UserCode((roots, timer), None)
+        job = [getattr(self.thread, name, None) for name in ("function", "args", "_target", "_args")]
+        user = _ReachableCode((roots, job), None)
         codes = [code for function in user.functions for code in with_inner_code(function.__code__)]
-        calls_emit = any(
-            name == "emit" or function.__globals__.get(name) is emit
-            for function in user.functions
-            for code in with_inner_code(function.__code__)
-            for name in code.co_names
-        )
-        if not calls_emit:
+        if not (user.has_emit or any("emit" in code.co_names for code in codes)):
             return None
         classes = [cls for cls in user.owners if isinstance(cls, type) and issubclass(cls, Event)]
         texts = {value for code in codes for value in code.co_consts if isinstance(value, str)}
-        return texts | {cls.event_name for cls in classes}
+        names = {text for text in texts if "." in text and is_own_name(text.removesuffix("."))}
+        return names | {cls.event_name for cls in classes}
 
     def _state(self) -> State:
         inner = list(takewhile(lambda frame: _package(frame) in _BELOW_A_WAIT, self.frames))
@@ -122,6 +125,17 @@ class RealThread:
 
 _BELOW_A_WAIT: Final = frozenset({"threading", "queue", "selectors", "foundation_lab"})
 """Packages whose frames lie between a thread's own code and the system call in which it waits."""
+
+
+class _ReachableCode(UserCode):
+    """The user's code that a thread can reach, also through the queues that hold its jobs."""
+
+    has_emit = False
+
+    def _parts_of(self, value: Any) -> Iterable[object]:
+        self.has_emit |= value is emit
+        is_a_holder = type(value).__module__ in {"queue", "_queue", "sched", "types"}
+        return gc.get_referents(value) if is_a_holder else super()._parts_of(value)
 
 
 def real_threads(sim: Simulation) -> list[RealThread]:

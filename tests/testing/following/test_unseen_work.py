@@ -1,5 +1,6 @@
 # lab: allow-sleep-in-file no sleep is awaited to its end in real time
 import asyncio
+import queue
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -246,6 +247,19 @@ def report_a_beat():
     telemetry.emit("heart.beaten")
 
 
+def report_a_charge():
+    for order in []:
+        telemetry.emit("shop.card.charged", order=order)
+
+
+def report_a_step(step="declined"):
+    telemetry.emit(f"shop.card.{step}")
+
+
+def report_anything(name="shop.card.declined"):
+    telemetry.emit(name)
+
+
 def with_a_component(sim):
     Backend(sim, "db", service_time=1)
 
@@ -277,16 +291,30 @@ def test_simulated_subject_never_waits_for_another_thread(block, build, beat, re
     assert not recwarn  # a wait in real time would have been cut short, with a warning
 
 
-def test_refutation_waits_for_an_older_thread_only_if_that_can_emit(recwarn):
-    with heartbeat():
+@pytest.mark.parametrize("beat", [int, report_a_beat])
+def test_check_ignores_an_older_thread_that_cannot_emit_the_event(beat, recwarn):
+    with heartbeat(beat):
         refutation(Simulation())
+        with pytest.raises(AssertionError, match="nothing is left to run"):
+            testing.assert_event(Simulation(), EVENT, block=int)
     assert not recwarn
-    with heartbeat(report_a_beat), pytest.warns(VacuousWait, match="'heart' still runs after"):
+
+
+@pytest.mark.parametrize("beat", [report_a_charge, report_a_step, report_anything])
+def test_refutation_waits_for_an_older_thread_that_can_emit_the_event(beat):
+    with heartbeat(beat), pytest.warns(VacuousWait, match="'heart' still runs after"):
+        refutation(Simulation())
+
+
+def test_refutation_finds_the_job_in_the_queue_of_a_worker_that_sleeps():
+    jobs = queue.Queue()
+    jobs.put(report_a_charge)
+    with heartbeat(lambda: jobs.qsize()), pytest.warns(VacuousWait, match="'heart' still runs"):  # noqa: PLW0108  (a closure)
         refutation(Simulation())
 
 
 def test_refutation_that_has_waited_for_its_whole_time_is_quiet(recwarn):
-    with heartbeat(report_a_beat):
+    with heartbeat(report_a_charge):
         testing.refute_event(sim := Simulation(), EVENT, within=0.01, block=int)
     assert sim.now > 0
     assert not recwarn
