@@ -191,7 +191,7 @@ def assert_is_drawn(result, kind, name, by):
     texts = [
         text for panel in chart.panels for text in (panel.x.title, panel.y.title, panel.heading)
     ]
-    if name in OF_DURATIONS and has_durations(result):
+    if name in OF_DURATIONS and has_durations(result) and kind not in ELSEWHERE:
         unit = "model (units|time)" if kind == "simpy_model" else r"\([µm]?s\)"
         assert any(re.search(unit, text) for text in texts if not text.startswith("time"))
     if by and name != "what_changed":
