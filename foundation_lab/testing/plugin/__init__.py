@@ -28,7 +28,11 @@ from foundation_lab.testing.plugin.fixtures import (
     sim,
     virtual_time,
 )
-from foundation_lab.testing.plugin.imports import pytest_collection_finish, pytest_resume_imports
+from foundation_lab.testing.plugin.imports import (
+    pytest_addhooks,
+    pytest_collection_finish,
+    pytest_resume_imports,
+)
 from foundation_lab.testing.plugin.options import (
     pytest_addoption,
     pytest_configure,
@@ -46,6 +50,7 @@ __all__ = [
     "clock",
     "events",
     "lab",
+    "pytest_addhooks",
     "pytest_addoption",
     "pytest_collection_finish",
     "pytest_configure",

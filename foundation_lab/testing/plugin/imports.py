@@ -26,6 +26,16 @@ if TYPE_CHECKING:
 _OF_EVERY_TEST = ("testing.watchdog", "testing.exploring.schedules", "testing.searching.hangs")
 
 
+def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:
+    """Keep pytest from rewriting the assertions of this package, as it does for every plugin.
+
+    There are none, and compiling the modules again doubles the time of a first run, as in CI.
+    """
+    rewriter = pluginmanager.rewrite_hook
+    getattr(rewriter, "_must_rewrite", set()).discard("foundation_lab")
+    getattr(rewriter, "_marked_for_rewrite_cache", {}).clear()
+
+
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Import what the plugin's hooks need; an interruption there would end the whole run."""
     if not session.config.option.collectonly and any(map(is_virtual, session.items)):

@@ -24,6 +24,13 @@ READS_FIXTURES = """
             teardowns.append(item.name)
         return (yield)
 
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_protocol(item):
+        item.notes = []
+        result = yield
+        del item.notes
+        return result
+
     @pytest.fixture(autouse=True)
     def browser():
         return "open"

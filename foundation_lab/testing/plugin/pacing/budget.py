@@ -62,7 +62,7 @@ class Budget:
             return True
         if nextitem is None and (self._spent or is_virtual(item)):
             self._last_item = item
-            item.ihook.pytest_runtest_protocol(item=item, nextitem=item.session)
+            _protocol_without_wrappers(item.config)(item=item, nextitem=item.session)
             return True
         return None
 
@@ -127,6 +127,13 @@ class Budget:
         if report := failure_of_teardown(item, None):
             with workers.reporting(item):
                 item.ihook.pytest_runtest_logreport(report=report)
+
+
+def _protocol_without_wrappers(config: pytest.Config) -> Any:
+    """Return the hook that runs a test, for a call inside of it: no wrapper expects to nest."""
+    hooks = config.hook.pytest_runtest_protocol.get_hookimpls()
+    wrappers = [hook.plugin for hook in hooks if hook.wrapper or hook.hookwrapper]
+    return config.pluginmanager.subset_hook_caller("pytest_runtest_protocol", wrappers)
 
 
 @contextmanager
