@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import math
 from enum import Enum, auto
+from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
@@ -30,7 +31,14 @@ from foundation_lab.testing.expecting.run_until import (
     is_on_the_clock,
     running_loop,
 )
-from foundation_lab.testing.following.real_threads import RealThread, State, real_threads, work_of
+from foundation_lab.testing.following.real_threads import (
+    RealThread,
+    State,
+    child_processes,
+    is_running,
+    real_threads,
+    work_of,
+)
 from foundation_lab.testing.formatting import seconds
 
 if TYPE_CHECKING:
@@ -88,7 +96,8 @@ class Application:
         self._emitted_names: dict[threading.Thread, set[str] | None] = {}
         self._is_covered = False  # whether real time has passed for the whole timeout
         self._was_cut = False
-        self._has_awaited = False
+        self._has_awaited = self._has_run_the_suite = False
+        self._children: list[Any] = []
 
     @property
     def is_simulated(self) -> bool:
@@ -153,7 +162,11 @@ class Application:
                     f"{real} still runs, in real time: what it emits later is not seen here. Start "
                     "it in a test or fixture that takes 'virtual_time', or use --lab-virtual"
                 )
-        if has_waited and self.ending is None and (threads := self._woken_threads_of_the_suite()):
+        if (
+            has_waited
+            and not self._has_run_the_suite
+            and (threads := self._involved_threads_of_the_suite())
+        ):
             return (
                 f"the thread {threads[0]!r} has work on the clock of the suite, which stands still "
                 "in a test that takes 'sim' or 'virtual_time'. Leave out that fixture"
@@ -181,12 +194,23 @@ class Application:
 
     # -- the clock of the suite ----------------------------------------------------------------
 
-    def _woken_threads_of_the_suite(self) -> list[str]:
+    def _involved_threads_of_the_suite(self) -> list[str]:
+        """Return the paused threads that the test has woken, or whose timers may emit the event."""
         suite = thread_origins.paused_suite(self._sim)
         if suite is None:
             return []
         due = {id(event) for event in (*suite.sim._urgent, *suite.sim._ready)}
-        return [thread.name for thread in suite.sim._living if id(thread._target) in due]
+        names = []
+        for process, thread in suite.threads.items():
+            is_requested = thread is not None and thread_origins.is_requested(thread)
+            if id(process._target) in due:
+                names.append(process.name)
+            elif is_requested and not self.is_simulated:
+                frames = [frame for frame, _ in walk_stack(process._generator._green.gr_frame)]
+                paused = RealThread(thread, frames)
+                if paused.state >= State.TIMED and self._may_emit_the_event(paused):
+                    names.append(process.name)
+        return names
 
     def _on_the_clock_of_the_suite(
         self, is_settled: Callable[[], bool], within: float, *, is_absence: bool
@@ -198,8 +222,9 @@ class Application:
         is_woken = next_instant(shared) == shared.now
         # Timers that were set before belong to the application unless the test has its own.
         is_plain = self._simulated is Simulated.NOTHING or not (is_absence or self.is_simulated)
-        if not (is_woken or is_plain):
+        if not (is_woken or is_plain or self._involved_threads_of_the_suite()):
             return
+        self._has_run_the_suite = True
         deadline, lead = shared.now + within, own.now - shared.now
 
         def must_return() -> bool:
@@ -225,7 +250,9 @@ class Application:
     def _in_real_time(
         self, is_settled: Callable[[], bool], within: float, loop: Any, *, is_absence: bool
     ) -> Iterator[float]:
-        if loop is None and not real_threads(self._sim):
+        if not self.wanted and not is_settled():  # another process emits no events
+            self._children = child_processes()
+        if loop is None and not self._children and not real_threads(self._sim):
             return
         from foundation_lab.simulation.patching.dispatch import real  # noqa: PLC0415  (heavy)
 
@@ -278,6 +305,8 @@ class Application:
         for real in threads:
             if self._is_worth_waiting_for(real, is_absence=is_absence):
                 return str(real)
+        if any(map(is_running, self._children)):
+            return "a child process"
         if loop is None:
             return None
         # A loop may also have a server, or a callback that a socket or a process will trigger.
@@ -297,16 +326,18 @@ class Application:
         if is_absence:  # the check would pass, so a needless wait slows down a sound test
             return is_all_real and (is_own or (is_requested and real.runs_a_library))
         # Any thread may fulfil a condition, and the code of a library may emit any event.
-        is_unknown = not self.wanted or real.runs_a_library
+        is_foreign = thread_origins.is_of_another_fixture(real.thread)
+        is_unknown = not is_foreign and (not self.wanted or real.runs_a_library)
         return is_requested or (is_all_real and (is_own or is_unknown))
 
     def _is_involved(self, real: RealThread) -> bool:
         """Return whether a thread with work is clearly a part of the test."""
         was_woken = self._states.get(real.thread, State.IDLE) <= State.LISTENING
+        is_requested = thread_origins.is_requested(real.thread) and not self.is_simulated
         return (
             real.work_of_its_loop is not None
             or thread_origins.is_of_this_test(real.thread)
-            or (was_woken and self._may_emit_the_event(real))
+            or ((was_woken or is_requested) and self._may_emit_the_event(real))
         )
 
     def _may_emit_the_event(self, real: RealThread) -> bool:

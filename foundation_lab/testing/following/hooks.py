@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -19,7 +21,22 @@ def pytest_fixture_setup(fixturedef: pytest.FixtureDef[Any]) -> Generator[None, 
     if fixturedef.scope == "function":
         return (yield)
     with thread_origins.setting_up(fixturedef.argname):
-        return (yield)
+        value = yield
+    if thread_origins.threads_of(fixturedef.argname):  # finalizers run in reverse order
+        fixturedef.addfinalizer(partial(_expect_real_answers, fixturedef.argname))
+    return value
+
+
+def _expect_real_answers(fixture: str) -> None:
+    """Let a fixture wait for its real threads, even if it ends with a test in virtual time."""
+    locks = sys.modules.get("foundation_lab.virtual_runtime.threads.locks")
+    scheduler = None if locks is None else locks.VirtualLock.scheduler
+    if scheduler is not None and any(
+        scheduler.end_of(thread) is None for thread in thread_origins.threads_of(fixture)
+    ):
+        from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop  # noqa: PLC0415
+
+        scheduler.outside = scheduler.outside or OlderLoop()
 
 
 @pytest.hookimpl(wrapper=True, trylast=True)

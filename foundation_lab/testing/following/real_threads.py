@@ -1,8 +1,10 @@
-"""What the real threads and event loops of this process are doing, judged from their stacks."""
+"""What the real threads, event loops and child processes of this process are doing."""
 
 from __future__ import annotations
 
 import gc
+import os
+import subprocess
 import sys
 import threading
 from dataclasses import dataclass
@@ -19,7 +21,11 @@ from foundation_lab.simulation.patching.originals import TOOLS, running_thread
 from foundation_lab.telemetry.application import emit
 from foundation_lab.telemetry.event import Event
 from foundation_lab.telemetry.pattern import is_own_name
-from foundation_lab.testing.thread_origins import earlier_test_of
+from foundation_lab.testing.thread_origins import (
+    earlier_test_of,
+    is_of_another_fixture,
+    is_requested,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -88,6 +94,12 @@ class RealThread:
         return any(_module(frame) == "concurrent.futures.thread" for frame in self.frames)
 
     @property
+    def takes_jobs(self) -> bool:
+        """Whether it is a worker of the user's that waits for a queue."""
+        files = (frame.f_code.co_filename for frame in self.frames)
+        return "queue" in map(_package, self.frames) and not all(map(is_installed_file, files))
+
+    @property
     def runs_a_library(self) -> bool:
         """Whether it runs an installed package, whose code is not searched for events."""
         installed = (frame for frame in self.frames if is_installed_file(frame.f_code.co_filename))
@@ -97,7 +109,9 @@ class RealThread:
         """Return the names in the user's code that it can reach; ``None`` if that emits nothing."""
         own = [frame for frame in self.frames if not is_installed_file(frame.f_code.co_filename)]
         roots = [(_as_function(frame), list(frame.f_locals.values())) for frame in own]
-        job = [getattr(self.thread, name, None) for name in ("function", "args", "_target", "_args")]
+        job = [
+            getattr(self.thread, name, None) for name in ("function", "args", "_target", "_args")
+        ]
         user = _ReachableCode((roots, job), None)
         codes = [code for function in user.functions for code in with_inner_code(function.__code__)]
         if not (user.has_emit or any("emit" in code.co_names for code in codes)):
@@ -138,11 +152,20 @@ class _ReachableCode(UserCode):
         return gc.get_referents(value) if is_a_holder else super()._parts_of(value)
 
 
-def real_threads(sim: Simulation) -> list[RealThread]:
-    """Return the other threads of the application that are in real time."""
+def has_a_real_application() -> bool:
+    """Return whether the test that begins may depend on threads that are in real time already."""
+    return any(
+        is_requested(real.thread) or real.takes_jobs or real.emitted_names() is not None
+        for real in real_threads()
+        if not is_of_another_fixture(real.thread)
+    )
+
+
+def real_threads(sim: Simulation | None = None) -> list[RealThread]:
+    """Return the other threads of the application that are not on the clock of a simulation."""
     if threading.active_count() == 1:
         return []
-    clock, innermost = sim._coroutines.clock, sys._current_frames()
+    clock, innermost = None if sim is None else sim._coroutines.clock, sys._current_frames()
     del innermost[running_thread()]
     found = []
     for thread in threading.enumerate():
@@ -154,6 +177,32 @@ def real_threads(sim: Simulation) -> list[RealThread]:
         if _is_of_the_application(frames):
             found.append(RealThread(thread, frames))
     return found
+
+
+def child_processes() -> list[Any]:
+    """Return the running processes that `subprocess` or `multiprocessing` has started."""
+    try:
+        if sys.platform == "linux":  # it tells at once if there are none
+            os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    except ChildProcessError:
+        return []
+    # `subprocess` has no list of them. The search is slow, but only a wait that would fail pays.
+    started: list[Any] = [thing for thing in gc.get_objects() if type(thing) is subprocess.Popen]
+    if (multiprocessing := sys.modules.get("multiprocessing")) is not None:
+        own = multiprocessing.active_children()
+        started += [child for child in own if not type(child).__module__.startswith(_OF_SWEEPS)]
+    return list(filter(is_running, started))
+
+
+_OF_SWEEPS: Final = ("foundation_lab.", "loky.", "joblib.")
+"""Packages whose idle worker processes stay for the rest of the program."""
+
+
+def is_running(child: Any) -> bool:
+    """Return whether one of the `child_processes` has not ended."""
+    if isinstance(child, subprocess.Popen):
+        return child._child_created and child.poll() is None  # type: ignore[attr-defined]
+    return bool(child.is_alive())
 
 
 def work_of(loop: Any) -> Iterator[str]:

@@ -6,13 +6,16 @@ import math
 import re
 import sys
 from dataclasses import dataclass
+from inspect import unwrap
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from foundation_lab.testing import thread_origins
 from foundation_lab.testing.plugin.name_conflicts import (
     is_declared_by_others,
     is_needed_only_by,
+    requested_fixtures,
     setting,
     uses_our_fixture,
 )
@@ -103,7 +106,28 @@ def runs_unchanged(item: pytest.Item) -> bool:
     is_wanted = item.config.getoption("--lab-virtual") or is_marked_for_search(item)
     if not is_wanted or asks_for_real_time(item):
         return False
-    return not _has_our_fixtures(item) or is_needed_only_by(item, "sim", BOUND)
+    if not _has_our_fixtures(item):
+        return True
+    return is_needed_only_by(item, "sim", BOUND) and not item.stash.get(_IS_ELSEWHERE, False)
+
+
+def locate_the_application(item: pytest.Item) -> None:
+    """Before a test with assertions runs, find out whether its application is on the shared clock.
+
+    It is not if its threads have started in real time, or if the test enters virtual time itself.
+    """
+    if not (_has_our_fixtures(item) and runs_unchanged(item)):
+        return
+    from foundation_lab.testing.following.real_threads import has_a_real_application  # noqa: PLC0415
+
+    thread_origins.begin_test(requested_fixtures(item), getattr(item, "fixturenames", ()))
+    code = getattr(unwrap(getattr(item, "function", int)), "__code__", None)
+    names = {*getattr(code, "co_names", ()), *getattr(code, "co_consts", ())}
+    has_own_clock = not names.isdisjoint({"virtual_time", "virtual_threads"})
+    item.stash[_IS_ELSEWHERE] = has_own_clock or has_a_real_application()
+
+
+_IS_ELSEWHERE = pytest.StashKey[bool]()
 
 
 def _has_our_fixtures(item: pytest.Item) -> bool:

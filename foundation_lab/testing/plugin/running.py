@@ -16,6 +16,7 @@ from foundation_lab.testing.plugin.plan import (
     budget_of,
     is_marked_for_search,
     is_virtual,
+    locate_the_application,
     plan_of,
     refuse_seeds,
     runs_unchanged,
@@ -47,6 +48,7 @@ LAST_EVENTS = 20
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
     """Run a test in virtual time as its plan says; leave others to pytest."""
     _before_the_first_test(item.session)
+    locate_the_application(item)
     if not is_virtual(item):
         asks_for_many = item.config.getoption("--lab-flaky") or item.config.option.lab_seeds > 1
         if asks_for_many and not item.config.getoption("--lab-virtual"):
@@ -109,7 +111,7 @@ def _needs_a_round(item: pytest.Item, plan: Plan) -> bool:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Fail a test with invalid markers."""
     item.stash[_ATTEMPT] = begin_attempt()
-    thread_origins.begin_test(requested_fixtures(item))
+    thread_origins.begin_test(requested_fixtures(item), getattr(item, "fixturenames", ()))
     try:
         if is_virtual(item):
             bench_of(item)

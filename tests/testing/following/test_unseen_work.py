@@ -1,6 +1,8 @@
 # lab: allow-sleep-in-file no sleep is awaited to its end in real time
 import asyncio
 import queue
+import subprocess
+import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -368,3 +370,81 @@ def test_test_on_the_clock_of_the_suite_sees_only_its_own_events(pytester):
         """
     )
     run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=4)
+
+
+def test_test_whose_application_is_elsewhere_stays_off_the_clock_of_the_suite(pytester):
+    pytester.makepyfile(
+        """
+        import queue, threading, time, pytest
+        from foundation_lab import Simulation, testing
+
+        @pytest.fixture(scope="module")
+        def jobs():
+            jobs = queue.Queue()
+            def serve():
+                while jobs.get():
+                    time.sleep(0.01)
+                    jobs.task_done()
+                time.sleep(0.01)
+                has_ended.set()
+            has_ended = threading.Event()
+            threading.Thread(target=serve, daemon=True).start()
+            yield jobs
+            jobs.put(None)
+            has_ended.wait()
+
+        def test_that_starts_the_worker_in_real_time(sim, jobs):
+            pass
+
+        def test_with_the_real_worker(jobs, refute_event):
+            with refute_event("shop.paid"):
+                jobs.put("letter")
+                jobs.join()
+
+        def test_with_a_block_of_its_own(wait_for):
+            with testing.virtual_time(Simulation()):
+                time.sleep(5)
+
+        def test_that_ends_the_module_in_virtual_time(request, wait_for):
+            assert request.getfixturevalue("sim").name == "pytest"
+        """
+    )
+    run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=4)
+
+
+def test_wait_follows_a_child_process(tmp_path):
+    code = f"open({str(tmp_path / 'done')!r}, 'w').close()"
+    with testing.settings(real_wait=60), subprocess.Popen([sys.executable, "-S", "-c", code]):
+        assert testing.wait_for(Simulation(), (tmp_path / "done").exists, within=60)
+
+
+@pytest.mark.parametrize("options", [[], ["--lab-virtual"]])
+def test_check_that_cannot_wait_names_the_worker_of_its_fixture(pytester, options):
+    pytester.makepyfile(
+        """
+        import threading, time, pytest
+        from foundation_lab import telemetry, testing
+
+        @pytest.fixture(scope="module")
+        def postman():
+            stop = threading.Event()
+            def serve():
+                while not stop.wait(500):
+                    telemetry.emit("post.sent")
+            thread = threading.Thread(target=serve, name="postman")
+            thread.start()
+            yield
+            stop.set()
+            thread.join()
+
+        def test_first(postman):
+            pass
+
+        def test_second(postman, virtual_time, capture_events):
+            with pytest.warns(testing.VacuousWait, match="'postman'"), capture_events("post.sent"):
+                time.sleep(1)
+            with capture_events("bank.paid"):
+                time.sleep(1)
+        """
+    )
+    run_pytest(pytester, *options).assert_outcomes(passed=2)
