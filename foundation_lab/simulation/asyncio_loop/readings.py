@@ -148,6 +148,12 @@ class Reading:
         """Make the clock show at least `count` nanoseconds from now on."""
         self._count = max(self._count, count)
 
+    def go_back(self, seconds: int) -> None:
+        """Set the clock back, before any code has seen its time."""
+        self._count -= seconds * SECOND
+        self._shown_count -= seconds * SECOND
+        self._shown -= seconds
+
 
 class Uptime(Reading):
     """A monotonic clock whose floats are rounded alike, however long the machine has been up.

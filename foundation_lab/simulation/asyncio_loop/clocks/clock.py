@@ -214,7 +214,9 @@ class Clock(Lateness):
             self.uptime.advance_to(first.uptime)
         # A block that continues its own simulation cannot tell its times from others.
         is_new = start is None and self._sim.now == 0
-        HISTORY.watch_for_real_times(first if is_new else Times(), self._sim.clocks)
+        HISTORY.watch_for_real_times(
+            first if is_new else Times(), self._sim.clocks, unread_date=self._unread_date
+        )
 
     def end_block(self) -> None:
         """Let a simulation that continues do so from the end of a block, even if unread."""
@@ -307,6 +309,10 @@ class Clock(Lateness):
         poller = self._sim._coroutines.poller
         return poller is not None and poller.is_of_a_suite
 
+    @property
+    def _unread_date(self) -> Reading | None:
+        return None if self.all_reads else self.wall
+
     def _times(self) -> Times:
         """Return roughly what the clock shows, rounded up to seconds; this is not a reading."""
         wall, uptime = (ceil(reading.peek(self._sim.now)) for reading in (self.wall, self.uptime))
@@ -368,7 +374,12 @@ class Clock(Lateness):
         tasks = () if is_first or loop is None else loop.pending_tasks()
         if not all(is_unstarted(task.get_coro()) for task in tasks):
             start = Times()
-        HISTORY.watch_for_real_times(start, self._sim.clocks, counts_readings=True)
+        HISTORY.watch_for_real_times(
+            start,
+            self._sim.clocks,
+            counts_readings=True,
+            unread_date=self._unread_date if is_first else None,
+        )
 
     def _sleep(self, seconds: float) -> None:
         """Block the event loop in virtual time; outside of it, sleep in real time."""

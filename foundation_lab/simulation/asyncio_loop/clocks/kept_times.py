@@ -3,11 +3,12 @@
 A clock that goes back harms only a program that still has one of its readings, or a deadline that
 was computed from one. A clock that continues harms only a program that has made a deadline with the
 real clock. So a new simulation continues if a virtual time is kept, and otherwise starts at the
-present. If the program has times of both kinds, it gets a warning.
+present. If the program has times of both kinds, it gets a warning, unless the virtual ones are
+merely results of earlier runs: the date then goes back just before it is first read.
 
 `KeptTimes` collects the objects that are virtual times: each reading, and at the end of a run the
 new times that its `readers` hold. Such an object is kept as long as anything else refers to it.
-Times in files, in databases and inside of other texts are not found.
+Times in files and in databases are not found.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ import sys
 import weakref
 from collections import Counter, deque
 from contextlib import suppress
-from itertools import chain
+from itertools import chain, islice
 from math import inf
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
@@ -59,10 +60,12 @@ class Lead(NamedTuple):
         seconds: The lead.
         counts_readings: Whether a mere reading of the real clock is suspect, too. It is if it was
             given to a coroutine; elsewhere it may be the start of a stopwatch.
+        go_back: Sets the clock back by whole seconds; ``None`` if it has been read before.
     """
 
     seconds: float
     counts_readings: bool
+    go_back: Callable[[int], None] | None
 
 
 class KeptTimes:
@@ -88,6 +91,7 @@ class KeptTimes:
         """Forget all times."""
         self.lead: Lead | None = None
         self._times: dict[int, Any] = {}
+        self._of_readers: set[int] = set()  # the keys of the times that are not mere results
         self._readers: list[readers.Reader] = []
         self._owners = deque[weakref.ref[Any]](maxlen=100)  # may be garbage that holds times
         self._samples = Counter[object]()
@@ -108,6 +112,9 @@ class KeptTimes:
         frame = dispatch.reading_frame()
         if readers.is_machinery(frame.f_globals.get("__name__")):
             return reading
+        if self.lead is not None and self._can_examine():
+            lead, self.lead = self.lead, None
+            reading -= self._settle(lead, frame) * (SECOND if type(reading) is int else 1)
         seconds = reading / SECOND if type(reading) is int else reading + 0.0
         is_first = not self._is_reading
         if is_first:
@@ -115,7 +122,7 @@ class KeptTimes:
         self._latest, self._has_news = seconds, True
         caller = frame.f_back
         line_of_calls = id(frame.f_code), caller and id(caller.f_code)  # code is slow to hash
-        if self._samples[line_of_calls] < SAMPLES:
+        if self._samples[line_of_calls] < SAMPLES and self._can_examine():
             self._samples[line_of_calls] += 1
             self._examine(frame, is_first=is_first)
         copied = reading * 1
@@ -135,7 +142,9 @@ class KeptTimes:
             if frame.f_code in codes:
                 self.collect(readers.variables_of(frame).values())
         for reader in self._readers:
-            self._add_new(time for time in reader.times() if hash(time) not in reader.before)
+            new = [time for time in reader.times() if hash(time) not in reader.before]
+            self._add_new(new)
+            self._of_readers.update(self._times.keys() & map(id, new))
         holders = [holder for reader in self._readers for holder in reader.holders]
         self._owners.extend(holders if sim is None else [*holders, weakref.ref(sim)])
         self._is_reading = False
@@ -166,21 +175,18 @@ class KeptTimes:
 
     # -- private ---------------------------------------------------------------------------------
 
-    def _examine(self, frame: FrameType, *, is_first: bool) -> None:
+    def _can_examine(self) -> bool:
         # The search for races switches threads in its tracer. Python 3.11 would then write the
         # variables that were examined back into their frame, and undo the other thread's work.
         tracer = getattr(sys.gettrace(), "__module__", None)
-        if not self.examines_readers or str(tracer).startswith("foundation_lab."):
-            return
-        frames = list(readers.frames_of_readers(frame))
-        for caller in frames:
+        return self.examines_readers and not str(tracer).startswith("foundation_lab.")
+
+    def _examine(self, frame: FrameType, *, is_first: bool) -> None:
+        for caller in islice(readers.frames_of_readers(frame), readers.CALLERS):
             if not any(reader.covers(caller) for reader in self._readers):
                 self._readers.append(readers.Reader(caller))
         if is_first:
             self._older = set(chain.from_iterable(reader.before for reader in self._readers))
-        lead, self.lead = self.lead, None
-        if lead is not None:
-            self._warn_of_real_times(frames, lead)
 
     def _add_new(self, times: Iterable[Any]) -> None:
         earliest, latest = self._first - self._slack[0], self._latest + self._slack[1]
@@ -197,10 +203,15 @@ class KeptTimes:
         for key, count in zip(list(self._times), references, strict=True):
             if count - cycles.OWN_REFERENCES <= (of_garbage[key] if of_garbage else 0):
                 del self._times[key]
+                self._of_readers.discard(key)
 
     def _lies_between(self, time: Any, earliest: float, latest: float) -> bool:
-        if type(time) is str and readers.SIGNED_TOKEN.fullmatch(time):
-            return self is DATES
+        if type(time) in (str, bytes):
+            inner = readers.times_in_text(time)
+            return self is DATES and (
+                readers.is_signed_token(time)
+                or any(self._lies_between(part, earliest, latest) for part in inner)
+            )
         return any(earliest <= seconds <= latest for seconds in self._meanings(time))
 
     def _meanings(self, time: Any) -> list[float]:
@@ -210,9 +221,8 @@ class KeptTimes:
                 is_a_time = self is DATES or not self._is_a_count_or_duration(time)
                 return [time * unit for unit in self._units if is_a_time]
             if self is DATES:
-                date = _datetime.datetime.fromisoformat(time) if type(time) is str else time
-                in_utc = date if date.tzinfo else date.replace(tzinfo=_datetime.UTC)  # `utcnow`
-                return list(map(_datetime.datetime.timestamp, (date, in_utc)))
+                in_utc = time if time.tzinfo else time.replace(tzinfo=_datetime.UTC)  # `utcnow`
+                return list(map(_datetime.datetime.timestamp, (time, in_utc)))
         return []
 
     def _is_a_count_or_duration(self, number: float) -> bool:
@@ -225,31 +235,39 @@ class KeptTimes:
         is_too_round = is_whole_milliseconds(number) and not is_whole_milliseconds(self._first)
         return is_too_round or abs(number - (self._latest - self._first)) < 1e-6
 
-    def _warn_of_real_times(self, frames: list[FrameType], lead: Lead) -> None:
-        """Warn if a run's first readers hold a time of the real clock, which is behind."""
+    def _settle(self, lead: Lead, reader: FrameType) -> int:
+        """Look for real times at a run's first reading; return the seconds that it goes back."""
         self._drop_unused()
-        if len(self._times) >= readers.ENDS:  # a large cache has more times than were collected
-            return
+        if len(self._of_readers) >= readers.ENDS:  # a large cache has more times than were found
+            return 0
         now = dispatch.real(self._name)
         earliest = min(self._real_end - 1, now) if lead.counts_readings else now
         latest = now + lead.seconds / HARMLESS_SHARE
-        for frame in frames:
+        for frame in readers.frames_of_readers(reader):
             for time in readers.times_given_to(frame):
-                if self._lies_between(time, earliest, latest) and self._may_be_real(time, now):
-                    warn(
-                        f"{frame.f_code.co_filename}:{frame.f_lineno} reads the virtual clock, but "
-                        "has a deadline or token from outside of a run, which expires "
-                        f"{lead.seconds:,.0f} s too early: the clock continues from an earlier "
-                        "run, because the program has kept a time from it. Create the deadline "
-                        "in the run, or choose with Simulation(clocks='present') or 'continue' "
-                        "(in pytest, --lab-clocks)",
-                        RuntimeWarning,
-                    )
-                    return
+                if not (
+                    self._lies_between(time, earliest, latest) and self._may_be_real(time, now)
+                ):
+                    continue
+                if lead.go_back is not None and not self._of_readers:
+                    lead.go_back(int(lead.seconds))
+                    return int(lead.seconds)
+                warn(
+                    f"{frame.f_code.co_filename}:{frame.f_lineno} reads the virtual clock, but has "
+                    "a time or token from outside of a run, for which the clock is "
+                    f"{lead.seconds:,.0f} s ahead: it continues from an earlier run, because the "
+                    "program has kept a time from that. Create the time in the run, or choose "
+                    "with Simulation(clocks='present') or 'continue' (in pytest, --lab-clocks)",
+                    RuntimeWarning,
+                )
+                return 0
+        return 0
 
     def _may_be_real(self, time: Any, now: float) -> bool:
         """Return whether a time is neither a virtual one, nor whole seconds away from one."""
         for virtual in self._times.values():
+            if type(virtual) in (str, bytes) and type(time) not in (str, bytes):
+                return False  # it may have been decoded from that text
             if type(virtual) is type(time) and (time == virtual or _are_whole_apart(time, virtual)):
                 return False
         if self is DATES:
@@ -280,4 +298,4 @@ def _are_whole_apart(one: Any, other: Any) -> bool:
     """Return whether two floats or dates are whole seconds apart, as real readings hardly are."""
     if type(one) is float:
         return bool(abs(one - other - round(one - other)) < 1e-6)
-    return type(one) not in (int, str) and bool(one.microsecond == other.microsecond)
+    return type(one) not in (int, str, bytes) and bool(one.microsecond == other.microsecond)

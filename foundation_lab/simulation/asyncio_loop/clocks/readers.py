@@ -16,6 +16,7 @@ import re
 import sys
 import weakref
 from collections import deque
+from contextlib import suppress
 from functools import cache, lru_cache
 from itertools import chain, islice
 from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, ModuleType
@@ -39,10 +40,12 @@ ENDS: Final = 32
 MOST_OBJECTS: Final = 400
 """The objects that one search examines, in a fraction of a millisecond."""
 
-SIGNED_TOKEN: Final = re.compile(r"[\w-]+\.[\w-]{6,}\.[\w-]{27,}", re.ASCII)
-"""A JSON Web Token, or one of itsdangerous. It has a time in it, which is not decoded."""
+LONGEST_TEXT: Final = 2000
+"""The characters of the longest text in which times are searched."""
 
-_ISO_DATE: Final = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:[\d:.Z+-]+", re.ASCII)
+_SIGNED_TOKEN: Final = re.compile(r"\w\.[\w-]{6,}\.[\w-]{27,}|gAAAAA[\w=-]{94,}", re.ASCII)
+_DATE: Final = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d[\d:.]*(?:Z|[+-]\d\d:\d\d)?", re.ASCII)
+_TIMESTAMP: Final = re.compile(r"\d{10,19}", re.ASCII)
 
 _MACHINERY: Final = TOOLS | WAITING | LOGGERS | {
     "foundation_lab", "simpy", "greenlet", "runpy", "time_machine", "freezegun"
@@ -55,9 +58,7 @@ _OPAQUE: Final = (ModuleType, type, FunctionType, BuiltinFunctionType, CodeType,
 
 def frames_of_readers(frame: FrameType | None) -> Iterator[FrameType]:
     """Yield the frame that reads a clock and its callers, as far as they belong to the program."""
-    for _ in range(CALLERS):
-        if frame is None or is_machinery(frame.f_globals.get("__name__")):
-            return
+    while frame is not None and not is_machinery(frame.f_globals.get("__name__")):
         yield frame
         frame = frame.f_back
 
@@ -117,7 +118,7 @@ def times_given_to(frame: FrameType) -> Iterator[Any]:
 
 
 def times_in(things: Iterable[object]) -> Iterator[Any]:
-    """Yield the numbers, dates and signed tokens in some objects, the nearest first."""
+    """Yield the numbers, dates and texts with times in some objects, the nearest first."""
     level, seen = list(things), set()
     for _ in range(DEPTH + 1):
         deeper: list[object] = []
@@ -125,13 +126,28 @@ def times_in(things: Iterable[object]) -> Iterator[Any]:
             kind = type(thing)  # `isinstance` would make lazy proxies load what they stand for
             if kind is float or kind is int or issubclass(kind, _datetime.datetime):
                 yield thing
-            elif type(thing) is str:
-                if SIGNED_TOKEN.fullmatch(thing) or _ISO_DATE.fullmatch(thing):
+            elif kind is str or kind is bytes:
+                if is_signed_token(thing) or times_in_text(thing):
                     yield thing
             elif id(thing) not in seen and len(deeper) + len(seen) < MOST_OBJECTS:
                 seen.add(id(thing))
                 deeper += _parts(thing)
         level = deeper
+
+
+def is_signed_token(thing: object) -> bool:
+    """Return whether something is a token of JWT, itsdangerous or Fernet, which encodes a time."""
+    return _SIGNED_TOKEN.search(_text_of(thing)) is not None
+
+
+def times_in_text(thing: object) -> list[Any]:
+    """Return the timestamps and dates in a text, such as JSON, a cookie or a plain token."""
+    text = _text_of(thing)
+    times: list[Any] = list(map(int, _TIMESTAMP.findall(text)))
+    for date in _DATE.findall(text):
+        with suppress(ValueError):
+            times.append(_datetime.datetime.fromisoformat(date))
+    return times
 
 
 def variables_of(frame: FrameType) -> dict[str, Any]:
@@ -179,7 +195,8 @@ def _rebinds_its_closure(code: CodeType) -> bool:
 
 def _inputs(code: CodeType, variables: dict[str, Any]) -> list[object]:
     """Return the values of the arguments and of the closure."""
-    arguments = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+    starred = (code.co_flags & (inspect.CO_VARARGS | inspect.CO_VARKEYWORDS)).bit_count()
+    arguments = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount + starred]
     return [variables.get(name) for name in (*arguments, *code.co_freevars)]
 
 
@@ -192,6 +209,13 @@ def _times_by_name(code: CodeType, names: dict[str, Any], inputs: list[object]) 
         if type(namespace) is ModuleType or isinstance(namespace, type):
             things += map(vars(namespace).get, code.co_names)
     return times_in(thing for thing in things if thing is not None)
+
+
+def _text_of(thing: Any) -> str:
+    kind = type(thing)
+    if kind not in (str, bytes) or not 10 <= len(thing) <= LONGEST_TEXT:  # a timestamp has ten
+        return ""
+    return str(thing, "latin-1") if kind is bytes else str(thing)
 
 
 def _parts(thing: Any) -> list[object]:

@@ -21,6 +21,8 @@ from foundation_lab.simulation.patching.patches import replaced
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from foundation_lab.simulation.asyncio_loop.readings import Reading
+
 UPTIME: Final = 1000
 """The least uptime in a block of virtual time, in seconds; code may treat 0 as "never"."""
 
@@ -106,11 +108,16 @@ class History:
         return Times(start.wall, start.uptime)
 
     def watch_for_real_times(
-        self, start: Times, choice: str = "auto", *, counts_readings: bool = False
+        self,
+        start: Times,
+        choice: str = "auto",
+        *,
+        counts_readings: bool = False,
+        unread_date: Reading | None = None,
     ) -> None:
         """Let the first readings of clocks that start ahead warn of deadlines from the real ones.
 
-        A time in `start` is 0 if its clock is set to a date.
+        A time in `start` is 0 if its clock is set to a date. The `unread_date` may still go back.
         """
         if is_in_virtual_time() or self.lead_of_test != Times():  # the outer block watches
             return
@@ -118,7 +125,8 @@ class History:
         is_guessed = choice == self.choice == "auto" and self.planned is None
         for kept, lead in ((DATES, start.wall - now.wall), (UPTIMES, start.uptime - now.uptime)):
             is_suspect = is_guessed and lead > ROUNDING_LEAD
-            kept.lead = Lead(lead / SECOND, counts_readings) if is_suspect else None
+            go_back = unread_date.go_back if unread_date and kept is DATES else None
+            kept.lead = Lead(lead / SECOND, counts_readings, go_back) if is_suspect else None
 
     def outside_of_runs(self) -> Times:
         """Return the times that a script or a test sees now between its runs."""

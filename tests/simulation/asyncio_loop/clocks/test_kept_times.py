@@ -55,6 +55,7 @@ PROGRAMS = {
     "returned date": ("x = run(lambda: dt.datetime.now())", DATE),
     "returned text of a date": ("x = run(lambda: dt.datetime.now(dt.UTC).isoformat())", DATE),
     "returned signed token": ("x = run(lambda: SIGNED + str(int(time.time())) * 4)", DATE),
+    "returned cookie": ("x = run(lambda: f'user=ann;until={time.time() + 9}'.encode())", DATE),
     "returned duration": ("x = run(lambda: time.time() - time.time() + 2.5)", NEITHER),
     "returned count and length": (
         "n = int(time.monotonic()) + 3700\nx = run(lambda: (time.monotonic() > 0, n + 1, n + 0.5))",
@@ -163,6 +164,10 @@ CONFLICTS = {
     "date": "x = dt.datetime.now()\nrun(lambda: dt.datetime.now() - x)",
     "signed token": "x = SIGNED + 'a' * 43\nrun(lambda: (time.time(), x))",
     "after the limiter": "x = time.time() + 900\nrun(lambda: (old[0].take(), x))",
+    "argument of a caller": (
+        "def call(depth, *rest): return call(depth - 1) if depth else time.time()\n"
+        "async def f(*rest): call(9)\nSimulation().run_async(f(time.time() + 900))"
+    ),
     "block": "x = time.time() + 900\nwith virtual_time(Simulation()): time.time() < x",
     "same simulation": (
         "async def f(x):\n await asyncio.sleep(999); time.time()\n"
@@ -196,6 +201,19 @@ def test_a_program_with_times_of_both_kinds_is_warned(name, tmp_path):
     texts = [str(warning.message) for warning in caught]
     assert len(texts) == (name in CONFLICTS), texts
     assert all("script.py:" in text and "clocks='present'" in text for text in texts)
+
+
+@pytest.mark.parametrize("reading", ["time.time()", "dt.datetime.now().timestamp()"])
+def test_results_with_timestamps_do_not_expire_a_new_deadline(reading, tmp_path):
+    source = f"""
+results = []
+for _ in range(3):
+    end = time.time() + 900
+    results += [run(lambda: (end - {reading}, time.time(), end - time.time()), sleep=600)]
+"""
+    for left, _finished, left_again in run_script(source, tmp_path)["results"]:
+        assert 290 < left < 310
+        assert left_again == pytest.approx(left, abs=1e-3)
 
 
 def test_a_reader_keeps_no_object_alive():
