@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 import polars as pl
 
-from foundation_lab._suggestions import unknown_attribute
+from foundation_lab._suggestions import explains_keywords, unknown_attribute
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.recording import dataframes, overview
 
@@ -143,6 +143,7 @@ class Conclusion(NamedTuple):
     caption: str
 
 
+@explains_keywords
 def conclusion(result: object) -> Conclusion:
     """Return what a notebook says about the result of an analysis, for use in a script or a test.
 

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 TAKE_RUNS: Final = (
     "percentiles", "trend", "trends", "correlations", "lag_correlation", "anomalies", "cdf",
-    "red_metrics", "tumbling", "resource_usage", "time_series",
+    "red_metrics", "tumbling", "resource_usage", "time_series", "change_points",
 )  # fmt: skip
 """The analyses that take a dict of runs; see `foundation_lab.analytics.runs`."""
 

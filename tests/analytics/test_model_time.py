@@ -41,7 +41,10 @@ def caption(result):
         (lambda run: analytics.tumbling(run, 380), "The rows end 16 units into the last window"),
         (lambda run: analytics.moving_average(run, window=60), "over 60 units"),
         (lambda run: analytics.ewma(run, half_life=2), "half-life 2 units"),
-        (analytics.change_points, "At time 206, the mean rose from 2 to 6."),
+        (
+            analytics.change_points,
+            "At time 206, the mean duration of the resource uses of clerks rose from 2 to 6.",
+        ),
         (lambda run: analytics.quantile_difference(run, run, q=0.5), "Change of p50"),
         (lambda run: analytics.causes(run, 20), "Events that led to event 20"),
         (analytics.journeys, "Time from the first to the last event"),

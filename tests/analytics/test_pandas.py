@@ -190,7 +190,7 @@ LISTED = {PUBLIC[name] for name in (*OF_CALLS, *OF_OTHER_FRAMES, *OF_EVENTS)}  #
 OF_CALLS |= {
     name: with_plain_arguments
     for name, each in PUBLIC.items()
-    if takes_rows(each) and each not in LISTED
+    if takes_rows(each) and each not in LISTED and each is not analytics.conclusion
 }
 
 

@@ -296,7 +296,9 @@ def test_rates_of_other_work_say_what_counts_as_a_failure():
 )
 def test_column_that_messages_lack_is_taken_from_the_calls_of_a_broker(analyse):
     broker = kinds.broker()
-    assert repr(analyse(broker, "parent")) == repr(analyse(broker.calls, "parent"))
+    figures = [repr(analyse(rows, "parent")).splitlines() for rows in (broker, broker.calls)]
+    # Only the next step in a caution differs, because a frame does not know that it was simulated.
+    assert len({tuple(line for line in own if "sweep" not in line) for own in figures}) == 1
 
 
 def test_empty_results_of_trees_say_why_in_their_captions():

@@ -16,6 +16,7 @@ from foundation_lab.analytics.detection.periods import clearest_period
 from foundation_lab.analytics.detection.sources import (
     STREAM,
     StreamRows,
+    blocks_for,
     holds_calls,
     needs_series,
     streams_in,
@@ -25,13 +26,16 @@ from foundation_lab.analytics.detection.words import MOST_SENTENCES, in_unit, wh
 from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.named_series import grid
-from foundation_lab.analytics.named_series.table import SeriesTable, series_of
+from foundation_lab.analytics.named_series.table import SeriesTable, holds_series, series_of
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, next_step, undecided
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.series.levels import WINDOWS, Levels, find_levels
 from foundation_lab.analytics.subjects import messages_instead, unmixed
 
 _TIMES: Final = ("time", "low", "high")
+
+_NAMES: Final = {"series", "metric", "labels"}
+"""The columns that name series anyway, so that `by` adds nothing with them."""
 
 _NEAR: Final = 0.1
 """A change of one stream and one of all work are the same if they lie within this share of the run.
@@ -115,6 +119,8 @@ def change_points(
         return cast("Frame", for_each_run(change_points, frame, column, **options))
     least = require_count("least", least, least=2)
     strictness = require_positive("strictness", strictness)
+    if by and holds_series(frame) and {*([by] if isinstance(by, str) else by)} <= _NAMES:
+        return _of_series(series_of(frame, time=time), frame, least, strictness)
     if by or (column == "value" and needs_series(frame, column, time)):
         named = None if column == "value" else column
         table = series_of(frame, column=named, by=by or None, time=time)
@@ -221,7 +227,7 @@ def _search_streams(
             searched.append(own._replace(levels=whole.levels))
             continue
         penalty = _among(len(streams), len(own.values), strictness)
-        levels = find_levels(own.values, least, penalty, most=WINDOWS)
+        levels = find_levels(own.values, least, penalty, WINDOWS, blocks_for(streams))
         if is_main or any(is_large_change(*change[-2:]) for change in levels.changes):
             searched.append(own._replace(levels=levels))
     return searched

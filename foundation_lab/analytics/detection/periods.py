@@ -10,7 +10,13 @@ from typing import Any, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.arguments import group_columns
-from foundation_lab.analytics.detection.sources import IS_MAIN, STREAM, StreamRows, streams_in
+from foundation_lab.analytics.detection.sources import (
+    IS_MAIN,
+    STREAM,
+    StreamRows,
+    blocks_for,
+    streams_in,
+)
 from foundation_lab.analytics.detection.words import MOST_SENTENCES, when
 from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.outcomes import (
@@ -114,7 +120,9 @@ def clearest_period(streams: list[StreamRows], timed: Timed[Any], *, must_fail: 
         period | {_WORDS: stream.words} | ({"finding": "failing"} if must_fail else {})
         for stream in streams
         if not must_fail or stream.rows.select(failures).item() >= FEWEST_AFFECTED
-        for period in search_calls(_by_start(stream.rows, timed)).periods.to_dicts()
+        for period in search_calls(
+            _by_start(stream.rows, timed), (), blocks_for(streams)
+        ).periods.to_dicts()
         if (_fails_far_more(period) if must_fail else _is_large(period))
     ]
     return _describe(max(periods, key=lambda period: period["score"]), timed) if periods else None
@@ -131,13 +139,14 @@ def _by_start(calls: pl.DataFrame, timed: Timed[Any]) -> pl.DataFrame:
 def _search_streams(
     source: Any, timed: Timed[Any], by_start: pl.DataFrame, of_all: Search
 ) -> list[_Searched]:
-    searched = []
-    for stream in streams_in(source, timed.rows):
+    streams, searched = streams_in(source, timed.rows), []
+    for stream in streams:
         if stream.is_main and len(stream.rows) == len(by_start):
             searched.append(_Searched(stream, by_start, of_all))
         elif len(stream.rows) and (stream.is_main or timed.name == "time"):
             ordered = _by_start(stream.rows, timed)
-            searched.append(_Searched(stream, ordered, search_calls(ordered)))
+            search = search_calls(ordered, most_blocks=blocks_for(streams))
+            searched.append(_Searched(stream, ordered, search))
     return searched
 
 

@@ -10,6 +10,7 @@ from foundation_lab.analytics.frames import Timed, as_polars
 from foundation_lab.analytics.named_series.of_frames import keys_of
 from foundation_lab.analytics.named_series.streams import streams_of
 from foundation_lab.analytics.named_series.table import holds_series
+from foundation_lab.analytics.series.excursions import MOST_BLOCKS
 from foundation_lab.analytics.subjects import are_samples, lack_of_calls, measures_of
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
@@ -20,6 +21,9 @@ STREAM: Final = "stream"
 
 IS_MAIN: Final = "__is_main"
 """The column of `About.series` that tells the analysed work from that of further streams."""
+
+_FEWEST_BLOCKS: Final = 200
+"""With these, a stream still shows a period of 1 % of its work."""
 
 _IN_TURNS: Final = 0.9
 """If this share of the rows has another name than the row before, the names are those of series.
@@ -88,6 +92,11 @@ def streams_in(source: Any, calls: pl.DataFrame) -> list[StreamRows]:
         for (name,), rows in parts.items()
         if name is not None
     ]
+
+
+def blocks_for(streams: list[StreamRows]) -> int:
+    """Return the blocks for `find_excursions` in one stream, so that many take little longer."""
+    return min(max(2 * MOST_BLOCKS // max(len(streams), 1), _FEWEST_BLOCKS), MOST_BLOCKS)
 
 
 def _of_recording(recording: Recording, calls: pl.DataFrame) -> list[StreamRows]:

@@ -1,6 +1,5 @@
-"""Analyses of values over time: windows, trends, anomalies and change points.
+"""Analyses of values over time: windows, trends, and the searches behind `detection`.
 
-Start with `windows`, which makes a series of events. `change_points` uses `segmentation` and
-`change_significance`, and `trend` uses `slopes`; `anomaly_scores` and `baselines` extend
-`anomalies`.
+Start with `windows`, which makes a series of events. `levels` uses `segmentation` and
+`change_significance`, `unusual_periods` uses `excursions`, and `trend` uses `slopes`.
 """

@@ -38,7 +38,7 @@ FEWEST_VALUES: Final = 30
 FEWEST_AFFECTED: Final = 5
 """Fewer high values are single events, not a period."""
 
-_MOST_BLOCKS: Final = 2_000
+MOST_BLOCKS: Final = 2_000
 """Values are averaged in at most this many blocks, which keeps the search below 0.1 s."""
 
 _MOST_CANDIDATES: Final = 100
@@ -109,11 +109,13 @@ class Excursion(NamedTuple):
     score: float
 
 
-def find_excursions(values: Numbers, scale: Scale) -> list[Excursion]:
+def find_excursions(
+    values: Numbers, scale: Scale, most_blocks: int = MOST_BLOCKS
+) -> list[Excursion]:
     """Return the excursions of finite values, in their order. They may touch or overlap."""
     if len(values) < FEWEST_VALUES:
         return []
-    size = max(3, math.ceil(len(values) / _MOST_BLOCKS))
+    size = max(3, math.ceil(len(values) / most_blocks))
     starts = np.arange(0, len(values) - size + 1, size)
     bounds = np.append(starts, len(values))
     blocks = np.add.reduceat(values, starts) / np.diff(bounds)

@@ -12,6 +12,7 @@ from foundation_lab.analytics.floats import Numbers, magnitude
 from foundation_lab.analytics.outcomes import is_large_change
 from foundation_lab.analytics.series.excursions import (
     LASTING,
+    MOST_BLOCKS,
     OF_LOGARITHMS,
     Excursion,
     find_excursions,
@@ -68,7 +69,13 @@ class Levels(NamedTuple):
     undecided: slice | None = None
 
 
-def find_levels(values: Numbers, least: int, strictness: float, most: int = MAX_VALUES) -> Levels:
+def find_levels(
+    values: Numbers,
+    least: int,
+    strictness: float,
+    most: int = MAX_VALUES,
+    most_blocks: int = MOST_BLOCKS,
+) -> Levels:
     """Search finite values; if there are more than `most`, search their means in windows."""
     if len(values) < 2 * least:
         return Levels([])
@@ -87,7 +94,11 @@ def find_levels(values: Numbers, least: int, strictness: float, most: int = MAX_
     # An incident varies far more than the usual values, so its mean passes for noise, and its
     # growing queue for a drift. In logarithms and against the rest of the time, it stands out.
     scaled = logarithms(values)
-    rises = [] if scaled is None else find_excursions(scaled - fit_drift(scaled), OF_LOGARITHMS)
+    rises = (
+        []
+        if scaled is None
+        else find_excursions(scaled - fit_drift(scaled), OF_LOGARITHMS, most_blocks)
+    )
     if not places and window == 1 and scaled is not None:
         searched = scaled
     for begin, end, _ in filter(lambda rise: _is_level(values, rise), rises):

@@ -15,6 +15,7 @@ from foundation_lab.analytics.outcomes import is_large_change_of_share
 from foundation_lab.analytics.series.excursions import (
     FEWEST_AFFECTED,
     FEWEST_VALUES,
+    MOST_BLOCKS,
     OF_LOGARITHMS,
     Scale,
     find_excursions,
@@ -151,7 +152,9 @@ def order_by_start(
     return calls.with_columns(end.alias(_END), time=start).sort(place, maintain_order=True)
 
 
-def search_calls(calls: pl.DataFrame, groups: Sequence[str] = ()) -> Search:
+def search_calls(
+    calls: pl.DataFrame, groups: Sequence[str] = (), most_blocks: int = MOST_BLOCKS
+) -> Search:
     """Search each group in a result of `order_by_start`, which also has a column `ROW`.
 
     The columns are prepared for all groups at once, so a group without a period needs no query.
@@ -168,7 +171,7 @@ def search_calls(calls: pl.DataFrame, groups: Sequence[str] = ()) -> Search:
     for part in filter(len, parts):
         key = tuple(part.item(0, name) for name in groups)
         is_judged = len(part) >= FEWEST_VALUES
-        periods, drift, doubt = _find_periods(part) if is_judged else ([], 0.0, None)
+        periods, drift, doubt = _find_periods(part, most_blocks) if is_judged else ([], 0.0, None)
         rows += [(*key, *row) for row in _describe_periods(part, periods)]
         is_usual = _outside(periods, len(part))
         failures = part[_FAILED].to_numpy()[is_usual]
@@ -187,12 +190,14 @@ def _within(groups: Sequence[str], figure: pl.Expr) -> pl.Expr:
     return figure.over(groups) if groups else figure
 
 
-def _find_periods(calls: pl.DataFrame) -> tuple[list[_Period], float, _Period | None]:
+def _find_periods(
+    calls: pl.DataFrame, most_blocks: int
+) -> tuple[list[_Period], float, _Period | None]:
     """Return the periods of one group, its `Group.drift`, and without periods an undecided one."""
     failures, slowness = calls[_FAILED].to_numpy(), calls[_SLOWNESS].to_numpy()
     periods = [
         _Period(np.arange(begin, end), score, frozenset({"failing"}))
-        for begin, end, score in find_excursions(failures, _OF_FAILURES)
+        for begin, end, score in find_excursions(failures, _OF_FAILURES, most_blocks)
     ]
     numbers = np.flatnonzero(~np.isnan(slowness))
     slowness = slowness[numbers]
@@ -200,7 +205,7 @@ def _find_periods(calls: pl.DataFrame) -> tuple[list[_Period], float, _Period | 
     change = float(np.ptp(drift)) if len(drift) else 0.0
     if change >= OF_LOGARITHMS.huge_rise:  # an overload, which is not usual
         drift, change = np.zeros(len(drift)), 0.0
-    for begin, end, score in find_excursions(slowness - drift, OF_LOGARITHMS):
+    for begin, end, score in find_excursions(slowness - drift, OF_LOGARITHMS, most_blocks):
         inside = np.arange(numbers[begin], numbers[end - 1] + 1)
         periods.append(_Period(inside, score, frozenset({"slow"})))
     for stall in (*_find_freezes(calls), *_find_releases(calls, numbers, slowness - drift)):

@@ -5,6 +5,7 @@ import math
 import polars as pl
 import pytest
 
+from foundation_lab import analytics, formats
 from foundation_lab.analytics.investigation.search.anomalies import find_anomalies
 from foundation_lab.analytics.investigation.search.signals import (
     FAILURES,
@@ -58,3 +59,15 @@ def test_failures_are_episodes_of_their_share():
 
 def test_period_that_begins_with_the_first_call_is_at_the_start():
     assert [each.is_at_start for each in anomalies(calls("web", factor=4, start=0))] == [True]
+
+
+def test_more_healthy_time_does_not_make_a_short_and_severe_slowdown_doubtful():
+    number = pl.int_range(18_000)
+    usual = 0.03 + number * 7 % 10 / 500
+    log = pl.select(
+        time=number / 20,
+        service=pl.lit("web"),
+        outcome=pl.lit("ok"),
+        duration=pl.when((number >= 4000) & (number < 4100)).then(1.5).otherwise(usual),
+    )
+    assert analytics.investigate(formats.read_calls(log, unit="s")).confidence == "high"
