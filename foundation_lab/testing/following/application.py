@@ -36,6 +36,7 @@ from foundation_lab.testing.following.real_threads import (
     State,
     child_processes,
     is_running,
+    is_stuck,
     real_threads,
     work_of,
 )
@@ -49,7 +50,7 @@ if TYPE_CHECKING:
     from foundation_lab.testing.expecting.expected_event import Wanted
 
 PAUSE: Final = 0.002
-"""Real seconds between two looks at real threads; a look takes a fiftieth of that for each."""
+"""Real seconds between two looks at real threads; a check returns at most this much too late."""
 
 WAKING_UP: Final = 0.03
 """Real seconds for which a pool, a server or a loop must seem idle, because its stack does not show
@@ -83,6 +84,7 @@ class Application:
         wanted: The events that the check is about; a condition has none.
 
     Attributes:
+        wanted: The events that the check is about.
         ending: How the wait for another clock ended, if there was one.
     """
 
@@ -261,7 +263,7 @@ class Application:
         began = last = quiet_since = real("monotonic")
         work = latest_work = None
         while True:
-            threads = real_threads(self._sim)
+            threads = self._look_at_threads()
             work = self._real_work(threads, loop, is_absence=is_absence)
             if is_settled():  # asked after the look, because a thread may emit and then rest
                 return
@@ -279,6 +281,13 @@ class Application:
             last = real("monotonic")
         if latest_work is not None:
             self._end_real_wait(work, latest_work, limit, is_whole=limit == within)
+
+    def _look_at_threads(self) -> list[RealThread]:
+        threads = real_threads(self._sim)
+        for real in threads:
+            if real.thread in self._states:  # at the beginning, it may have been ending older work
+                self._states[real.thread] = min(self._states[real.thread], real.state)
+        return threads
 
     def _time_to_wake_up(self, threads: list[RealThread], *, has_worked: bool) -> float:
         """Return how long all must seem idle: work may be on its way from one thread to another."""
@@ -307,7 +316,7 @@ class Application:
                 return str(real)
         if any(map(is_running, self._children)):
             return "a child process"
-        if loop is None:
+        if loop is None or (is_absence and is_stuck(loop)):
             return None
         # A loop may also have a server, or a callback that a socket or a process will trigger.
         return next(work_of(loop), None if is_absence else "the event loop")
@@ -320,7 +329,7 @@ class Application:
         if real.state is State.IDLE:
             return False
         has_new_work = real.state > self._states.get(real.thread, State.IDLE)
-        if has_new_work or self._may_emit_the_event(real):
+        if has_new_work or (is_requested and real.is_of_a_pool) or self._may_emit_the_event(real):
             return True
         is_own = thread_origins.is_of_this_test(real.thread) or real.work_of_its_loop is not None
         if is_absence:  # the check would pass, so a needless wait slows down a sound test

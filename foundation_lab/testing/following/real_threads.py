@@ -48,6 +48,9 @@ _PASSING_ON: Final = frozenset({"threading", "queue", "concurrent", "anyio"})
 _AWAITING_CLIENTS: Final = frozenset({"socket.accept", "BaseServer.serve_forever", "_worker"})
 """The functions of the standard library in which servers and pools wait for work."""
 
+_POLLING: Final = frozenset({"BaseEventLoop._run_once", "IocpProactor._poll"})
+"""The functions in which an event loop waits; the second is that of Windows."""
+
 
 class State(IntEnum):
     """How likely a thread is to act without being given more work."""
@@ -133,7 +136,7 @@ class RealThread:
         if (join := waits.get("Thread.join")) is not None:
             return State.IDLE if join.f_locals["timeout"] is None else State.TIMED
         place = callers[0].f_code.co_qualname if callers else ""
-        is_idle_loop = place == "BaseEventLoop._run_once" and self.work_of_its_loop is None
+        is_idle_loop = place in _POLLING and (self.work_of_its_loop is None or is_stuck(self.loop))
         return State.LISTENING if is_idle_loop or place in _AWAITING_CLIENTS else State.BUSY
 
 
@@ -221,6 +224,16 @@ def work_of(loop: Any) -> Iterator[str]:
         module = getattr(function, "__module__", None) or "asyncio"
         if function is emit or module.partition(".")[0] not in _NOT_THE_APPLICATION | _SERVING:
             yield f"the callback {getattr(function, '__name__', function)}()"
+
+
+def is_stuck(loop: Any) -> bool:
+    """Return whether the tasks of a loop only wait for each other, so that none can continue."""
+    files = getattr(getattr(loop, "_selector", None), "get_map", None)
+    if files is None:  # a loop whose inside is unknown
+        return False
+    has_timers = not all(timer.cancelled() for timer in tuple(loop._scheduled))
+    has_files = len(files() or ()) > 1  # one is the pipe through which other threads wake it
+    return not (loop._ready or has_timers or has_files)
 
 
 def stray_thread() -> str | None:

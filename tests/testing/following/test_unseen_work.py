@@ -448,3 +448,20 @@ def test_check_that_cannot_wait_names_the_worker_of_its_fixture(pytester, option
         """
     )
     run_pytest(pytester, *options).assert_outcomes(passed=2)
+
+
+def test_refutation_does_not_wait_for_tasks_that_only_wait_for_each_other(recwarn):
+    async def consume():
+        await asyncio.Queue().get()
+
+    async def test():
+        consumer = asyncio.create_task(consume())
+        await testing.refute_event(Simulation(), EVENT, within=600)
+        consumer.cancel()
+
+    asyncio.run(test())
+    with testing.settings(real_wait=5), start_blocking_portal() as portal:
+        consumer = portal.start_task_soon(consume)
+        refutation(Simulation())
+        consumer.cancel()
+    assert not recwarn

@@ -245,7 +245,7 @@ def test_session_loop_serves_tests_in_real_and_virtual_time(
     run_pytest(pytester, *options, inside=False).assert_outcomes(passed=3)
 
 
-def test_wait_on_a_session_loop_fails_and_names_the_remedy(pytester: pytest.Pytester) -> None:
+def test_wait_on_a_session_loop_is_virtual_and_must_be_awaited(pytester: pytest.Pytester) -> None:
     pytester.makeini("[pytest]\nasyncio_default_fixture_loop_scope = function")
     pytester.makepyfile(
         test_it="""
@@ -258,11 +258,15 @@ def test_wait_on_a_session_loop_fails_and_names_the_remedy(pytester: pytest.Pyte
             async def test_it(virtual_time, wait_for):
                 sleep = asyncio.create_task(asyncio.sleep(2))
                 await wait_for(sleep.done, within=5)
+                assert virtual_time.now == pytest.approx(2)
+
+            async def test_without_await(virtual_time, wait_for):
+                wait_for(bool)
         """
     )
     result = run_pytest(pytester, "-p", "pytest_asyncio.plugin", inside=False)
-    result.assert_outcomes(passed=1, failed=1)
-    result.stdout.fnmatch_lines(["*RuntimeError: wait_for *loop_scope='function'*"])
+    result.assert_outcomes(passed=2, failed=1)
+    result.stdout.fnmatch_lines(["*RuntimeError: wait_for would block *: await it"])
 
 
 def test_coroutine_passed_to_a_loop_in_an_older_thread_warns(sim: Simulation, older: Any) -> None:
