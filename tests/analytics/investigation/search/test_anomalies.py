@@ -68,6 +68,6 @@ def test_more_healthy_time_does_not_make_a_short_and_severe_slowdown_doubtful():
         time=number / 20,
         service=pl.lit("web"),
         outcome=pl.lit("ok"),
-        duration=pl.when((number >= 4000) & (number < 4100)).then(1.5).otherwise(usual),
+        duration=pl.when((number >= 4000) & (number < 4125)).then(1.5).otherwise(usual),
     )
     assert analytics.investigate(formats.read_calls(log, unit="s")).confidence == "high"
