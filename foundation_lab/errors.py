@@ -337,6 +337,10 @@ class ModelDefect(UserWarning):
     """
 
 
+class RunInterrupted(UserWarning):
+    """A warning that Ctrl-C ended a run early, so that its figures describe only a part of it."""
+
+
 class InvariantError(FoundationLabError, AssertionError):
     """An invariant is violated; the message lists every violation."""
 

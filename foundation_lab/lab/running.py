@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
 from foundation_lab._suggestions import explains_keywords
-from foundation_lab.errors import warn
+from foundation_lab.errors import RunInterrupted, warn
 from foundation_lab.output.reservation import interrupts
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import require_events
@@ -277,10 +277,10 @@ def _warn_if_interrupted(facts: Facts, pressed_before: int) -> None:
         "run up to then"
     )
     try:
-        warn(message)
-    except UserWarning:  # warnings are errors, but this one must not lose the recording
+        warn(message, RunInterrupted)
+    except RunInterrupted:  # warnings are errors, but this one must not lose the recording
         with warnings.catch_warnings(action="always"):
-            warn(message)
+            warn(message, RunInterrupted)
 
 
 def _refuse_options(owner: str, **options: object) -> None:

@@ -28,7 +28,7 @@ def shop(seed=1, *, api_key="", fails=False):
 
     async def main():
         task = asyncio.create_task(log_in())
-        await asyncio.sleep(1000)
+        await asyncio.Event().wait()
         await task
 
     sim = Simulation(seed)

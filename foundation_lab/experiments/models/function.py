@@ -106,9 +106,9 @@ class FunctionSource:
             default_seed=self.effective_seed if has_default_seed else None,
         )
 
-    def redacted(self, value: _T) -> _T:
+    def redacted(self, message: _T) -> _T:
         """Return a text, or a result with free texts, without the secrets among the arguments."""
-        return redacted(value, {**parameters.defaults_of(self.function), **self.arguments})
+        return redacted(message, {**parameters.defaults_of(self.function), **self.arguments})
 
     def changed(
         self, overrides: Overrides, until: float | None, seed: int | None, keep: Keep | None

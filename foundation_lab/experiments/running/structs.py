@@ -6,6 +6,7 @@ defaults and the options when a class is created, so these have to arrive first.
 
 from __future__ import annotations
 
+import inspect
 import os
 import sys
 from collections.abc import Callable
@@ -27,6 +28,9 @@ _READ_AT_CREATION: Final = ("__post_init__", "__orig_bases__")
 
 _GENERATED: Final = ("__struct_", "__msgspec_", "__slots__", "__annotat", "_abc_")
 """The beginnings of the attributes that the new class gets by itself."""
+
+_WITH_FORWARD_REFERENCES: Final = 3
+"""The value of `annotationlib.Format.FORWARDREF`, which tolerates names that are not defined."""
 
 # One class must remain one class, in however many pickles it arrives.
 _IDENTIFIERS: Final[WeakKeyDictionary[type, str]] = WeakKeyDictionary()
@@ -69,9 +73,7 @@ def reduced(cls: Any) -> tuple[Any, ...]:
 def _own_annotations(cls: type) -> dict[str, Any]:
     """Return the annotations as objects, since a worker lacks the names that a text would use."""
     if sys.version_info >= (3, 14):
-        from annotationlib import Format, get_annotations  # noqa: PLC0415  (new in 3.14)
-
-        own = get_annotations(cls, format=Format.FORWARDREF)
+        own = inspect.get_annotations(cls, format=_WITH_FORWARD_REFERENCES)
     else:
         own = vars(cls).get("__annotations__", {})
     with suppress(NameError, TypeError):  # they need not be valid types, unless they are read
