@@ -28,6 +28,7 @@ nav:
       - analyses/percentiles.md
       - analyses/trends.md
       - analyses/correlations.md
+      - analyses/anomalies.md
       - analyses/seeds.md
       - views.md
       - telemetry_files.md

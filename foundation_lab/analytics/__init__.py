@@ -5,8 +5,8 @@ are analysed as seconds; see `frames`.
 
 An analysis never changes its input. The frame that it returns can be passed to another analysis.
 The folders follow the data: `samples`, `series` over time, `relations` between series, `queues`,
-and `calls`. `changes` compares two sets of requests, and `investigation` combines the others.
-Start with `samples/percentiles`.
+and `calls`. `detection` finds anomalies and change points, `changes` compares two sets of requests,
+and `investigation` combines the others. Start with `samples/percentiles`.
 """
 
 from typing import TYPE_CHECKING

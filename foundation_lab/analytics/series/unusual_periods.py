@@ -115,9 +115,14 @@ class Search(NamedTuple):
 
 def periods_of_calls(calls: pl.DataFrame, groups: Sequence[str] = ()) -> pl.DataFrame:
     """Return the periods of a recording's calls, as if each group were given alone."""
+    return search_outermost(calls, groups).periods.drop(ROW)
+
+
+def search_outermost(calls: pl.DataFrame, groups: Sequence[str] = ()) -> Search:
+    """Search those of a recording's calls that are not part of another one of their group."""
     outermost = drop_nested(calls, groups).with_row_index(ROW)
     by_start = order_by_start(outermost, "time", groups, has_dates=False)
-    return search_calls(by_start, groups).periods.drop(ROW)
+    return search_calls(by_start, groups)
 
 
 def drop_nested(calls: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:

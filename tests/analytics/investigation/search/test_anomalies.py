@@ -5,7 +5,17 @@ import math
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, formats
+from foundation_lab import (
+    Backend,
+    ConnectionManager,
+    Simulation,
+    Workload,
+    analytics,
+    exponential,
+    lab,
+    poisson,
+    pool_presets,
+)
 from foundation_lab.analytics.investigation.search.anomalies import find_anomalies
 from foundation_lab.analytics.investigation.search.signals import (
     FAILURES,
@@ -62,12 +72,9 @@ def test_period_that_begins_with_the_first_call_is_at_the_start():
 
 
 def test_more_healthy_time_does_not_make_a_short_and_severe_slowdown_doubtful():
-    number = pl.int_range(18_000)
-    usual = 0.03 + number * 7 % 10 / 500
-    log = pl.select(
-        time=number / 20,
-        service=pl.lit("web"),
-        outcome=pl.lit("ok"),
-        duration=pl.when((number >= 4000) & (number < 4125)).then(1.5).otherwise(usual),
-    )
-    assert analytics.investigate(formats.read_calls(log, unit="s")).confidence == "high"
+    sim = Simulation(seed=1)
+    db = Backend(sim, "db", concurrency=100, service_time=exponential(mean=0.05))
+    cold = pool_presets.hikaricp(maximum_pool_size=8) | {"connect_time": 1.5}
+    pool = ConnectionManager(sim, "pool", **cold)
+    Workload(sim, "w", poisson(rate=40), lambda: pool.call(db.request))
+    assert analytics.investigate(lab.run(sim, until=800)).confidence == "high"
