@@ -37,7 +37,7 @@ def why_real(place: Place) -> str | None:
     if called.partition(".")[0] in _OWN_CLOCKS or called.rpartition(".")[2] in _WAITING_IN_C:
         return "its library has a clock of its own"
     definitions = [outer for outer in module.above(node) if hasattr(outer, "decorator_list")]
-    marks = (mark for outer in definitions for mark in outer.decorator_list)  # type: ignore[attr-defined]
+    marks = (mark for outer in definitions for mark in outer.decorator_list)
     if any(last_name(mark) == "real_time" for mark in marks):
         return "the test is marked real_time"
     if any(_starts_a_process(module, part) for part in _related_code(module, node)):

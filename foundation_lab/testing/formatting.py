@@ -122,7 +122,7 @@ def _field_names(value: object) -> Iterable[str]:
     if is_dataclass(value):
         return [field.name for field in fields(value)]
     kind = type(value)
-    return getattr(kind, "model_fields", None) or getattr(kind, "__match_args__", ())
+    return tuple(getattr(kind, "model_fields", ())) or getattr(kind, "__match_args__", ())
 
 
 def describe_wanted(value: object) -> str:
