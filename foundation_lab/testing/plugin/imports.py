@@ -73,7 +73,7 @@ class _Unfinished:
         owners = (owner for owner in gc.get_referrers(names) if type(owner) is ModuleType)
         module = next(owners, None) or ModuleType(spec.name)
         vars(module).update(names)  # a package has its finished modules as attributes
-        sys.meta_path.insert(0, cls(module, spec))  # type: ignore[arg-type]
+        sys.meta_path.insert(0, cls(module, spec))
 
     def find_spec(self, name: str, *_where: object) -> ModuleSpec | None:
         if name != self._spec.name:

@@ -103,7 +103,7 @@ class Reader:
 
     def times(self) -> Iterator[Any]:
         """Yield what may be times in the arguments, the closure and the global names now."""
-        cells = [function().__closure__ for function in self._cells if function()]
+        cells = [getattr(function(), "__closure__", None) for function in self._cells]
         holders = [holder() for holder in self.holders]
         return _times_by_name(self.code, self._globals, [*holders, *self._containers, *cells])
 
@@ -119,7 +119,7 @@ def times_given_to(frame: FrameType) -> Iterator[Any]:
 
 def times_in(things: Iterable[object]) -> Iterator[Any]:
     """Yield the numbers, dates and texts with times in some objects, the nearest first."""
-    level, seen = list(things), set()
+    level, seen = list(things), set[int]()
     for _ in range(DEPTH + 1):
         deeper: list[object] = []
         for thing in level:
