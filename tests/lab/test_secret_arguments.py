@@ -28,8 +28,8 @@ def shop(seed=1, *, api_key="", fails=False):
 
     async def main():
         task = asyncio.create_task(log_in())
-        await asyncio.Event().wait()
-        await task
+        while task:  # it is kept, but never awaited
+            await asyncio.sleep(1)
 
     sim = Simulation(seed)
     Workload(sim, "web", poisson(5), Backend(sim, "db", service_time=0.05).request)
