@@ -84,7 +84,8 @@ def consumers_of(
         service: str, started: int, ended: Counter[str], timed: type[Event], field: str
     ) -> Consumer:
         durations = [each.measurements[field] for each in groups(timed, service)]
-        if timed is queue.Acknowledged:
+        is_queue = timed is queue.Acknowledged
+        if is_queue:
             durations += counted.late_durations(run.facts, MESSAGES.name, service)
         sketch, moments = merged(durations)
         jobs = client_of(
@@ -93,7 +94,8 @@ def consumers_of(
             {**ended, "finished": ended.total()},
             latency_of(latency_of_merged(sketch, moments)),
             run.facts.until - (warm_up or 0),
-            open_work=(of_servers if timed is server.Finished else of_queues).get(service),
+            open_work=(of_queues if is_queue else of_servers).get(service),
+            slow_work=counted.slow_work(run.facts, MESSAGES.name, service) if is_queue else None,
         )
         return Consumer(jobs, sketch, moments)
 

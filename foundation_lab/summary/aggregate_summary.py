@@ -135,7 +135,13 @@ def work_total_of(aggregates: Aggregates, work: CountedWork) -> Client:
     ended = {"finished": work.finished, "ok": ok, "error": work.finished - ok}
     latency = latency_of(latency_of_merged(*merged(work.durations)))
     return client_of(
-        "all", work.started, ended, latency, run.end - run.begin, open_work=work.open_work
+        "all",
+        work.started,
+        ended,
+        latency,
+        run.end - run.begin,
+        open_work=work.open_work,
+        slow_work=counted.slow_work(aggregates.facts, work.kind.name),
     )
 
 
@@ -179,6 +185,7 @@ def _clients(aggregates: Aggregates, seconds: float) -> tuple[Client, ...]:
             _latency(aggregates, name),
             seconds,
             open_work=still_open.get(name),
+            slow_work=counted.slow_work(aggregates.facts, counted.REQUESTS.kind, name),
         )
         for name in dict.fromkeys((*started, *finished))
     )

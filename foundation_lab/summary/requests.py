@@ -17,7 +17,7 @@ from foundation_lab.recording import calls
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.recording.work.kinds import REQUESTS, Work, has_clients
-from foundation_lab.recording.work.overdue import OpenWork, together
+from foundation_lab.recording.work.overdue import OpenWork, SlowWork, together
 from foundation_lab.summary.description import Description, Share, Time
 from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.spans import with_service
@@ -92,9 +92,7 @@ class Client(msgspec.Struct, frozen=True):
     def open_work(self) -> OpenWork:
         """The verdict on the requests in flight."""
         total_age = self.mean_age * self.in_flight
-        return OpenWork(
-            self.overdue, self.standstill, total_age, self.doubtful, self.late, self.too_long
-        )
+        return OpenWork(self.overdue, self.standstill, total_age, self.doubtful)
 
 
 class Account:
@@ -133,6 +131,8 @@ class Account:
             latency[name] = Latency.of(self.successful(name))
         started = self._started({name: each["finished"] for name, each in ended.items()})
         still_open = self._open_work(latency)
+        late = Counter(self._late["group"])
+        too_long = Counter(self._begun_within(self.work.too_long)["group"])
         return tuple(
             client_of(
                 name,
@@ -141,6 +141,7 @@ class Account:
                 latency[name],
                 self._seconds,
                 open_work=still_open.get(name),
+                slow_work=SlowWork(late[name], too_long[name]),
             )
             for name in dict.fromkeys((*started, *ended, *still_open))
         )
@@ -195,8 +196,6 @@ class Account:
         if self._start is None and self._end is None:
             return self.work.open_work
         overdue, found = self._counted(self.work.overdue), {}
-        late = Counter(self._late["group"])
-        too_long = Counter(self._begun_within(self.work.too_long)["group"])
         for name, verdict in self.work.open_work.items():
             since = verdict.standstill
             if self._end is None:
@@ -206,7 +205,6 @@ class Account:
                 found[name] = OpenWork(overdue[name], since)
             else:
                 found[name] = OpenWork(overdue[name])
-            found[name] = found[name]._replace(late=late[name], too_long=too_long[name])
         return found
 
 
@@ -232,7 +230,8 @@ def total_of(
     ended = {name: sum(getattr(each, name) for each in groups) for name in ("finished", *OUTCOMES)}
     started = sum(each.started for each in groups)
     still_open = together((each.open_work for each in groups), last_end)
-    return client_of("all", started, ended, latency, seconds, open_work=still_open)
+    slow = SlowWork(sum(group.late for group in groups), sum(group.too_long for group in groups))
+    return client_of("all", started, ended, latency, seconds, open_work=still_open, slow_work=slow)
 
 
 def client_of(
@@ -243,6 +242,7 @@ def client_of(
     seconds: float,
     *,
     open_work: OpenWork | None = None,
+    slow_work: SlowWork | None = None,
 ) -> Client:
     """Return the summary of a client.
 
@@ -265,8 +265,7 @@ def client_of(
         doubtful=still_open.doubtful,
         standstill=still_open.standstill,
         mean_age=round(still_open.total_age / in_flight, 6) if in_flight else 0.0,
-        late=still_open.late,
-        too_long=still_open.too_long,
+        **(slow_work or SlowWork())._asdict(),
     )
 
 

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.aggregates.summaries import ServiceSummary
-    from foundation_lab.recording.schema import Facts
+    from foundation_lab.recording.schema import Facts, LaterWork
     from foundation_lab.telemetry.event import Event
 
 
@@ -152,11 +152,18 @@ def open_jobs(run: Aggregates, group_of: Callable[[str], str]) -> dict[str, over
 
 def late_durations(facts: Facts, kind: str, group: str | None = None) -> list[Measured]:
     """Return the durations of the work that succeeded only after the run, for `merged`."""
-    own = [
-        later for later in facts.later_work if later.kind == kind and group in {None, later.group}
-    ]
-    durations = np.array([duration for later in own for _, duration in later.late])
+    looks = _looks_at(facts, kind, group)
+    durations = np.array([duration for later in looks for _, duration in later.late])
     return [Measured(Moments.of(durations), Sketch.of(durations))] if len(durations) else []
+
+
+def slow_work(facts: Facts, kind: str, group: str | None = None) -> overdue.SlowWork:
+    """Return how much work of a group, or of a whole kind, succeeded only after the run."""
+    looks = _looks_at(facts, kind, group)
+    return overdue.SlowWork(
+        late=sum(len(later.late) for later in looks),
+        too_long=sum(len(later.too_long) for later in looks),
+    )
 
 
 def successful_requests(run: Aggregates, client: str | None = None) -> tuple[Sketch, Moments]:
@@ -170,6 +177,11 @@ def last_end(run: Aggregates, trail: Trail) -> float:
     """Return the time at which the last piece of a kind of work ended."""
     times = (group.last for name in trail.ends for group in run.groups(name))
     return max(times, default=-math.inf)
+
+
+def _looks_at(facts: Facts, kind: str, group: str | None) -> list[LaterWork]:
+    of_kind = (later for later in facts.later_work if later.kind == kind)
+    return [later for later in of_kind if group in {None, later.group}]
 
 
 def _trail_of_span(name: str) -> Trail:

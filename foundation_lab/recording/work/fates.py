@@ -50,8 +50,7 @@ class Fates:
 
     def open_work(self, total_age: float) -> OpenWork:
         """Return the verdict on these rows, given the sum of their ages."""
-        late, too_long = len(self.late), len(self.too_long)
-        return OpenWork(len(self.overdue), self.standstill, total_age, 0, late, too_long)
+        return OpenWork(len(self.overdue), self.standstill, total_age)
 
 
 def seen_in(

@@ -87,14 +87,17 @@ class OpenWork(NamedTuple):
         standstill: The time from which nothing ended any more, if the group stood still.
         total_age: The sum of the ages of all open pieces.
         doubtful: The number of pieces that are unusually old, but not clearly overdue.
-        late: The number of unusually old pieces that a look ahead saw succeed.
-        too_long: The number of those that needed more than the length of the run for that.
     """
 
     overdue: int = 0
     standstill: float | None = None
     total_age: float = 0.0
     doubtful: int = 0
+
+
+class SlowWork(NamedTuple):
+    """The numbers of open pieces that a look ahead saw succeed; see the module `later`."""
+
     late: int = 0
     too_long: int = 0
 
@@ -155,7 +158,7 @@ def judge(
     Examples:
         >>> ended = Ended(times=np.arange(1.0, 60), durations=np.full(59, 0.5))
         >>> judge(np.array([20, 59.75]), ended, (0, 60))
-        OpenWork(overdue=1, standstill=None, total_age=40.25, doubtful=0, late=0, too_long=0)
+        OpenWork(overdue=1, standstill=None, total_age=40.25, doubtful=0)
     """
     begin, now = horizon
     ages = now - open_starts
@@ -216,8 +219,7 @@ def corrected(guess: OpenWork, later: LaterWork | None) -> OpenWork:
     """Return the verdict of a look ahead, if there was one, and otherwise the guess."""
     if later is None:
         return guess
-    late, too_long = len(later.late), len(later.too_long)
-    return OpenWork(later.overdue, later.standstill, guess.total_age, 0, late, too_long)
+    return OpenWork(later.overdue, later.standstill, guess.total_age)
 
 
 def together(groups: Iterable[OpenWork], last_end: float = -math.inf) -> OpenWork:
@@ -232,8 +234,6 @@ def together(groups: Iterable[OpenWork], last_end: float = -math.inf) -> OpenWor
         since if since is not None and reached(last_end, now=since) else None,
         math.fsum(group.total_age for group in every),
         sum(group.doubtful for group in every),
-        sum(group.late for group in every),
-        sum(group.too_long for group in every),
     )
 
 
