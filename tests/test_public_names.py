@@ -56,6 +56,7 @@ def test_subpackages_load_lazily_as_attributes() -> None:
         "before = {name for name in sys.modules if name.startswith('foundation_lab')}\n"
         "light = {'foundation_lab._former_modules', 'foundation_lab._lazy_names'}\n"
         "light |= {'foundation_lab._repeats', 'foundation_lab._saved_sweeps'}\n"
+        "light.add('foundation_lab._light')\n"
         "assert before == {'foundation_lab', *light}, before\n"
         f"for part in {PARTS}:\n"
         "    assert getattr(foundation_lab, part).__name__ == f'foundation_lab.{part}'\n"

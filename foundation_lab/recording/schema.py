@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 from contextlib import suppress
 from copy import deepcopy
+from importlib import import_module
 from typing import Any, Final
 
 import msgspec
@@ -287,9 +288,7 @@ class Manifest(msgspec.Struct, frozen=True):
 
 
 def __getattr__(name: str) -> Any:
-    """Return the types of columns from `storage.dtypes`; this module works without polars."""
+    """Return the names that have moved to `storage.dtypes`, which needs polars."""
     if name not in {"KINDS", "SPINE"}:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from foundation_lab.recording.storage import dtypes  # noqa: PLC0415  (polars is heavy)
-
-    return getattr(dtypes, name)
+    return getattr(import_module("foundation_lab.recording.storage.dtypes"), name)

@@ -12,12 +12,12 @@ from foundation_lab.testing.expecting.failure_message import (
     describe_ending,
     describe_simulation,
 )
-from foundation_lab.testing.expecting.history import plain_rows
 from foundation_lab.testing.expecting.run_until import (
     require_outside,
     require_seconds,
     run_until_settled,
 )
+from foundation_lab.testing.past_events import plain_rows
 
 if TYPE_CHECKING:
     import pandas as pd

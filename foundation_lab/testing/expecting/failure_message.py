@@ -13,12 +13,6 @@ from foundation_lab.errors import nearest
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.testing.configuration import current
 from foundation_lab.testing.expecting.expected_event import ABSENT
-from foundation_lab.testing.expecting.history import (
-    counts_since,
-    first_sequence,
-    latest_records,
-    past_records,
-)
 from foundation_lab.testing.expecting.run_until import is_of_a_suite
 from foundation_lab.testing.formatting import (
     describe_differences,
@@ -28,6 +22,12 @@ from foundation_lab.testing.formatting import (
     place,
     record_lines,
     seconds,
+)
+from foundation_lab.testing.past_events import (
+    counts_since,
+    first_sequence,
+    latest_records,
+    past_records,
 )
 from foundation_lab.testing.trial import command, command_for
 

@@ -9,7 +9,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.telemetry.application import receiver, receiving
-from foundation_lab.testing.expecting.history import past_records, sequence_at
+from foundation_lab.testing.expecting.history import sequence_at
 from foundation_lab.testing.expecting.pending import attempt
 from foundation_lab.testing.following import crashes
 from foundation_lab.testing.following.application import Application
@@ -18,6 +18,7 @@ from foundation_lab.testing.guarding.activity import Period, unstarted_calls
 from foundation_lab.testing.guarding.guard import warn_if_vacuous
 from foundation_lab.testing.guarding.subject import Subject
 from foundation_lab.testing.guarding.vacuous import warn
+from foundation_lab.testing.past_events import past_records
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

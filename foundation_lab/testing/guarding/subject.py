@@ -11,7 +11,7 @@ from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import NAMESPACE, Event, catalogue
 from foundation_lab.telemetry.near_names import family_of
 from foundation_lab.telemetry.record import Record, stamped_fields
-from foundation_lab.testing.expecting.history import (
+from foundation_lab.testing.past_events import (
     counts_since,
     first_sequence,
     past_records,

@@ -41,8 +41,8 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
 def _shared_simulation(
     request: pytest.FixtureRequest, bench: Bench, simulation: Simulation
 ) -> Iterator[Simulation]:
-    from foundation_lab.testing.expecting.history import forget_the_past  # noqa: PLC0415  (heavy)
     from foundation_lab.testing.expecting.pending import collecting_monitors  # noqa: PLC0415  (as the others)
+    from foundation_lab.testing.past_events import forget_the_past  # noqa: PLC0415  (heavy)
 
     forget_the_past(simulation)
     older = {handler.id for handler in simulation.telemetry.handlers()}

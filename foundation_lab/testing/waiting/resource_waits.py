@@ -10,9 +10,9 @@ from foundation_lab.services.connection_pool.connection_manager import Connectio
 from foundation_lab.services.resource_manager import ResourceManager
 from foundation_lab.services.service import Service
 from foundation_lab.telemetry import events
-from foundation_lab.testing.expecting.history import past_records
 from foundation_lab.testing.formatting import describe_record, describe_wanted
 from foundation_lab.testing.guarding.activity import services_in, unstarted_users
+from foundation_lab.testing.past_events import past_records
 from foundation_lab.testing.waiting.reported_states import (
     MetricReports,
     PoolReports,

@@ -27,11 +27,12 @@ from foundation_lab.telemetry.pattern import OwnName
 from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.expecting.conditions import ConditionExpectation
 from foundation_lab.testing.expecting.expected_event import wanted_event
-from foundation_lab.testing.expecting.history import Mark, past_records, sequence_at
+from foundation_lab.testing.expecting.history import Mark, sequence_at
 from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.expecting.run_until import require_no_driven_loop, waits_later
 from foundation_lab.testing.formatting import describe_wanted
 from foundation_lab.testing.guarding.activity import services_in, unstarted_users
+from foundation_lab.testing.past_events import past_records
 from foundation_lab.testing.waiting.seen_values import describe_seen
 
 

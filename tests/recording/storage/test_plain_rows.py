@@ -8,7 +8,7 @@ from foundation_lab import Backend, Simulation, Workload, poisson
 from foundation_lab.recording.replay import records
 from foundation_lab.recording.storage.columns import ColumnTypeError
 from foundation_lab.telemetry import events
-from foundation_lab.testing.expecting.history import (
+from foundation_lab.testing.past_events import (
     counts_since,
     latest_records,
     past_records,

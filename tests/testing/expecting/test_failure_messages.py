@@ -15,7 +15,7 @@ from foundation_lab.testing import (
     refute_event,
     settings,
 )
-from foundation_lab.testing.expecting.history import past_records
+from foundation_lab.testing.past_events import past_records
 from tests.testing.world import Ping, change, says
 
 if TYPE_CHECKING:

@@ -1,0 +1,70 @@
+"""The past events of a simulation, which are read without dataframes where that is possible."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING
+from weakref import WeakKeyDictionary
+
+from foundation_lab.recording.replay import records
+from foundation_lab.recording.storage.plain_rows import PlainRows
+from foundation_lab.simulation.engine import Simulation
+from foundation_lab.telemetry.application import EMITTING
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from foundation_lab.telemetry.record import Record
+
+
+def forget_the_past(sim: Simulation) -> None:
+    """Hide the events so far, because they are those of earlier tests on a shared clock."""
+    _FIRST[sim] = sim.telemetry.sequence
+
+
+def first_sequence(sim: Simulation) -> int:
+    """Return the sequence number of the first event that is not hidden."""
+    return _FIRST.get(sim, 0)
+
+
+_FIRST: WeakKeyDictionary[Simulation, int] = WeakKeyDictionary()
+
+
+def past_records(
+    sim: Simulation,
+    matches_name: Callable[[str], bool],
+    *,
+    since: int = 0,
+    before: int | None = None,
+    most: int | None = None,
+) -> list[Record]:
+    """Return the recorded events whose names match; other arguments are those of `records`."""
+    since = max(since, first_sequence(sim))
+    with EMITTING:
+        if rows := plain_rows(sim):
+            return rows.records(filter(matches_name, rows.counts), since, before, most)
+        names = filter(matches_name, sim.recording.counts)
+        return list(records(sim.recording, names, since=since, before=before, most=most))
+
+
+def latest_records(sim: Simulation, most: int) -> list[Record]:
+    """Return the last `most` events of a simulation."""
+    since = max(0, sim.recorder.rows - most)
+    return past_records(sim, counts_since(sim, since).__contains__, since=since)
+
+
+def counts_since(sim: Simulation, since: int) -> Counter[str]:
+    """Return the number of events by name from a sequence number on, in order of appearance."""
+    since = max(since, first_sequence(sim))
+    with EMITTING:
+        if rows := plain_rows(sim):
+            return rows.counts_since(since)
+        return Counter(sim.recording.lazy().slice(since).select("event").collect()["event"])
+
+
+def plain_rows(sim: Simulation) -> PlainRows | None:
+    """Return the events of a simulation if all are in memory, where they need no dataframe."""
+    if sim.keep != "events":
+        return None
+    sim.recorder.flush()  # may write rows to disk
+    return None if sim.recorder.parts else PlainRows(sim.recorder)
