@@ -28,7 +28,7 @@ def shop(seed=1, *, api_key="", fails=False):
 
     async def main():
         task = asyncio.create_task(log_in())
-        while task:  # it is kept, but never awaited
+        while task:  # noqa: ASYNC110  (the task is kept, but never awaited)
             await asyncio.sleep(1)
 
     sim = Simulation(seed)
