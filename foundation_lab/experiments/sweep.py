@@ -65,6 +65,9 @@ def sweep(
     A scenario's `sweep` block supplies the defaults for `vary`, `variants`, `seeds`, `precision`
     and `metrics`.
 
+    `analytics.percentiles`, `trend`, `correlations`, `anomalies`, `change_points`, `time_series`
+    and `what_changed` take the results, and answer across the seeds. They repeat the runs for that.
+
     A learned model runs three times for each seed, so that its forecasts get a range; see
     `Results.summary` and `Results.trust`.
 

@@ -74,6 +74,7 @@ def anomalies(
         frame: A polars or pandas frame with rows in any order. If the rows of a group are not in
             time order, the rows are sorted by time. Rows with null or NaN in `column` are ignored.
             A dict of runs gives the result of each, with its key in a first column `run`.
+            The results of `lab.sweep` give the answer across their seeds.
         column: Numeric column whose single values are checked; by default `duration`.
         window: Length of the trailing window in seconds, or as text: ``"1h"``. The default is
             300 s. If 300 s would typically contain fewer than `min_points` rows, the default is 100

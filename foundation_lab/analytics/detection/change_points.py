@@ -91,6 +91,7 @@ def change_points(
     Args:
         frame: A polars or pandas frame with rows in any order, such as the result of `tumbling`.
             Null and NaN in `column` are ignored. A dict of runs gives the result of each.
+            The results of `lab.sweep` give the answer across their seeds.
         column: Numeric column to examine.
         least: The smallest number of values between two changes.
         strictness: Larger values give fewer changes.

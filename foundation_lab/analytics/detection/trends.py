@@ -145,6 +145,7 @@ def trends(
     Args:
         frame: Rows in any order; a frame of polars or pandas.
             A dict of runs gives the result of each, with its key in a first column `run`.
+            The results of `lab.sweep` give the answer across their seeds.
         column: Numeric column to test, as in `trend`. Of a recording by service, the default is the
             duration of the calls that each service received.
         by: Columns to group by; without any, the whole frame is one group. A wide frame, a

@@ -77,6 +77,7 @@ def correlations(
     Args:
         frame: Rows in any order; a frame of polars or pandas.
             A dict of runs gives the result of each, with its key in a first column `run`.
+            The results of `lab.sweep` give the answer across their seeds.
         column: With `by`, the numeric column to average. If it is omitted, rows are counted in the
             given `window`; without one, `value` or `duration` is averaged. Without `by`, the
             columns to compare; if omitted, all with numbers or durations, except identifiers.

@@ -72,6 +72,7 @@ def percentiles(
     Args:
         frame: Rows to summarise, in any order; a frame of polars or pandas.
             A dict of runs gives the result of each, with its key in a first column `run`.
+            The results of `lab.sweep` give the answer across their seeds.
         column: Numeric column to summarise.
         by: Columns to group by; without any, the whole frame is one group.
         q: One or several quantiles between 0 and 1.

@@ -167,7 +167,7 @@ def _of_pair(pair: tuple[str, str], rows: Sequence[_Row], *, are_alike: bool) ->
 
 
 def _ranked(rows: Sequence[_Row], *, is_of_streams: bool) -> list[_Row]:
-    """Return the rows with the findings first, and those that are equal by construction after them.
+    """Return the rows with the findings first.
 
     The analysis of one run puts causes before their victims, so its usual order is kept.
     """
@@ -177,12 +177,11 @@ def _ranked(rows: Sequence[_Row], *, is_of_streams: bool) -> list[_Row]:
 
     def key(row: _Row) -> tuple[float, ...]:
         outcome = list(Outcome).index(_outcome(row))
-        is_weak = not is_large_correlation(row["correlation"])
-        among_links = _outcome(row) is Outcome.NOT_FOUND, is_weak, row["is_repeat"], outcome
         strength = -abs(row["correlation"])
         if not is_of_streams:
             return row["is_repeat"], outcome, strength
-        return first_places[row["second"]], *among_links, row["rank"], strength
+        is_chance = _outcome(row) is Outcome.NOT_FOUND
+        return first_places[row["second"]], is_chance, row["rank"], strength
 
     return sorted(rows, key=key)
 

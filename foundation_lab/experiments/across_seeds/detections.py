@@ -30,6 +30,7 @@ from foundation_lab.experiments.across_seeds import answers, courses
 from foundation_lab.experiments.across_seeds.coincidences import PLACES, Span, coinciding
 from foundation_lab.experiments.across_seeds.repeats import Repeats, Run, repeat
 from foundation_lab.experiments.across_seeds.work import Part, Subject, Work, work_in
+from foundation_lab.experiments.intervals import LEAST_RUNS
 from foundation_lab.formatting import share_text
 
 if TYPE_CHECKING:
@@ -155,7 +156,8 @@ def change_points(
 
 def _answer(repeats: Repeats[_OfRun], detection: _Detection) -> pl.DataFrame:
     subject = repeats.every[0].subject
-    places, keys, rows, lead, cautions, notes, outcomes = [], [], [], [], [], [], []
+    places, keys, rows, outcomes = [], [], [], []
+    lead, minor, cautions, notes = ([], [], [], [])
     lines: dict[bool, list[pl.DataFrame]] = {True: [], False: []}
     for place, key, runs in answers.gathered(repeats, lambda found: found.parts):
         by_seed = repeats.by_setting[place]
@@ -166,6 +168,7 @@ def _answer(repeats: Repeats[_OfRun], detection: _Detection) -> pl.DataFrame:
         outcomes.append(verdict.outcome)
         for texts, own in (
             (lead, verdict.lead),
+            (minor, verdict.minor),
             (cautions, verdict.cautions),
             (notes, verdict.notes),
         ):
@@ -189,7 +192,7 @@ def _answer(repeats: Repeats[_OfRun], detection: _Detection) -> pl.DataFrame:
             *_COUNTS,
         ),
         in_model_time=subject.in_model_time,
-        lead=answers.first_of(lead, "row"),
+        lead=answers.first_of([*lead, *minor], "row"),
         notes=answers.first_of(notes, "note"),
         outcome=outcome,
         cautions=answers.first_of(cautions, "caution"),
@@ -200,11 +203,15 @@ def _answer(repeats: Repeats[_OfRun], detection: _Detection) -> pl.DataFrame:
 
 
 class _Verdict(NamedTuple):
-    """The rows of one stream with one setting, and the clauses for their caption."""
+    """The rows of one stream with one setting, and the clauses for their caption.
+
+    The clauses on `minor` findings follow those in the `lead` of all streams.
+    """
 
     outcome: Outcome
     rows: list[_Row]
     lead: list[str]
+    minor: list[str]
     cautions: list[str]
     notes: list[str]
 
@@ -234,7 +241,11 @@ def _judged(detection: _Detection, key: tuple[Any, ...], by_seed: dict[int, _OfR
             for group in groups
         ]
     rows.sort(key=lambda row: row["time"])
-    lead = [f"{answers.in_seeds(row['found_in'], seeds)}, {text(row)}" for row in rows]
+    lead: list[str] = []
+    minor: list[str] = []
+    for row in rows:
+        clause = f"{answers.in_seeds(row['found_in'], seeds)}, {text(row)}"
+        (lead if detection.is_large(row) else minor).append(clause)
     cautions, notes = list(_on_missing_work(list(searched.values()), seeds)), []
     is_doubtful = bool(cautions)
 
@@ -246,7 +257,7 @@ def _judged(detection: _Detection, key: tuple[Any, ...], by_seed: dict[int, _OfR
             f"the {part.words} have {detection.noun} at {'other' if rows else 'varying'} times "
             f"{answers.in_seeds(count, seeds)}; with seed {example.seed}, {text(example.row)}"
         )
-        is_common = len({span.seed for span in large}) >= _SOME * seeds
+        is_common = len({span.seed for span in large}) >= max(_SOME * seeds, LEAST_RUNS)
         is_lasting = (
             bool(large)
             and "end" in example.row
@@ -265,7 +276,7 @@ def _judged(detection: _Detection, key: tuple[Any, ...], by_seed: dict[int, _OfR
     if not rows and is_large_change_of_share(0.0, failed):
         cautions.append(f"{share_text(failed)} of the {part.words} failed, at no particular time")
     outcome = Outcome.of(is_significant=bool(rows), is_large=is_doubtful)
-    return _Verdict(outcome, rows, lead, cautions, notes)
+    return _Verdict(outcome, rows, lead, minor, cautions, notes)
 
 
 def _on_missing_work(runs: Sequence[_Searched], seeds: int) -> Iterator[str]:

@@ -36,6 +36,11 @@ _FIGURES: Final = {
 _SLOPES: Final = ("slope_per_second", "low", "high")
 
 
+_VISIBLE: Final = 0.25
+"""A course strays from its line by at least this share of the line's height. Where a rising line
+begins near 0, any small distance would be a large factor."""
+
+
 class _Slope(NamedTuple):
     """The trend of one stream in one run; `tested` is ``None`` if it has too few values."""
 
@@ -100,6 +105,15 @@ def trends(
         clauses[outcome].append(
             answers.with_setting(repeats, place, f"the {name} {_course(row, outcome, about)}")
         )
+        if _strays(line.with_columns(fitted=fitted)):
+            lowest, highest = (
+                value_text(value, is_seconds=subject.is_seconds)
+                for value in line.select(low=pl.min("value"), high=pl.max("value")).row(0)
+            )
+            text = f"the median {name} moves between {lowest} and {highest}, and not along a line"
+            cautions.append(
+                answers.with_setting(repeats, place, f"{text}; see analytics.anomalies")
+            )
         lines[outcome].append(line.with_columns(fitted=fitted) if is_significant else line)
 
     undecided = [f"undecided: {text}; {answers.MORE_SEEDS}" for text in clauses[Outcome.UNDECIDED]]
@@ -144,6 +158,19 @@ def _combined(runs: Sequence[_Slope], confidence: float) -> dict[str, Any]:
         return figures | {name: tested[0][name] for name in ("p_value", *_SLOPES)}
     slope, low, high, p_value = intervals.mean(slopes, confidence)
     return figures | {"p_value": p_value, "slope_per_second": slope, "low": low, "high": high}
+
+
+def _strays(line: pl.DataFrame) -> bool:
+    """Return whether the band of a line lies far from the fitted one, as it does in an incident.
+
+    An incident comes at the same time in all seeds, so they all agree on the slope that it gives.
+    """
+    known = line.drop_nulls()
+    fitted = known["fitted"].to_numpy()
+    nearest = fitted.clip(known["low"].to_numpy(), known["high"].to_numpy())
+    is_visible = np.abs(nearest - fitted) > _VISIBLE * np.abs(fitted).max(initial=0)
+    # A single window may hold the start of a queue that was empty.
+    return sum(map(is_large_change, fitted[is_visible], nearest[is_visible])) > 1
 
 
 def _course(row: dict[str, Any], outcome: Outcome, about: AcrossSeeds) -> str:

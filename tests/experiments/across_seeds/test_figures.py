@@ -53,6 +53,7 @@ def test_slope_has_the_interval_of_student_over_the_slopes_of_the_seeds():
     assert [row["low"], row["high"]] == pytest.approx(expected, abs=2e-4)
     assert (row["direction"], row["rising"], row["falling"]) == ("increasing", 4, 1)
     assert caption(found).startswith("The duration rises in 4 of 5 seeds")
+    assert analytics.conclusion(found).cautions == ()
 
 
 def test_drifts_in_both_directions_are_no_trend_of_the_system():
@@ -64,6 +65,11 @@ def test_overload_of_a_few_seeds_is_undecided():
     found = analytics.trend(listed(lambda seed, times: 1 + (seed < 2) * times / 10, count=100))
     assert (found["direction"][0], outcome(found)) == ("none", "undecided")
     assert "give the sweep more seeds" in str(found)
+
+
+def test_incident_that_a_slope_does_not_show_gets_a_caution():
+    found = analytics.trend(listed(lambda _, times: 1 + 4 * (abs(times - 200) < 30), seeds=3))
+    assert "and not along a line" in str(found)
 
 
 def test_equal_runs_prove_no_trend():

@@ -34,13 +34,13 @@ def test_outage_changes_the_level_of_failures_twice():
     ("start", "expected", "seeds", "has_time"),
     [
         (lambda seed: 200 if seed else 999, "found", {7}, True),
-        (lambda seed: 40 + 40 * seed, "found", {8}, False),
+        (lambda seed: 30 + 44 * seed, "found", {8}, False),
         (lambda seed: 50 + 100 * seed if seed < 3 else 999, "undecided", set(), False),
         (lambda seed: 999 if seed else 200, "not found", set(), False),
     ],
 )
 def test_only_what_most_seeds_show_is_found(analysis, start, expected, seeds, has_time):
-    found = analysis(listed(slow(start, length=20), seeds=8))
+    found = analysis(listed(slow(start), seeds=8))
     assert (outcome(found), set(found["found_in"])) == (expected, seeds)
     assert bool(found["time"].count()) == has_time
     assert has_time or "with seed " in caption(found)
