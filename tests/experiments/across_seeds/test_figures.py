@@ -14,6 +14,7 @@ from tests.experiments.across_seeds.models import (
     listed,
     outages,
     outcome,
+    shop,
 )
 from tests.experiments.models import sweep_here
 
@@ -39,10 +40,11 @@ def test_percentiles_are_those_of_all_runs_for_each_setting_and_stream(runs):
 
 
 def test_percentiles_take_further_groups_or_services(runs):
-    by_outcome = analytics.percentiles(outages(), by="outcome").filter(outage=1.0, outcome="error")
-    failed = sum((run.requests["outcome"] == "error").sum() for run in runs)
+    results = sweep_here(shop, seeds=1, until=20, overrides={"outage": 1.0})
+    by_outcome = analytics.percentiles(results, by="outcome").filter(outcome="error")
+    failed = (runs[0].requests["outcome"] == "error").sum()
     assert by_outcome["stream", "count"].rows() == [("orders", failed)]
-    assert "db" in analytics.percentiles(outages(), by="service")["service"]
+    assert "db" in analytics.percentiles(results, by="service")["service"]
 
 
 def test_slope_has_the_interval_of_student_over_the_slopes_of_the_seeds():
@@ -89,8 +91,8 @@ def test_simpy_model_has_its_slope_in_its_own_unit():
 
 def test_series_are_means_across_seeds(runs):
     of_window = {"series": "latency of orders", "time": 2.0}
-    row = analytics.time_series(outages(), 2).filter(outage=1.0, **of_window).row(0, named=True)
-    values = [analytics.time_series(run, 2).filter(**of_window)["value"][0] for run in runs]
+    row = analysed("time_series").filter(outage=1.0, **of_window).row(0, named=True)
+    values = [analytics.time_series(run).filter(**of_window)["value"][0] for run in runs]
     expected = stats.ttest_1samp(values, 0).confidence_interval()
     assert [row["value"], row["low"], row["high"]] == pytest.approx([np.mean(values), *expected])
 

@@ -29,6 +29,7 @@ def test_outage_changes_the_level_of_failures_twice():
     assert set(found["outage", "stream", "found_in"].rows()) == {(1.0, "orders", 4)}
 
 
+@pytest.mark.grid
 @pytest.mark.parametrize("analysis", [analytics.anomalies, analytics.change_points])
 @pytest.mark.parametrize(
     ("start", "expected", "seeds", "has_time"),

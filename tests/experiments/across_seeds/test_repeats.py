@@ -1,7 +1,7 @@
 import copy
 import gc
 import weakref
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Executor, Future
 
 import numpy as np
 import pytest
@@ -9,6 +9,7 @@ import pytest
 from foundation_lab import analytics, lab
 from foundation_lab.errors import EventsNotKept, InvalidRecording, ModelFailed
 from foundation_lab.experiments.across_seeds.repeats import repeat
+from foundation_lab.experiments.running.pool import Workers
 from tests.experiments.across_seeds.models import caption, listed, shop
 from tests.experiments.models import queue, sweep_here
 
@@ -33,22 +34,38 @@ def test_saved_function_names_what_it_lacks_and_keeps_its_warm_up(tmp_path):
     assert analytics.percentiles(loaded)["count"].sum() == sum((own >= 1).sum() for own in ends)
 
 
-def test_executor_gives_the_same_answer_and_may_be_closed_or_copied():
+class Inline(Executor):
+    """Makes each run at once, but from the bytes that another process would get."""
+
+    calls, is_open = 0, True
+
+    def submit(self, function, *arguments):
+        if not self.is_open:
+            raise RuntimeError("cannot schedule new futures after shutdown")
+        self.calls += 1
+        future = Future()
+        future.set_result(function(*arguments))
+        return future
+
+
+def test_executor_of_the_sweep_is_used_until_it_is_closed():
+    executor = Inline()
+    results = lab.sweep(shop, seeds=2, until=1, executor=executor, progress=False)
+    executor.calls = 0
     expected = analytics.percentiles(sweep_here(shop, seeds=2, until=1))
-    submitted = []
-
-    class Counting(ThreadPoolExecutor):
-        def submit(self, *call):
-            submitted.append(call)
-            return super().submit(*call)
-
-    with Counting(1) as executor:
-        results = lab.sweep(shop, seeds=2, until=1, executor=executor, progress=False)
-        submitted.clear()
-        assert analytics.percentiles(results).equals(expected)
-        assert len(submitted) >= 2
-    assert results.workers.available().executor is None
+    assert analytics.percentiles(results).equals(expected)
+    assert executor.calls >= 2
     assert copy.deepcopy(results).workers.executor is None
+    executor.is_open = False
+    assert results.workers.available().executor is None
+
+
+@pytest.mark.trials
+def test_worker_process_gives_the_same_answer():
+    results = sweep_here(shop, seeds=2, until=2)
+    expected = analytics.time_series(results)
+    results.workers = Workers(1, has_bar=False)
+    assert analytics.time_series(results).equals(expected)
 
 
 def test_only_one_recording_is_alive_at_a_time():
