@@ -36,6 +36,7 @@ def test_interval_holds_the_slope_of_an_overload(shares):
     assert found["trend: an overload"]["bad"] <= 0.15
 
 
+@pytest.mark.trials
 def test_trend_finds_ramps_and_rarely_anything_in_healthy_runs(shares):
     found = shares("trend", HEALTHY, 10, 3_100)
     assert found["trend: a ramp of 40 %"]["bad"] <= 0.15
@@ -43,6 +44,7 @@ def test_trend_finds_ramps_and_rarely_anything_in_healthy_runs(shares):
     assert found["trend"]["bad"] <= 0.1
 
 
+@pytest.mark.trials
 def test_comparison_finds_a_slower_overload_and_replay_and_rarely_tells_seeds_apart(shares):
     found = shares("compare_samples", ["mm1_50", "overload_150"], 8, 3_000)
     assert found["compare_samples: 20 % slower"]["bad"] <= 0.15

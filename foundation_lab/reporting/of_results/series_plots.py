@@ -287,7 +287,8 @@ class _Plot:
     def set_unit(self, about: About, rows: pl.DataFrame, panel: int) -> None:
         """Give a panel an axis for its own values, which all further marks use."""
         self._about, self.y = about, ValueAxis(about, rows[about.column])
-        self._axis = Axis(self.y.unit, from_zero=about.is_seconds)
+        title = self.y.unit if about.column == "value" else self.y.title  # a heading names a series
+        self._axis = Axis(title, from_zero=about.is_seconds)
         self.canvas.set_axes(panel, y=self._axis)
 
     def show_only(self, values: Numbers, panel: int) -> None:

@@ -64,11 +64,11 @@ def test_busy_queue_needs_a_long_run(keep):
     assert cautions(load=0.7, keep=keep, until=300) == ""
 
 
-@pytest.mark.parametrize(("load", "is_short"), [(0.9, True), (0.2, False)])
-def test_interval_of_a_percentile_says_if_its_series_is_too_short(load, is_short):
+@pytest.mark.parametrize(("load", "is_correlated"), [(0.9, True), (0.05, False)])
+def test_interval_of_a_percentile_of_a_queue_says_that_it_rests_on_one_run(load, is_correlated):
     run = lab.run(queue, until=100, overrides={"load": load})
     table = analytics.percentiles(run.requests, q=0.95, confidence=0.95)
-    assert ("too short" in table._repr_html_()) == is_short
+    assert ("rest on one run" in table._repr_html_()) == is_correlated
 
 
 @pytest.mark.parametrize(
