@@ -12,7 +12,7 @@ from foundation_lab.testing.expecting.failure_message import (
     describe_ending,
     describe_simulation,
 )
-from foundation_lab.testing.expecting.run_until import (
+from foundation_lab.testing.following.run_until import (
     require_outside,
     require_seconds,
     run_until_settled,

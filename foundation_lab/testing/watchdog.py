@@ -28,7 +28,7 @@ from foundation_lab.simulation.patching.originals import (
     start_thread,
 )
 from foundation_lab.testing.expecting.failure_message import waiting_processes
-from foundation_lab.testing.expecting.run_until import blocker_of
+from foundation_lab.testing.following.run_until import blocker_of
 from foundation_lab.testing.wall_clock import (
     GRACE,
     SPARED,

@@ -6,10 +6,10 @@ import math
 from types import CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Any, Self
 
-from foundation_lab.testing.expecting.instant_hooks import Window
 from foundation_lab.testing.expecting.listener import Listener
 from foundation_lab.testing.expecting.pending import begin_to_wait, stop_waiting
-from foundation_lab.testing.expecting.run_until import (
+from foundation_lab.testing.following.instant_hooks import Window
+from foundation_lab.testing.following.run_until import (
     DONE,
     Ending,
     advance,

@@ -21,7 +21,7 @@ from foundation_lab.testing.expecting.failure_message import (
 )
 from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.listener import Listener
-from foundation_lab.testing.expecting.run_until import Ending
+from foundation_lab.testing.following.run_until import Ending
 from foundation_lab.testing.formatting import describe_record, record_lines
 
 

@@ -16,8 +16,8 @@ from foundation_lab.testing.expecting.failure_message import (
     near_misses,
 )
 from foundation_lab.testing.expecting.history import Mark
-from foundation_lab.testing.expecting.run_until import Ending
 from foundation_lab.testing.expecting.steps import Rules, Search, SequenceStep
+from foundation_lab.testing.following.run_until import Ending
 from foundation_lab.testing.formatting import describe_record
 from foundation_lab.testing.past_events import past_records
 

@@ -32,8 +32,8 @@ from foundation_lab.testing.expecting.event_counts import (
 from foundation_lab.testing.expecting.event_sequences import SequenceExpectation
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.history import Mark
-from foundation_lab.testing.expecting.run_until import require_seconds
 from foundation_lab.testing.expecting.steps import ORDERS, Order, Rules, Step, as_step
+from foundation_lab.testing.following.run_until import require_seconds
 
 
 def assert_event(

@@ -13,7 +13,7 @@ from foundation_lab.errors import nearest
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.testing.configuration import current
 from foundation_lab.testing.expecting.expected_event import ABSENT
-from foundation_lab.testing.expecting.run_until import is_of_a_suite
+from foundation_lab.testing.following.run_until import is_of_a_suite
 from foundation_lab.testing.formatting import (
     describe_differences,
     describe_got,
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.record import Record
     from foundation_lab.testing.expecting.expected_event import Wanted
-    from foundation_lab.testing.expecting.run_until import Ending
+    from foundation_lab.testing.following.run_until import Ending
 
 EXCERPT = 10
 """The last events that a failure message lists, so that it fits on a screen."""

@@ -1,5 +1,6 @@
-"""Follows the application under test, which need not run on the clock of the watched simulation.
+"""Follows the application under test, on whichever clock it runs.
 
-Start with `application`, which decides on which clock an expectation waits. It asks `real_threads`
-what each real thread does. `crashes` collects the exceptions of background work.
+`run_until` runs the watched simulation, and `application` decides whether a check must also wait on
+another clock. It asks `real_threads` what each real thread does. `crashes` collects the exceptions
+of background work.
 """

@@ -24,13 +24,6 @@ from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.telemetry.application import receiving
 from foundation_lab.testing import thread_origins
 from foundation_lab.testing.configuration import current
-from foundation_lab.testing.expecting.run_until import (
-    Ending,
-    advance,
-    blocker_of,
-    is_on_the_clock,
-    running_loop,
-)
 from foundation_lab.testing.following.real_threads import (
     RealThread,
     State,
@@ -39,6 +32,13 @@ from foundation_lab.testing.following.real_threads import (
     is_stuck,
     real_threads,
     work_of,
+)
+from foundation_lab.testing.following.run_until import (
+    Ending,
+    advance,
+    blocker_of,
+    is_on_the_clock,
+    running_loop,
 )
 from foundation_lab.testing.formatting import seconds
 

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from foundation_lab.testing import thread_origins
-from foundation_lab.testing.plugin.name_conflicts import uses_our_fixture
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -42,7 +41,8 @@ def _expect_real_answers(fixture: str) -> None:
 @pytest.hookimpl(wrapper=True, trylast=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     """Collect the exceptions of background work, which may crash before a wait begins."""
-    if not uses_our_fixture(item, "sim"):
+    sim = (getattr(item, "funcargs", None) or {}).get("sim")
+    if not hasattr(type(sim), "run_async"):  # a project may have another fixture of this name
         return (yield)
     from foundation_lab.testing.following.crashes import collecting  # noqa: PLC0415  (for a fast start)
 

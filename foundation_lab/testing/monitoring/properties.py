@@ -14,8 +14,8 @@ from foundation_lab.quantities import Seconds
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Invariant, Record
 from foundation_lab.testing.expecting.expected_event import wanted_event
-from foundation_lab.testing.expecting.run_until import require_seconds
 from foundation_lab.testing.expecting.steps import Step, as_step
+from foundation_lab.testing.following.run_until import require_seconds
 from foundation_lab.testing.monitoring.machines import (
     Always,
     Eventually,

@@ -29,7 +29,7 @@ from foundation_lab.testing.expecting.conditions import ConditionExpectation
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.history import Mark, sequence_at
 from foundation_lab.testing.expecting.listener import free_id
-from foundation_lab.testing.expecting.run_until import require_no_driven_loop, waits_later
+from foundation_lab.testing.following.run_until import require_no_driven_loop, waits_later
 from foundation_lab.testing.formatting import describe_wanted
 from foundation_lab.testing.guarding.activity import services_in, unstarted_users
 from foundation_lab.testing.past_events import past_records

@@ -23,7 +23,7 @@ from foundation_lab.testing import (
     settings,
     wait_for,
 )
-from foundation_lab.testing.expecting.instant_hooks import Window
+from foundation_lab.testing.following.instant_hooks import Window
 from foundation_lab.testing.wall_clock import Watch
 from foundation_lab.virtual_runtime.virtual_time import virtual_time
 from tests.systems import WINDOWS, not_on_windows

@@ -17,7 +17,7 @@ from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.run_loop import PROGRESS_EVERY
 from foundation_lab.simulation.kernel.waiting import innermost_line
 from foundation_lab.testing.configuration import current
-from foundation_lab.testing.expecting.instant_hooks import Window
+from foundation_lab.testing.following.instant_hooks import Window
 from foundation_lab.testing.wall_clock import Watch, describe_stack
 
 if TYPE_CHECKING:
