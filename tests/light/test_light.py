@@ -29,17 +29,31 @@ def test_light_project_is_a_part_of_the_whole_one():
         assert light[key] == whole[key]
 
 
-def test_plugin_imports_no_heavy_package_unless_a_test_asks_for_it(tmp_path):
-    (tmp_path / "test_suite.py").write_bytes((ROOT / "tests/light/suite.py").read_bytes())
+def assert_passes(tests, folder):
+    (folder / "test_suite.py").write_text(tests, encoding="utf-8")
     done = subprocess.run(
         [sys.executable, "-m", "pytest", "-q", "-p", "foundation_lab.testing.plugin"],
-        cwd=tmp_path,
+        cwd=folder,
         env={**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"},
         capture_output=True,
         text=True,
         check=False,
     )
     assert done.returncode == 0, done.stdout
+
+
+def test_plugin_imports_no_heavy_package_unless_a_test_asks_for_it(tmp_path):
+    assert_passes((ROOT / "tests/light/suite.py").read_text("utf-8"), tmp_path)
+
+
+def test_a_test_that_only_sleeps_imports_no_services(tmp_path):
+    test = """
+import sys
+
+def test_sleep(virtual_time):
+    assert "foundation_lab.services" not in sys.modules
+"""
+    assert_passes(test, tmp_path)
 
 
 @pytest.mark.parametrize(

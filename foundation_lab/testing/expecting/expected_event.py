@@ -15,7 +15,6 @@ from foundation_lab.telemetry.near_names import family_of
 from foundation_lab.telemetry.pattern import EventName, OwnName, as_own_name, dotted, matcher
 from foundation_lab.telemetry.record import Record, stamped_fields
 from foundation_lab.testing.formatting import describe_got, describe_record, describe_wanted
-from foundation_lab.testing.guarding.subject import Subject, families_of_components
 from foundation_lab.testing.matching import agrees, holds
 
 
@@ -286,6 +285,8 @@ def wanted_event(
 
 def _may_be_own(name: EventName, sim: Any) -> bool:
     """Return whether an application, and not a simulated component, would emit such an event."""
+    from foundation_lab.testing.guarding.subject import Subject, families_of_components  # noqa: PLC0415  (imports all services)
+
     if sim is None:
         sim = getattr(receiver(), "_clock", None)
     components = getattr(sim, "components", None)
