@@ -52,7 +52,7 @@ def require_columns(frame: pl.DataFrame, argument: str, names: Iterable[str]) ->
         if name not in frame.columns and argument in _TABLES:
             raise ValueError(f"{argument} has no column {name!r}; give {_TABLES[argument]}")
         if name not in frame.columns:
-            hint = _other_columns(frame.columns, argument, name)
+            hint = _other_columns(frame, argument, name)
             if name in _ATTRIBUTES and {"sequence", "operation"} <= set(frame.columns):
                 hint = "recording.with_attributes() has the requests with this column"
             if name in {"agent", "agent_id"} and "sequence" in frame.columns:
@@ -60,13 +60,13 @@ def require_columns(frame: pl.DataFrame, argument: str, names: Iterable[str]) ->
             raise ValueError(f"{argument}={name!r} is not a column of the frame; {hint}")
 
 
-def _other_columns(columns: Sequence[str], argument: str, name: str) -> str:
+def _other_columns(frame: pl.DataFrame, argument: str, name: str) -> str:
     """Return the nearest names, or all that the user's own frame has.
 
-    By now, an analysis may have added hidden columns, and a column `time` for the user's times.
+    By now, an analysis may have added hidden columns, and a column `time` for the user's dates.
     """
-    own = [column for column in columns if not column.startswith("__")]
-    if argument in {"column", "by"}:
+    own = [column for column in frame.columns if not column.startswith("__")]
+    if argument in {"column", "by"} and any(dtype.is_temporal() for dtype in frame.dtypes):
         own = [column for column in own if column != "time"] or own
     near = difflib.get_close_matches(name, own, n=3)
     return f"did you mean {_listed(near)}" if near else f"it has {_listed(own)}"

@@ -63,11 +63,11 @@ from foundation_lab.formats.messages.records import MESSAGES
 from foundation_lab.formats.metrics.exposition import is_exposition, read_exposition
 from foundation_lab.formats.metrics.json_tables import ClickHouse, json_tables, kind_of_tables
 from foundation_lab.formats.metrics.metric_tables import (
-    TIME_HEADINGS,
     holds_series,
     read_metric_table,
 )
 from foundation_lab.formats.metrics.prometheus import read_listed_series, read_prometheus
+from foundation_lab.formats.metrics.time_columns import TIME_HEADINGS
 from foundation_lab.formats.options import NO_COLUMN, Options
 from foundation_lab.formats.pieces import SIZE, length_of_value
 from foundation_lab.formats.tabular.call_tables import read_call_table

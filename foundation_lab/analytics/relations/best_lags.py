@@ -27,15 +27,15 @@ class Lagged(NamedTuple):
 
     Attributes:
         pairs: The series, and the lag at which they correlate most.
-        correlation, count: The correlation at that lag, and the windows that it rests on.
-        unshifted, unshifted_count: The same without a lag.
+        correlation, windows: The correlation at that lag, and the windows that it rests on.
+        unshifted, unshifted_windows: The same without a lag.
     """
 
     pairs: Pairs
     correlation: Numbers
-    count: Numbers
+    windows: Numbers
     unshifted: Numbers
-    unshifted_count: Numbers
+    unshifted_windows: Numbers
 
     def take(self, chosen: Numbers) -> Lagged:
         """Return some of the pairs."""

@@ -125,7 +125,8 @@ def correlations(
     compared = compared_series.without_groups(frame, None, window, time)
     if isinstance(frame, Recording):
         earlier = _all_pairs(compared, max_lag)
-        return _of_named_series(series_of(frame, window, for_pairs=True), max_lag, frame, earlier)
+        table: SeriesTable[Frame] = series_of(cast("Frame", frame), window, for_pairs=True)
+        return _of_named_series(table, max_lag, frame, earlier)
     if compared.series.columns == ["value"]:  # a long frame
         return _of_named_series(series_of(frame, window, time=time), max_lag, frame)
     return _result(compared, max_lag, frame)
@@ -217,7 +218,7 @@ def _all_pairs(compared: Compared[Frame], max_lag: float | None) -> pl.DataFrame
     steps = _steps(max_lag, compared.window, values.shape[1])
     found = best_lags(values, steps)
     tried = (2 * steps + 1) * len(found.correlation)
-    chances = p_values(values, found.pairs, found.correlation, found.count, tried)
+    chances = p_values(values, found.pairs, found.correlation, found.windows, tried)
     is_relay = np.isin(names, list(compared.relays))
     is_repeat = is_relay[found.pairs.first] | is_relay[found.pairs.second]
     pairs = table_of_pairs(

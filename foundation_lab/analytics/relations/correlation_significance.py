@@ -99,7 +99,7 @@ def clear_lags(values: Numbers, found: Lagged, chances: Numbers) -> Numbers:
     strength = np.abs(found.correlation)
     without_lag = np.nan_to_num(found.unshifted) * np.sign(found.correlation)
     gain = np.arctanh(strength.clip(max=1 - 1e-12)) - np.arctanh(without_lag.clip(0, 1 - 1e-12))
-    sizes = found.count * _effective_shares(values, found.pairs)
+    sizes = found.windows * _effective_shares(values, found.pairs)
     is_better = (gain * np.sqrt((sizes - 3).clip(0) / 2) > _CLEAR_SCORE) | (
         without_lag < strength / 2
     )

@@ -39,7 +39,7 @@ def table_of_pairs(
         "second": labels[found.pairs.second],
         "lag": found.pairs.lag * float(window),
         "correlation": found.correlation,
-        "pairs": found.count,
+        "pairs": found.windows,
         "unshifted": found.unshifted,
     } | judged
     return pl.DataFrame({name: columns[name] for name in PAIRS}, PAIRS).fill_nan(None)

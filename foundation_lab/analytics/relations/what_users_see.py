@@ -223,16 +223,16 @@ def _at_clear_lags(values: Numbers, found: Lagged, steps: int) -> tuple[Lagged, 
     """
     count, tests = len(found.correlation), 2 if steps else 1
     unshifted = found.pairs._replace(lag=np.zeros(count, np.int64))
-    at_once = tests * p_values(values, unshifted, found.unshifted, found.unshifted_count, count)
+    at_once = tests * p_values(values, unshifted, found.unshifted, found.unshifted_windows, count)
     lagged = at_once
     if steps:
         tried = (2 * steps + 1) * count
-        lagged = tests * p_values(values, found.pairs, found.correlation, found.count, tried)
+        lagged = tests * p_values(values, found.pairs, found.correlation, found.windows, tried)
     is_clear = clear_lags(values, found, lagged)
     stated = found._replace(
         pairs=found.pairs._replace(lag=np.where(is_clear, found.pairs.lag, 0)),
         correlation=np.where(is_clear, found.correlation, found.unshifted),
-        count=np.where(is_clear, found.count, found.unshifted_count),
+        windows=np.where(is_clear, found.windows, found.unshifted_windows),
     )
     return stated, np.minimum(np.where(is_clear, lagged, at_once), 1), is_clear
 
