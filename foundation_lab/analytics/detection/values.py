@@ -124,7 +124,7 @@ def unusual_values_of_series(table: SeriesTable[Frame], source: object, rule: Ru
     searched = [_search_series(part, table.window, rule) for part in parts]
     found = pl.concat(part.rows for part in searched).drop(_ROW, _TICK)
 
-    timed = table.used_by("anomalies", f"Anomalies of {len(parts):,} series")
+    timed = table.used_by("anomalies", f"Anomalies of {table.rows['series'].n_unique():,} series")
     quiet = [part for part, own in zip(parts, searched, strict=True) if own.rows.is_empty()]
     doubts = [doubt for part in quiet if (doubt := _doubt(part, table.window, timed))]
     cautions = [undecided(doubt, source) for doubt in doubts[:1] if found.is_empty()]
@@ -317,10 +317,10 @@ def _on_usual_failures(parts: list[pl.DataFrame]) -> list[str]:
     cautions = []
     for part in parts:
         if len(part) and (part["role"][0], part["measure"][0]) == (STREAM, FAILURES):
-            share = (part["value"] * part["count"]).sum() / (part["count"].sum() or 1)
-            if is_large_change_of_share(0.0, float(share)):
+            share = float((part["value"] * part["count"]).sum()) / float(part["count"].sum() or 1)
+            if is_large_change_of_share(0.0, share):
                 whose = f"the work of {part['subject'][0]}"
-                cautions.append(f"{share_text(float(share))} of {whose} failed throughout")
+                cautions.append(f"{share_text(share)} of {whose} failed throughout")
     return cautions[:MOST_SENTENCES]
 
 

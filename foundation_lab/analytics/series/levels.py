@@ -36,6 +36,11 @@ WINDOWS: Final = 500
 
 _FEWEST_WINDOWS: Final = 5
 
+_LAG: Final = 2
+"""The correlation times by which a queue may follow the cause of a change. In generated queues
+whose service became slower, the interval held that moment in about 95 % of the runs, and without
+this in 30 %."""
+
 _LIKELIHOOD: Final = 7.35  # -2 log(1 - sqrt(0.95)), see `change_points`
 
 
@@ -167,4 +172,6 @@ def _interval(part: Numbers, change: int, least: int) -> tuple[int, int, bool]:
         room = _LIKELIHOOD * np.where(places < change, before, after)
         is_likely |= gains >= gains[change - places[0]] - room
     likely = places[is_likely]
-    return int(min(likely[0], change)), int(max(likely[-1], change)), is_correlated
+    lag = round(_LAG * inflation_of_mean(sides[1])) if is_correlated else 0
+    low = max(min(likely[0], change) - lag, places[0])
+    return int(low), int(max(likely[-1], change)), is_correlated

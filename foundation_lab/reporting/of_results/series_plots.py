@@ -202,7 +202,9 @@ def change_points(found: pl.DataFrame, about: About) -> Chart:
         plot, groups = _in_panels(title, series, replace(about, groups=keys))
         for panel, group in enumerate(groups):
             # A change without a stream is one of all work, so the panel of each stream shows it.
-            is_own = [pl.col(key).is_null() | (pl.col(key) == group.rows[key][0]) for key in keys]
+            is_own = [
+                pl.col(key).is_null() | pl.col(key).eq_missing(group.rows[key][0]) for key in keys
+            ]
             own = (found.filter(is_own) if keys else found).sort("time")
             if by_stream and len(own):
                 parts = own["time"].search_sorted(group.rows[about.time], "right")

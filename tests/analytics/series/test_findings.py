@@ -169,6 +169,17 @@ def test_interval_is_wider_and_has_a_caution_if_values_are_correlated(chance):
     assert "may be too narrow" in str(correlated)
 
 
+def test_interval_holds_the_moment_at_which_a_queue_began_to_fill(chance):
+    waits = sojourns(chance, 0.8, np.where(ROWS >= 1000, 1.5, 1))
+    assert change_points(series(waits[::4]))["low"][0] <= 250
+
+
+def test_changes_of_runs_with_different_streams_are_drawn(shop):
+    found = change_points({"shop": shop, "single": lab.run("first_run", until=2)})
+    assert set(found["run"]) == {"shop"}
+    assert lab.plot(found).layout.shapes
+
+
 def test_changes_of_one_stream_are_named_and_failures_are_not_denied(shop):
     found = change_points(shop)
     of_mails = found.filter(stream="mails")
