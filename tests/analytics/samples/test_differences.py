@@ -74,6 +74,6 @@ def test_interval_allows_for_neighbours_whatever_the_time_column_is_called():
     for name in ("timestamp", "start"):
         named = [rows.rename({"time": name}) for rows in (alike, other)]
         assert quantile_difference(*named, q=0.5) == expected
-        assert compare(named, named, q=[0.5])["high"][1] == expected.high
+        assert compare(*named, q=[0.5])["high"][1] == expected.high
     with pytest.raises(ValueError, match="time='tiem' is not a column"):
         compare(alike, alike, time="tiem")
