@@ -113,9 +113,9 @@ def unstarted_calls(sim: Simulation) -> list[str]:
 
 
 def why_nothing_ran(sim: Simulation, test: str) -> str | None:
-    """Return a reason if the function `test` has started work, but never ran the simulation."""
+    """Return a reason if the function `test` has started work in a simulation that never ran."""
     daemons = {id(process._generator) for process in sim._living if process.daemon}
-    for work in [] if sim._runs else unstarted(sim):
+    for work in unstarted(sim):
         frame = getattr(work, "gi_frame", None) or work.cr_frame
         is_a_call = isinstance(frame.f_locals.get("self"), Service) and work.__name__[0] != "_"
         if f"{test}.<locals>." in work.__qualname__ or (is_a_call and id(work) not in daemons):
