@@ -84,4 +84,6 @@ def line(
 
 def unit_of(subject: Subject) -> str:
     """Return the unit of the measured column, as `time_series` writes it."""
+    if subject.in_model_time and subject.column in {"duration", "wait"}:
+        return "model time"
     return SECONDS if subject.is_seconds else NUMBER

@@ -275,6 +275,12 @@ def _judged(detection: _Detection, key: tuple[Any, ...], by_seed: dict[int, _OfR
     failed = fmean(own.failed for own in searched.values())
     if not rows and is_large_change_of_share(0.0, failed):
         cautions.append(f"{share_text(failed)} of the {part.words} failed, at no particular time")
+    drifting = sum(_drifts(own.levels) for own in searched.values())
+    if not rows and drifting >= _NEARLY_ALL * seeds:
+        cautions.append(
+            f"the {part.series} changes gradually {answers.in_seeds(drifting, seeds)}, which "
+            "counts as usual; see analytics.trend"
+        )
     outcome = Outcome.of(is_significant=bool(rows), is_large=is_doubtful)
     return _Verdict(outcome, rows, lead, minor, cautions, notes)
 
@@ -286,6 +292,13 @@ def _on_missing_work(runs: Sequence[_Searched], seeds: int) -> Iterator[str]:
         yield f"some {words} never ended {answers.in_seeds(hanging, seeds)}"
     if not any(run.is_judged for run in runs):
         yield f"there are too few {words} to see what is usual; make the runs longer"
+
+
+def _drifts(levels: courses.Course) -> bool:
+    """Return whether the last quarter of a run lies far from its first."""
+    known = levels.values[np.isfinite(levels.values)]
+    quarter = len(known) // 4
+    return quarter > 0 and is_large_change(known[:quarter].mean(), known[-quarter:].mean())
 
 
 def _span(seed: int, row: _Row, length: float) -> Span:

@@ -53,6 +53,12 @@ def test_lasting_collapse_of_one_seed_is_undecided():
     assert "in 1 of 10 seeds; with seed 0" in str(found)
 
 
+def test_steady_rise_is_no_period_but_is_stated():
+    found = analytics.anomalies(listed(lambda _, times: 1 + times / 100, seeds=3))
+    assert found.is_empty()
+    assert "changes gradually in 3 of 3 seeds" in str(found)
+
+
 def test_single_values_are_found_at_a_common_time():
     results = listed(slow(lambda _: 300, length=1), seeds=4)
     found = analytics.anomalies(results, window=100)
