@@ -42,7 +42,7 @@ def test_table_shows_each_sleep_and_its_replacement(folder: Path) -> None:
     done = command_line("audit-sleeps", "test_it.py", folder=folder)
     assert (done.returncode, done.stderr) == (0, "")
     assert "2 sleeps in 1 file, 3 s, 1 allowed" in done.stdout
-    assert "virtual_time" in done.stdout
+    assert "--lab-virtual" in done.stdout
     assert "test_it.py:5" in done.stdout
 
 
