@@ -35,7 +35,7 @@ from foundation_lab import (
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.agents.protocols import Gossip
 from foundation_lab.analytics.calls.recordings import as_recording
-from foundation_lab.analytics.relations import correlation_matrix
+from foundation_lab.analytics.relations import compared_series
 from foundation_lab.reporting import views
 from foundation_lab.reporting.of_recordings.waterfall import waterfall
 from foundation_lab.reporting.report import render
@@ -110,7 +110,7 @@ def test_each_of_many_aligned_services_keeps_its_own_counts():
 
 
 def test_of_too_many_services_those_with_the_most_rows_are_correlated(monkeypatch):
-    monkeypatch.setattr(correlation_matrix, "MOST_GROUPS", 2)
+    monkeypatch.setattr(compared_series, "MOST_GROUPS", 2)
     rows = pl.DataFrame({"time": range(60), "service": list("abbccc") * 10})
     with pytest.warns(UserWarning, match="has 3 values, .* of the 2 with the most rows"):
         pairs = analytics.correlations(rows, by="service", window=1)

@@ -181,7 +181,9 @@ def test_a_replica_that_stopped_before_the_incident_does_not_explain_it():
 
 def test_what_falls_in_an_incident_is_named_after_what_rises():
     source = table(
-        failures_of_web=noise(1) / 9, load_of_db=9 - noise(1), queue_of_db=noise(1) + noise(2) / 2
+        failures_of_web=noise(1) / 9,
+        own_time_of_db=9 - noise(1),
+        queue_of_db=noise(1) + noise(2) / 2,
     )
     assert conclusion(source).caption.startswith("The failures of web go with the queue of db")
 
