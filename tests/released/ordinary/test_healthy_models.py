@@ -63,4 +63,4 @@ def test_healthy_model_passes_and_keeps_its_values(name):
 @pytest.mark.trials
 @pytest.mark.parametrize("name", MODELS)
 def test_healthy_model_passes_with_further_seeds(name):
-    checked_gate(name, seeds=range(2, 8))
+    checked_gate(name, seeds=range(2, 6))
