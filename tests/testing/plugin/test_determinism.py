@@ -28,8 +28,8 @@ TESTS = """
             tells(sim, name)
 
     def test_set_of_objects(sim):
-        kept = [object() for _ in range(50)]
-        OLD.append(kept)  # or else the next run may get the same addresses
+        kept = [object() for _ in range(5000)][:: 1 + len(OLD)][:50]
+        OLD.append(kept)  # objects side by side in fresh memory would have one order in each run
         for thing in set(kept):
             tells(sim, kept.index(thing))
 
