@@ -37,7 +37,8 @@ from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
 
 _DEFAULT_COLUMNS = ("value", "duration")
 _FIGURES = [field.name for field in fields(Trend)]
-_SCHEMA = dict.fromkeys(_FIGURES, pl.Float64) | {"direction": pl.String(), "count": pl.Int64()}
+_SCHEMA: dict[str, Any] = dict.fromkeys(_FIGURES, pl.Float64)
+_SCHEMA |= {"direction": pl.String, "count": pl.Int64}
 
 _MOST_TESTED = 8
 """A pooled trend names the trends of this many streams, as many as a plot has room for."""

@@ -145,16 +145,17 @@ def compare_samples(
         for name, level in [("mean", None), *zip(names, q, strict=True)]:
             figures = _difference(old.values, new.values, comparison, level, confidence)
             rows.append((*key, name, *figures, effect))
-            if figures[-1] is None:
+            was, became, _, low, high, _ = figures
+            if low is None:
                 continue
-            outcome = outcome_of(*figures[:2], *figures[3:5], old)
+            outcome = outcome_of(was, became, low, high, old)
             # In one pair of healthy runs in ten, one p99 is twice the other. So the means decide.
             if outcome is Outcome.UNDECIDED and level is not None:
                 outcome = Outcome.NOT_FOUND
             outcomes.append(outcome)
             if outcome is Outcome.UNDECIDED:
                 subject = f"mean of {' '.join(map(str, key))}" if groups else "mean"
-                unproven.append(change_text(subject, *figures[:2], is_seconds=is_seconds))
+                unproven.append(change_text(subject, was, became, is_seconds=is_seconds))
     schema: dict[str, Any] = {name: named.schema[name] for name in groups}
     schema |= {"statistic": pl.String, **dict.fromkeys(_RESULTS, pl.Float64)}
     schema["is_significant"] = pl.Boolean
