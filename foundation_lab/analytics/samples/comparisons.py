@@ -49,6 +49,11 @@ from foundation_lab.analytics.subjects import (
 )
 
 _RESULTS = ("first", "second", "difference", "low", "high", "is_significant", "effect")
+_SCHEMA = {
+    "statistic": pl.String,
+    **dict.fromkeys(_RESULTS, pl.Float64),
+    "is_significant": pl.Boolean,
+}
 
 
 @explains_keywords
@@ -156,9 +161,7 @@ def compare_samples(
             if outcome is Outcome.UNDECIDED:
                 subject = f"mean of {' '.join(map(str, key))}" if groups else "mean"
                 unproven.append(change_text(subject, was, became, is_seconds=is_seconds))
-    schema: dict[str, Any] = {name: named.schema[name] for name in groups}
-    schema |= {"statistic": pl.String, **dict.fromkeys(_RESULTS, pl.Float64)}
-    schema["is_significant"] = pl.Boolean
+    schema: dict[str, Any] = {name: named.schema[name] for name in groups} | _SCHEMA
     about = describe("compare_samples", "Change of {}", first, before, earlier, groups=groups)
     about = replace(
         about,
