@@ -42,7 +42,7 @@ _NEARLY_ALL: Final = 0.75
 """If this share of the seeds has findings at times of their own, the system produces them, as it
 does with faults at random times. With heavy tails, a third of the healthy runs has one."""
 
-_SOME: Final = 0.25
+_SOME: Final = 1 / 3
 """From this share of the seeds on, large findings at different times are undecided."""
 
 _LASTING: Final = 0.1
@@ -51,6 +51,9 @@ _LASTING: Final = 0.1
 _MOST_VALUES: Final = 2_000
 """A run with more values is searched for changes in windows. Its times are no less exact than they
 differ between seeds, and the search of each run takes milliseconds instead of seconds."""
+
+_IS_DOUBT: Final = "is_doubt"
+"""The key that marks a finding which its own run left undecided."""
 
 _COUNTS: Final = {"found_in": pl.Int64, "seeds": pl.Int64}
 _FIGURES: Final = ("duration", "baseline", "error_ratio", "usual_error_ratio")
@@ -234,7 +237,8 @@ def _judged(detection: _Detection, key: tuple[Any, ...], by_seed: dict[int, _OfR
             for row in own.findings.get(sort, ())
         ]
         groups, rest = coinciding(spans, seeds, length)
-        scattered += rest
+        # A rise that neither its own run nor the other seeds support is a chance queue.
+        scattered += [span for span in rest if not span.row.get(_IS_DOUBT)]
         rows += [
             detection.combined([span.row for span in group])
             | {"found_in": len(group), "seeds": seeds}
@@ -336,7 +340,7 @@ def _periods(part: Part, _: Work) -> tuple[dict[object, list[_Row]], bool]:
     calls = pl.DataFrame({"start": starts, "time": part.times, "duration": part.values})
     calls = calls.with_columns(outcome=pl.Series(np.where(part.is_ok, "ok", "error")))
     search = search_calls(order_by_start(calls.with_row_index(ROW), "time", has_dates=False))
-    doubts = [group.undecided for group in search.groups if group.undecided]
+    doubts = [group.undecided | {_IS_DOUBT: True} for group in search.groups if group.undecided]
     return {"": [*search.periods.to_dicts(), *doubts]}, any(
         group.is_judged for group in search.groups
     )
@@ -405,7 +409,7 @@ def _changes(
             steps += [edge for edge in edges if least <= edge[0] <= len(known) - least]
         for place, before, after in steps:
             row = {"time": times[place], "before": before, "after": after}
-            row |= {"measure": measure, "unit": unit}
+            row |= {"measure": measure, "unit": unit, _IS_DOUBT: not levels.changes}
             findings.setdefault((measure, after > before), []).append(row)
     return findings, len(part.values) >= 2 * least
 
@@ -414,7 +418,8 @@ def _change(rows: Sequence[_Row]) -> _Row:
     times = np.array([row["time"] for row in rows])
     found = courses.mean_of(times, answers.CONFIDENCE, is_share=False)
     levels = {name: fmean(row[name] for row in rows) for name in ("before", "after")}
-    return rows[0] | dict(zip(("time", "low", "high"), found, strict=True)) | levels
+    names = {name: rows[0][name] for name in ("measure", "unit")}
+    return names | dict(zip(("time", "low", "high"), found, strict=True)) | levels
 
 
 def _change_text(row: _Row, part: Part, _: str) -> str:
