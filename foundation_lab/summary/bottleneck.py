@@ -142,8 +142,27 @@ def _of_slots(summary: Summary) -> str:
     for each in served:
         if each.resource == summary.bottleneck.resource:
             opening = f"the bottleneck is {_use(each)}: {_waits(each)}"
-            return "; ".join([opening, *summary.bottleneck.clauses])
+            return "; ".join([opening, *summary.bottleneck.clauses, *_unseen_blocking(summary)])
     return f"there is no bottleneck; the longest queue is at {_use(served[0])}: {_waits(served[0])}"
+
+
+def _unseen_blocking(summary: Summary) -> list[str]:
+    """Return a clause on other queues that are mostly full, and take items without SimPy's puts.
+
+    Nothing shows who waits for room in them, so the blame cannot be passed on to them.
+    """
+    crowded = [
+        queue.resource
+        for queue in summary.model_resources
+        if queue.role == QUEUE and queue.mean_put_wait is None
+        if queue.capacity and (queue.mean_level or 0) > queue.capacity / 2
+        if queue.resource != summary.bottleneck.resource
+    ]
+    clause = (
+        f"but waits for room in {', '.join(crowded[:3])} are not recorded, "
+        "so a full queue further down the line may be the real bottleneck"
+    )
+    return [clause] if crowded else []
 
 
 def _other_backlogs(summary: Summary) -> list[str]:

@@ -47,9 +47,13 @@ class Lineage:
         """Return the number of a process, that of the process that started it, and so on."""
         return self._by_starts.get(process, ())
 
+    def suppliers(self, process: Any) -> Path:
+        """Return the path by which the item that a process works on has come to it."""
+        return self._by_items.get(process, ())
+
     def since(self, origin: int, process: Any) -> Path:
         """Return the steps by which work went from one process to another; none if it did not."""
-        for path in (self.ancestors(process), self._by_items.get(process, ())):
+        for path in (self.ancestors(process), self.suppliers(process)):
             if origin in path:
                 return path[: path.index(origin)]
         return ()

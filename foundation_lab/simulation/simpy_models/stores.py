@@ -8,6 +8,7 @@ goods, which customers take away. A model can state the role as the attribute `r
 from __future__ import annotations
 
 import math
+import weakref
 from array import array
 from collections import Counter, deque
 from dataclasses import dataclass
@@ -20,11 +21,27 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.simpy_models.run import Run
 
 _MOST_REMEMBERED: Final = 1_000
-"""The taken items, beyond those of the start, whose return is awaited. Each is kept alive for that,
-and the items of a queue never return."""
+"""The taken items, beyond those of the start, whose return is awaited. The items of a queue never
+return."""
 
 _TOKENS: Final = (str, bytes, int, float, tuple, type(None))
 """Values of these types are often constants, so that one object stands for many items."""
+
+
+class _Reference(weakref.ref[Any]):
+    """A weak reference of the ledger; an item may be one of the model's own."""
+
+    __slots__ = ()
+
+
+def _remembered(item: Any) -> Any:
+    """Return what recognises an item later. If possible, it does not keep the item alive."""
+    return _Reference(item) if type(item).__weakrefoffset__ else item
+
+
+def _is(remembered: Any, item: Any) -> bool:
+    """Return whether an item is the remembered one, and not a new one with the same id."""
+    return (remembered() if type(remembered) is _Reference else remembered) is item
 
 
 @dataclass(slots=True, eq=False)
@@ -33,6 +50,7 @@ class _Stay:
 
     Attributes:
         path: How a new item came here, while it is in the store.
+        key: The id of the item that its taker got, until another item has it.
         kind_of_taker: The name of the process that took it.
         returned: The time at which it came back.
         resumed: The time at which its taker asked again.
@@ -42,12 +60,19 @@ class _Stay:
     put: int
     path: Path = ()
     left: float = math.inf
+    key: int | None = None
     get: int = 0
     taker: int = 0
     kind_of_taker: str | None = None
     returned: float = math.inf
     put_back: int = 0
     resumed: float = math.inf
+
+
+def _unlist(stays: dict[int, list[_Stay]], key: int, stay: _Stay) -> None:
+    stays[key].remove(stay)
+    if not stays[key]:
+        del stays[key]
 
 
 class Ledger:
@@ -59,6 +84,7 @@ class Ledger:
         self._stays: list[_Stay] = []
         self._inside: dict[int, deque[_Stay]] = {}  # by the id of the item
         self._level = 0
+        self.aside: dict[_Stay, Any] = {}  # the items that a subclass keeps in another list
         self._founders: dict[int, Any] = {}  # the distinct items of the start, by their ids
         self._first_items = 0
         self._newcomers = 0
@@ -96,6 +122,23 @@ class Ledger:
             self._leave(id(taken), taken, 0, process, self._run.number_of(process))
         self.compare()
 
+    def set_aside(self, entry: Any) -> None:
+        """Note that the store has moved an entry from its list of items to another of its own."""
+        if id(entry) in self._inside:
+            self.aside[self._remove(id(entry))] = entry
+
+    def handed_out(self, item: Any) -> None:
+        """Note that a process has taken an item that was set aside."""
+        own = (
+            stay
+            for stay, entry in self.aside.items()
+            # The store may have kept the item together with other values, such as its delay.
+            if entry is item or (isinstance(entry, tuple) and id(item) in map(id, entry))
+        )
+        stay, process = next(own, None) or next(iter(self.aside)), self._env._active_proc
+        del self.aside[stay]
+        self._lend(stay, item, 0, process, self._run.number_of(process))
+
     def compare(self) -> None:
         """Note the items that the model has added or removed in another way."""
         surplus = len(self._store.items) - self._level
@@ -127,14 +170,14 @@ class Ledger:
         stay = _Stay(now, put)
         if key in self._inside:  # the same object twice is a token, which identifies no item
             self._founders.pop(key, None)
-        if borrowed := self._returned_stay(key, process, putter):
+        if borrowed := self._returned_stay(item, process, putter):
             borrowed.returned, borrowed.put_back = now, put
             self._forget(borrowed)
             self._run.released(borrowed.get, process)
         elif now == self._created and (process is None or not isinstance(item, _TOKENS)):
             self._first_items += 1
             if key not in self._inside:
-                self._founders[key] = item
+                self._founders[key] = _remembered(item)
         else:
             self._newcomers += 1
             stay.path = self._run.lineage.path_of_item(process, put) if put else ()
@@ -142,34 +185,53 @@ class Ledger:
         self._inside.setdefault(key, deque()).append(stay)
         self._level += 1
 
-    def _returned_stay(self, key: int, process: Any, putter: int) -> _Stay | None:
+    def _returned_stay(self, item: Any, process: Any, putter: int) -> _Stay | None:
         """Return the earlier stay of an item that comes back; ``None`` if the item is new."""
         if not self._outside:
             return None
-        same_item = self._outside_by_item.get(key, ())
-        if same_item and key in self._founders:  # any process can return one of the first items
-            return same_item[0]
+        key = id(item)
+        same_item = self._stays_outside(item)
+        if same_item and key in self._founders and _is(self._founders[key], item):
+            return same_item[0]  # any process can return one of the first items
         for taker in (putter, *self._run.lineage.ancestors(process)):
             if held := self._outside_by_taker.get(taker):
-                own = [stay for stay in held if id(self._outside[stay]) == key] if same_item else []
+                own = [stay for stay in held if _is(self._outside[stay], item)] if same_item else []
                 # A pool that is filled at the start may get a new token for the one that it lent.
                 # In a store that begins empty, another item is rather an answer or a further job.
                 if own or self._first_items:
                     return own[0] if own else held[-1]
+        # A customer may pass the item on through other stores, as a bed goes to the cleaners. If a
+        # worker does so, the item is a job that comes round again.
+        if len(same_item) == 1 and (taker := same_item[0].taker) not in self._workers:
+            return same_item[0] if taker in self._run.lineage.suppliers(process) else None
         return None
 
+    def _stays_outside(self, item: Any) -> list[_Stay]:
+        """Return the stays after which this very item was taken, the oldest first."""
+        stays = self._outside_by_item.get(id(item), [])
+        while stays and not _is(self._outside[stays[0]], item):  # a freed item had the same id
+            _unlist(self._outside_by_item, id(item), freed := stays[0])
+            freed.key = None
+        return stays
+
     def _leave(self, key: int, item: Any, get: int, process: Any, taker: int) -> None:
+        self._lend(self._remove(key), item, get, process, taker)
+
+    def _remove(self, key: int) -> _Stay:
         stay = self._inside[key].popleft()
         if not self._inside[key]:
             del self._inside[key]
         self._level -= 1
+        return stay
+
+    def _lend(self, stay: _Stay, item: Any, get: int, process: Any, taker: int) -> None:
         self._resume(taker)
         stay.left, stay.get, stay.taker = self._env._now, get, taker
         stay.kind_of_taker = getattr(process, "name", None)
         self._last_take[taker] = stay
         self._run.lineage.took(process, stay.path)
         stay.path = ()
-        self._outside[stay] = item
+        stay.key, self._outside[stay] = id(item), _remembered(item)
         self._outside_by_item.setdefault(id(item), []).append(stay)
         self._outside_by_taker.setdefault(taker, []).append(stay)
         if len(self._outside) > self._first_items + _MOST_REMEMBERED:
@@ -183,11 +245,10 @@ class Ledger:
                 self._workers.add(taker)
 
     def _forget(self, stay: _Stay) -> None:
-        key = id(self._outside.pop(stay))
-        for stays, name in ((self._outside_by_item, key), (self._outside_by_taker, stay.taker)):
-            stays[name].remove(stay)
-            if not stays[name]:
-                del stays[name]
+        del self._outside[stay]
+        _unlist(self._outside_by_taker, stay.taker, stay)
+        if stay.key is not None:
+            _unlist(self._outside_by_item, stay.key, stay)
 
     # -- The result ----------------------------------------------------------------------------
 

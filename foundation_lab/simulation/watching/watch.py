@@ -10,6 +10,7 @@ from __future__ import annotations
 import sys
 from contextlib import suppress
 from functools import cache, partial
+from inspect import isfunction
 from typing import TYPE_CHECKING, Any, Final
 
 import simpy
@@ -258,18 +259,19 @@ class StoreWatch(Watch):
     """Emits the changes of a store, also those that the model makes to its list of items.
 
     Attributes:
-        last_level: The level in the last event.
+        last_level: The length of the list of items at the last event.
         ledger: The stays of the items.
     """
 
     ledger: Ledger
     last_level = 0
     _items: _Items | None = None
+    _watches_get = False
 
     def level(self) -> float:
         """Return the number of items, for an event."""
         level = self.last_level = len(self.resource.items)
-        return level
+        return level + len(self.ledger.aside)
 
     @property
     def has_foreign_items(self) -> bool:
@@ -288,9 +290,42 @@ class StoreWatch(Watch):
 
     def edit(self, method: Callable[..., Any], items: list[Any], *arguments: Any) -> Any:
         """Call a method of the list of items on behalf of the model, and return its result."""
+        if method in (list.pop, list.remove) and self._is_moving_an_item():
+            result = method(items, *arguments)
+            self.ledger.set_aside(result if method is list.pop else arguments[0])
+            self._watch_get()
+            return result
         result = self._run.adjust(self, partial(method, items, *arguments))
         self.ledger.edited(method.__name__, arguments, result)
         return result
+
+    def _is_moving_an_item(self) -> bool:
+        """Return whether an item that now leaves the list of items stays in the store.
+
+        A subclass that serves its gets without SimPy may have a process of its own that moves the
+        items to a second list, as when they become ready after a delay. In other stores, such a
+        process rather discards items.
+        """
+        cls, process = type(self.resource), self._env._active_proc
+        if cls._trigger_get is simpy.Store._trigger_get or not isfunction(cls.get):
+            return False
+        frame = getattr(getattr(process, "_generator", None), "gi_frame", None)
+        return frame is not None and frame.f_locals.get("self") is self.resource
+
+    def _watch_get(self) -> None:
+        """Notice from now on that the store's `get` hands out an item that was set aside."""
+        if self._watches_get:
+            return
+        self._watches_get, plain_get = True, self.resource.get
+
+        def get(*arguments: Any, **options: Any) -> Any:
+            listed = len(self.resource.items)
+            item = plain_get(*arguments, **options)
+            if item is not None and self.ledger.aside and len(self.resource.items) >= listed:
+                self._run.adjust(self, partial(self.ledger.handed_out, item))
+            return item
+
+        self.resource.get = get
 
     def _watch_queue(self, name: str, action: str) -> None:
         super()._watch_queue(name, action)

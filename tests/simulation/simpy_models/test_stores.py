@@ -1,12 +1,14 @@
 """A store is read in the role that its model gives it."""
 
+import weakref
 from itertools import count
 
 import pytest
 import simpy
 
 import foundation_lab
-from foundation_lab import Simulation, analytics, lab
+from foundation_lab import Simulation, analytics, lab, reporting
+from foundation_lab.summary.bottleneck import finding
 from tests.simulation.simpy_models.stores import (
     Thing,
     assigned_list,
@@ -173,6 +175,129 @@ def test_subclass_that_needs_no_requests_has_a_level_and_waits():
 
     row = usage(line, store=Buffer)
     assert (row["role"], row["mean_level"], row["mean_item_wait"]) == ("queue", 0.5, 0.5)
+
+
+@pytest.mark.parametrize("delay", [0, 0.25])
+def test_items_that_a_subclass_moves_to_another_list_stay_in_the_store(delay):
+    class Oven(simpy.Store):
+        def __init__(self, env):
+            super().__init__(env)
+            self.baked = []
+
+        def put(self, loaf):
+            self.items.append((loaf, delay))
+            self._env.process(self.bake())
+
+        def bake(self):
+            yield self._env.timeout(delay)
+            self.baked.append(self.items.pop(0)[0])
+
+        def get(self):
+            return self._trigger_get(None)
+
+        def _trigger_get(self, _event):
+            return self.baked.pop()  # the latest first
+
+    waits = []
+
+    def line(env, store):
+        def seller():
+            yield env.timeout(0.5)
+            while True:
+                waits.append(env.now - store.get()[0])
+                yield env.timeout(2)
+
+        every(env, 1, lambda: store.put([env.now]))
+        env.process(seller())
+
+    row = usage(line, store=Oven)
+    assert (row["role"], row["mean_item_wait"], set(waits)) == ("queue", 0.5, {0.5})
+    assert row["items_left"] == len(waits)
+    assert row["mean_level"] == pytest.approx(len(waits) / 2, abs=1)
+
+
+@pytest.mark.parametrize(("work", "is_doubted"), [(3, True), (0.5, False)])
+def test_answer_names_a_full_queue_whose_waits_for_room_are_unknown(work, is_doubted):
+    def line(env, store):
+        def first_machine():
+            while True:
+                item = yield store.get()
+                yield env.timeout(1.5)
+                while len(buffer.items) == buffer.capacity:
+                    yield env.timeout(0.25)
+                buffer.items.append(item)
+
+        def second_machine():
+            while True:
+                yield env.timeout(work)
+                if buffer.items:
+                    buffer.items.pop(0)
+
+        buffer = simpy.Store(env, 2)
+        every(env, 1, lambda: store.put(Thing()))
+        env.process(first_machine())
+        env.process(second_machine())
+
+    answer, _ = finding(reporting.summarise(recorded(line)))
+    assert ("waits for room in buffer are not recorded" in answer) == is_doubted
+
+
+def test_beds_that_open_late_and_return_through_a_queue_are_a_pool():
+    def ward(env, beds):
+        def opening():
+            yield env.timeout(0.5)
+            for number in range(4):
+                beds.put(number)
+
+        def patient():
+            bed = yield beds.get()
+            yield env.timeout(1.5)
+            dirty.put(bed)
+
+        def cleaner():
+            while True:
+                bed = yield dirty.get()
+                yield env.timeout(0.5)
+                beds.put(bed)
+
+        dirty = simpy.Store(env)
+        env.process(opening())
+        env.process(cleaner())
+        every(env, 1, patient)
+
+    rows = analytics.resource_usage(recorded(ward))
+    assert rows.select("role", "pool_size").rows() == [("pool", 4), ("queue", None)]
+    assert rows["utilisation"][0] == pytest.approx(0.5, abs=0.02)
+
+
+def test_new_token_that_has_the_id_of_a_freed_one_ends_the_loan():
+    def tools(env, store):
+        def borrower():
+            yield store.get()
+            yield env.timeout(1)
+            store.put(Thing())
+
+        filled(store, [Thing(), Thing()])
+        every(env, 2, borrower)
+
+    row = usage(tools)
+    assert (row["role"], row["pool_size"], row["utilisation"]) == ("pool", 2, 0.25)
+
+
+def test_recording_keeps_no_finished_job_alive():
+    in_progress, most = weakref.WeakSet(), []
+
+    def shop(env, store):
+        def order():
+            in_progress.add(job := Thing())
+            store.put(job)
+            most.append(len(in_progress))
+
+        every(env, 1, order)
+        workers(env, store, 1, 0.5)
+
+    assert usage(shop)["role"] == "queue"
+    assert max(most) <= 2
 
 
 def test_full_buffer_passes_the_blame_to_the_workers_behind_it():
