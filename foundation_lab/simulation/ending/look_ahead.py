@@ -110,7 +110,7 @@ def look_ahead(
         confinement.enforced(),
         sim.telemetry._reopened(),
         # A model need not work beyond its end, where its data may run out. Its run is still valid.
-        suppress(Exception, OutsideEffect),
+        suppress(Exception, SystemExit, OutsideEffect),
     ):
         look.run()
     ending.withdraw_awaited_tasks()

@@ -1,13 +1,20 @@
 """A model that goes on after its run leaves no trace of that."""
 
 import csv
+import itertools
 import logging
+import os
+import queue
 import random
+import sys
 import warnings
-from collections import Counter
+from collections import Counter, UserList
 from dataclasses import dataclass, field
+from types import ModuleType
+from unittest import mock
 
 import numpy as np
+import polars as pl
 import pytest
 
 import foundation_lab as fl
@@ -15,6 +22,7 @@ from foundation_lab import alerting, lab
 
 END = 100
 TICKS = 0
+IDS = itertools.count()
 
 
 def with_a_long_job(at_each_tick, seed=1, **options):
@@ -71,6 +79,75 @@ def test_variables_of_the_user_are_as_at_the_end_of_the_run(monkeypatch):
     again = random.Random(1)
     assert draws.random() == [again.random() for _ in range(10)][-1]
     assert numpy_draws.random() == np.random.default_rng(1).random(10)[-1]
+
+
+def test_containers_and_mocks_of_the_standard_library_are_put_back():
+    mails, rows, data, send = queue.Queue(), UserList(), bytearray(), mock.MagicMock()
+
+    def note(sim):
+        mails.put(sim.now), rows.append(sim.now), data.append(1), send.mail(sim.now)
+
+    assert is_continued(note)
+    assert [mails.qsize(), len(rows), len(data), send.mail.call_count] == [9] * 4
+    send.mail.assert_called_with(90)
+
+
+def test_pandas_frame_is_put_back():
+    frame = pytest.importorskip("pandas").DataFrame({"time": [0.0]})
+
+    def note(sim):
+        frame.loc[len(frame)] = [sim.now]
+
+    assert is_continued(note)
+    assert frame["time"].to_list() == list(range(0, END, 10))
+
+
+def test_counters_go_on_where_the_run_left_them(monkeypatch):
+    monkeypatch.setitem(globals(), "IDS", itertools.count())
+    even = itertools.count(100, 2)
+
+    class Order:
+        numbers = itertools.count(1)
+
+    assert is_continued(lambda _: (next(IDS), next(even), next(Order.numbers)))
+    assert (next(IDS), next(even), next(Order.numbers)) == (9, 118, 10)
+
+
+@pytest.mark.parametrize("iterator_of", [iter, itertools.cycle, lambda rows: (row for row in rows)])
+def test_model_that_reads_an_iterator_of_the_user_is_not_continued(iterator_of):
+    rows = iterator_of(range(99))
+    assert not is_continued(lambda _: next(rows))
+    assert next(rows) == 9
+
+
+def test_module_that_a_function_imports_is_put_back(monkeypatch):
+    module = ModuleType("shop_statistics")
+    module.times = []
+    monkeypatch.setitem(sys.modules, module.__name__, module)
+
+    def note(sim):
+        import shop_statistics
+
+        shop_statistics.times.append(sim.now)
+
+    assert is_continued(note)
+    assert len(module.times) == 9
+
+
+def test_exit_after_the_end_does_not_end_the_program():
+    assert not is_continued(lambda sim: sim.now > END and sys.exit(3))
+
+
+def test_model_is_stopped_before_it_changes_the_environment(monkeypatch):
+    monkeypatch.setenv("SHOP_TIME", "0")
+    assert not is_continued(lambda sim: os.environ.update(SHOP_TIME=f"{sim.now:g}"))
+    assert os.environ["SHOP_TIME"] == "90"
+
+
+def test_model_that_writes_with_polars_is_not_continued(tmp_path):
+    path = tmp_path / "time.csv"
+    assert not is_continued(lambda sim: pl.DataFrame({"time": [sim.now]}).write_csv(path))
+    assert pl.read_csv(path).item() == 90
 
 
 def test_output_and_warnings_end_with_the_run(capsys, caplog):
