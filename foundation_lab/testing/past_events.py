@@ -6,6 +6,8 @@ from collections import Counter
 from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
 
+from msgspec.structs import replace
+
 from foundation_lab.recording.replay import records
 from foundation_lab.recording.storage.plain_rows import PlainRows
 from foundation_lab.simulation.engine import Simulation
@@ -18,8 +20,8 @@ if TYPE_CHECKING:
 
 
 def forget_the_past(sim: Simulation) -> None:
-    """Hide the events so far, because they are those of earlier tests on a shared clock."""
-    _FIRST[sim] = sim.telemetry.sequence
+    """Hide the events and the time so far, which are those of earlier tests on a shared clock."""
+    _FIRST[sim], _BEGAN[sim] = sim.telemetry.sequence, sim.now
 
 
 def first_sequence(sim: Simulation) -> int:
@@ -27,7 +29,23 @@ def first_sequence(sim: Simulation) -> int:
     return _FIRST.get(sim, 0)
 
 
+def now_in_test(sim: Simulation) -> float:
+    """Return the virtual seconds since the test began."""
+    return _in_test(sim, float(sim.now))
+
+
+def timed_in_test(sim: Simulation, record: Record) -> Record:
+    """Return a record whose time counts from the beginning of the test."""
+    return replace(record, time=_in_test(sim, record.time)) if _BEGAN.get(sim) else record
+
+
+def _in_test(sim: Simulation, time: float) -> float:
+    began = _BEGAN.get(sim)
+    return round(time - began, 9) if began else time  # 2.3 - 0.3 is not quite 2
+
+
 _FIRST: WeakKeyDictionary[Simulation, int] = WeakKeyDictionary()
+_BEGAN: WeakKeyDictionary[Simulation, float] = WeakKeyDictionary()
 
 
 def past_records(
@@ -42,9 +60,11 @@ def past_records(
     since = max(since, first_sequence(sim))
     with EMITTING:
         if rows := plain_rows(sim):
-            return rows.records(filter(matches_name, rows.counts), since, before, most)
-        names = filter(matches_name, sim.recording.counts)
-        return list(records(sim.recording, names, since=since, before=before, most=most))
+            found = rows.records(filter(matches_name, rows.counts), since, before, most)
+        else:
+            names = filter(matches_name, sim.recording.counts)
+            found = list(records(sim.recording, names, since=since, before=before, most=most))
+    return [timed_in_test(sim, record) for record in found] if _BEGAN.get(sim) else found
 
 
 def latest_records(sim: Simulation, most: int) -> list[Record]:

@@ -166,6 +166,8 @@ class Server(QueueingResponder):
             TypeError: The handler is not a function, or has no name and `name` is missing.
             ValueError: The server has an endpoint of this name.
         """
+        from foundation_lab.simulation.ending.call_watch import watched_in_a_test  # noqa: PLC0415  (fast start)
+
         name = getattr(handler, "__name__", None) if name is None else name
         if not callable(handler) or not isinstance(name, str):
             message = f"handler={handler!r}; give a function and a name: endpoint(handler, 'get')"
@@ -177,7 +179,7 @@ class Server(QueueingResponder):
         if self.abandoned == "served":
             request = partial(self.request, name)
         vars(request).update(__self__=self, name=f"{self.name}.{name}")  # for load balancers
-        return request
+        return watched_in_a_test(request)  # type: ignore[no-any-return]
 
     @property
     def endpoints(self) -> tuple[str, ...]:

@@ -49,9 +49,13 @@ class CallWatch:
 
     Args:
         package: A package that counts as the user's own, even if it is installed.
+
+    Attributes:
+        is_of_a_test: Whether it watches a test; see `watched_in_a_test`.
     """
 
     def __init__(self, package: str | None = None) -> None:
+        self.is_of_a_test = False
         self._first_calls: dict[tuple[str, int], tuple[str, list[object]]] = {}
         self._package = package
         # A code object is slow to hash. It is kept here so that no other one gets its id.
@@ -90,8 +94,8 @@ class CallWatch:
         finally:
             _THREAD.watch = outer
 
-    def note(self, name: str, result: object, caller: FrameType) -> None:
-        """Note a call if it needs to be started, and the caller does not use it."""
+    def note(self, name: str | None, result: object, caller: FrameType) -> None:
+        """Note a call, by this name or by any, if it needs to be started and is not used."""
         must_be_started = type(result) in {GeneratorType, CoroutineType}
         if id(caller.f_code) not in self._suspects or not must_be_started:
             return
@@ -99,7 +103,7 @@ class CallWatch:
         # Keeping a coroutine alive would move Python's "never awaited" warning to another line.
         can_be_kept = isinstance(result, GeneratorType)
         for site in sites.unused if can_be_kept else sites.lost:
-            if site.name == name and caller.f_lasti in site.offsets:
+            if name in {site.name, None} and caller.f_lasti in site.offsets:
                 place = code.co_filename, caller.f_lineno
                 if place not in self._first_calls:
                     sentence = (
@@ -252,7 +256,17 @@ def _wrapped(binding: _Binding) -> Iterator[None]:
                     binding.set(wrapper.__wrapped__)
 
 
-def _watching_wrapper(function: Any, name: str) -> Any:
+def watched_in_a_test(function: Any) -> Any:
+    """Return a new function of a component, wrapped if a test is watching its calls.
+
+    A test may keep it in a local variable, which `CallWatch` cannot replace. The models of
+    `lab.run` get the function itself, because the wrapper slows down every call.
+    """
+    is_in_a_test = _THREAD.watch is not None and _THREAD.watch.is_of_a_test
+    return _watching_wrapper(function, None) if is_in_a_test else function
+
+
+def _watching_wrapper(function: Any, name: str | None) -> Any:
     @wraps(function, assigned=(*WRAPPER_ASSIGNMENTS, "__self__"))
     def call(*args: Any, **kwargs: Any) -> Any:
         result = function(*args, **kwargs)

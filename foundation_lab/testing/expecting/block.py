@@ -26,6 +26,7 @@ from foundation_lab.testing.following.run_until import (
 )
 from foundation_lab.testing.formatting import seconds
 from foundation_lab.testing.guarding.vacuous import warn
+from foundation_lab.testing.past_events import now_in_test
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterator, Sequence
@@ -347,7 +348,7 @@ class Expectation(Listener):
         self._raise_unseen()
         if self._decisive is None and not self._receives_events:
             raise AssertionError(
-                f"{self} receives no events at t={seconds(self._sim.now)}: telemetry was "
+                f"{self} receives no events at t={seconds(now_in_test(self._sim))}: telemetry was "
                 "disabled, or detach_all() removed its handler"
             )
         if self._decisive is None and self._guards and self._missed_events:

@@ -23,6 +23,7 @@ from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.listener import Listener
 from foundation_lab.testing.following.run_until import Ending
 from foundation_lab.testing.formatting import describe_record, record_lines
+from foundation_lab.testing.past_events import now_in_test
 
 
 class CountExpectation(Expectation):
@@ -284,7 +285,7 @@ class Capture(Listener):
         self._warn_of_a_stray_event()
         if self._consume and (self._missed_events or not self._receives_events):
             raise AssertionError(
-                f"{self} may have missed events at t={self._sim.now:.9g}: telemetry was "
+                f"{self} may have missed events at t={now_in_test(self._sim):.9g}: telemetry was "
                 "disabled, or detach_all() removed its handler"
             )
         if self._consume and self.records:

@@ -19,7 +19,7 @@ from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.steps import Rules, Search, SequenceStep
 from foundation_lab.testing.following.run_until import Ending
 from foundation_lab.testing.formatting import describe_record
-from foundation_lab.testing.past_events import past_records
+from foundation_lab.testing.past_events import now_in_test, past_records
 
 
 class SequenceExpectation(Expectation):
@@ -45,10 +45,10 @@ class SequenceExpectation(Expectation):
         self.order = rules.order
         self._steps = steps
         self._rules = rules
-        self._search = Search(steps, rules, float(sim.now))
+        self._search = Search(steps, rules, now_in_test(sim))
 
     def __enter__(self) -> Self:
-        self._search = Search(self._steps, self._rules, float(self._sim.now))
+        self._search = Search(self._steps, self._rules, now_in_test(self._sim))
         return super().__enter__()
 
     def _see(self, record: Record) -> None:

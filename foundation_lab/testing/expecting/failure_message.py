@@ -27,6 +27,7 @@ from foundation_lab.testing.past_events import (
     counts_since,
     first_sequence,
     latest_records,
+    now_in_test,
     past_records,
 )
 from foundation_lab.testing.trial import command, command_for
@@ -63,7 +64,7 @@ def compose(headline: str, *sections: list[str]) -> str:
 
 def describe_ending(sim: Simulation, ending: Ending) -> list[str]:
     """Return why the wait ended, as lines."""
-    now = seconds(sim.now)
+    now = seconds(now_in_test(sim))
     if not sim.telemetry.enabled:
         return [f"telemetry is disabled at t={now}: no event can be seen"]
     if ending.kind == "real":
@@ -154,7 +155,7 @@ def describe_simulation(sim: Simulation) -> list[str]:
     """Return the blocked processes, the seed, the command to repeat the test, the last events."""
     return [
         *waiting_processes(sim),
-        f"seed {sim.seed}, {sim.name!r} at t={seconds(sim.now)}",
+        f"seed {sim.seed}, {sim.name!r} at t={seconds(now_in_test(sim))}",
         *rerun_command(sim),
         *excerpt(sim),
     ]

@@ -18,7 +18,7 @@ from foundation_lab.testing.guarding.activity import Period, unstarted_calls
 from foundation_lab.testing.guarding.guard import warn_if_vacuous
 from foundation_lab.testing.guarding.subject import Subject
 from foundation_lab.testing.guarding.vacuous import warn
-from foundation_lab.testing.past_events import past_records
+from foundation_lab.testing.past_events import past_records, timed_in_test
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -204,7 +204,7 @@ class Listener:
             return self.listens_to_all or any(each.matches_name(name) for each in self._wanted)
 
         for record in past_records(self._sim, is_heard, since=mark, before=self.since):
-            self._handle(record)
+            self._take(record)
         self.since = mark
 
     @property
@@ -223,6 +223,9 @@ class Listener:
         return self._sim.telemetry.pauses != self._pauses
 
     def _handle(self, record: Record) -> None:
+        self._take(timed_in_test(self._sim, record))
+
+    def _take(self, record: Record) -> None:
         if self._broken is not None:
             return
         try:

@@ -19,6 +19,7 @@ from foundation_lab.testing.guarding.subject import Subject
 from foundation_lab.testing.guarding.vacuous import warn
 from foundation_lab.testing.monitoring.message_history import message_history
 from foundation_lab.testing.monitoring.properties import as_property
+from foundation_lab.testing.past_events import now_in_test, timed_in_test
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -127,7 +128,7 @@ class Monitor:
         """
         if self._machines:
             raise RuntimeError("this monitor has been attached before; make a new one for each run")
-        self._machines = [one.begin(float(self._sim.now)) for one in self._properties]
+        self._machines = [one.begin(now_in_test(self._sim)) for one in self._properties]
         self._period = Period(self._sim)
         telemetry = self._sim.telemetry
         self._id = free_id(telemetry, "monitor")
@@ -165,8 +166,8 @@ class Monitor:
             raise self._broken
         if self._last is None and not self._receives_events:
             raise AssertionError(
-                f"the monitor receives no events at t={self._sim.now:.9g}: it is not attached, or "
-                "telemetry was disabled"
+                f"the monitor receives no events at t={now_in_test(self._sim):.9g}: it is not "
+                "attached, or telemetry was disabled"
             )
         self._read = self._verdicts() if self._last is None else self._last
         return self._judgement(self._read)
@@ -223,7 +224,7 @@ class Monitor:
         self._gathered = True
         if self._broken is not None:
             raise self._broken
-        sim, end = self._sim, float(self._sim.now)
+        sim, end = self._sim, now_in_test(self._sim)
         is_partial = sim.stopped or sim.failure is not None
         has_more_to_do = sim.peek() < math.inf
         cut_off = {
@@ -289,7 +290,7 @@ class Monitor:
 
     def _guard(self, idle: str | None) -> None:
         """Warn at the end of the properties that hold, but could not have been violated."""
-        subject, end = Subject(self._sim), float(self._sim.now)
+        subject, end = Subject(self._sim), now_in_test(self._sim)
         for machine in self._machines:
             if machine.verdict(end).holds:
                 short = machine.why_too_short(end)
@@ -298,7 +299,7 @@ class Monitor:
                 warn_if_vacuous(f"'{machine}'", subject, machine.absent(), idle, short)
 
     def _verdicts(self) -> list[Verdict]:
-        end = float(self._sim.now)
+        end = now_in_test(self._sim)
         return [machine.verdict(end) for machine in self._machines]
 
     def _judgement(self, verdicts: list[Verdict]) -> Judgement:
@@ -313,6 +314,7 @@ class Monitor:
     def _handle(self, record: Record) -> None:
         if self._broken is not None:
             return
+        record = timed_in_test(self._sim, record)
         for machine in self._machines:
             try:
                 machine.take(record)

@@ -115,6 +115,7 @@ def _watching_calls(simulation: Simulation, item: Any) -> Iterator[None]:
         if calls is None or simulation.running:  # a run has its own watch, which ends with it
             return
         del vars(simulation)["add"]
+        calls.is_of_a_test = True
         fixtures = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {}).values()
         calls.look_at([getattr(item, "obj", None), [found[-1].func for found in fixtures]])
         watching.enter_context(calls.watching())

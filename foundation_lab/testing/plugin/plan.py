@@ -7,10 +7,12 @@ import re
 import sys
 from dataclasses import dataclass
 from inspect import unwrap
+from types import CodeType
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from foundation_lab._bytecode import with_inner_code
 from foundation_lab.testing import thread_origins
 from foundation_lab.testing.plugin.name_conflicts import (
     is_declared_by_others,
@@ -115,6 +117,7 @@ def locate_the_application(item: pytest.Item) -> None:
     """Before a test with assertions runs, find out whether its application is on the shared clock.
 
     It is not if its threads have started in real time, or if the test enters virtual time itself.
+    A test that reads the `sequence` of events leaves that clock, too, so that they count from 0.
     """
     if not (_has_our_fixtures(item) and runs_unchanged(item)):
         return
@@ -122,8 +125,9 @@ def locate_the_application(item: pytest.Item) -> None:
 
     thread_origins.begin_test(requested_fixtures(item), getattr(item, "fixturenames", ()))
     code = getattr(unwrap(getattr(item, "function", int)), "__code__", None)
-    names = {*getattr(code, "co_names", ()), *getattr(code, "co_consts", ())}
-    has_own_clock = not names.isdisjoint({"virtual_time", "virtual_threads"})
+    codes = with_inner_code(code) if isinstance(code, CodeType) else ()
+    names = {name for inner in codes for name in (*inner.co_names, *inner.co_consts)}
+    has_own_clock = not names.isdisjoint({"virtual_time", "virtual_threads", "sequence"})
     item.stash[_IS_ELSEWHERE] = has_own_clock or has_a_real_application()
 
 

@@ -254,10 +254,11 @@ def _virtual_time(sim: Simulation, test: str, failure: str) -> str:
     """
     from foundation_lab.testing.expecting.failure_message import excerpt, waiting_processes  # noqa: PLC0415
     from foundation_lab.testing.formatting import seconds  # noqa: PLC0415
+    from foundation_lab.testing.past_events import now_in_test  # noqa: PLC0415
     from foundation_lab.testing.trial import command, trial_of  # noqa: PLC0415
 
     trial = trial_of(sim)
-    lines = [f"seed {sim.seed}, t={seconds(sim.now)}"]
+    lines = [f"seed {sim.seed}, t={seconds(now_in_test(sim))}"]
     lines += [f"again: {command(test, trial)}"] if test else []
     try:
         lines += _schedule(sim, trial) if trial.explores else []

@@ -32,7 +32,7 @@ from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.following.run_until import require_no_driven_loop, waits_later
 from foundation_lab.testing.formatting import describe_wanted
 from foundation_lab.testing.guarding.activity import services_in, unstarted_users
-from foundation_lab.testing.past_events import past_records
+from foundation_lab.testing.past_events import past_records, timed_in_test
 from foundation_lab.testing.waiting.seen_values import describe_seen
 
 
@@ -225,8 +225,11 @@ class MatchingEvents:
             past = past_records(self._sim, is_wanted, since=self._since)
             self.records += filter(self._matches, past)
             names = [wanted.spelt for wanted in self._wanted]
-            telemetry.attach_many(self._handler, names, self.records.append, where=self._matches)
+            telemetry.attach_many(self._handler, names, self._add, where=self._matches)
         return self
+
+    def _add(self, record: Record) -> None:
+        self.records.append(timed_in_test(self._sim, record))
 
     def _matches(self, record: Record) -> bool:
         return any(wanted.matches(record) for wanted in self._wanted)

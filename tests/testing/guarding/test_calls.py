@@ -47,6 +47,12 @@ def of_a_server(sim, db, breaker):
     api.request()
 
 
+def of_an_endpoint(sim, db, breaker):
+    pay = Server(sim, "api").endpoint(lambda call: db.request(), "pay")
+    sim.process(pay())
+    pay()
+
+
 def beside_a_sound_call(sim, db, breaker):
     sim.process(db.request())
     db.request()
@@ -93,6 +99,7 @@ UNSTARTED = [
     without_return,
     in_a_coroutine,
     of_a_server,
+    of_an_endpoint,
     beside_a_sound_call,
 ]
 MEANT_SO = [

@@ -20,7 +20,7 @@ import sys
 import weakref
 from collections import Counter, deque
 from contextlib import suppress
-from itertools import chain, islice
+from itertools import chain, islice, product
 from math import inf
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
@@ -49,6 +49,9 @@ HARMLESS_SHARE: Final = 0.1
 """A deadline that loses less than this share of its time to the clock's lead gives no warning."""
 
 _DAY: Final = 86_400
+
+_FIRST_EPOCH: Final = 9e8
+"""A timestamp from 1998; the epochs that programs choose are later ones."""
 
 _Number = TypeVar("_Number", float, int)
 
@@ -144,6 +147,7 @@ class KeptTimes:
         for reader in self._readers:
             new = [time for time in reader.times() if hash(time) not in reader.before]
             self._add_new(new)
+            self._add_those_of_own_epochs(new, reader)
             self._of_readers.update(self._times.keys() & map(id, new))
         holders = [holder for reader in self._readers for holder in reader.holders]
         self._owners.extend(holders if sim is None else [*holders, weakref.ref(sim)])
@@ -192,6 +196,19 @@ class KeptTimes:
         earliest, latest = self._first - self._slack[0], self._latest + self._slack[1]
         for time in times:
             if hash(time) not in self._older and self._lies_between(time, earliest, latest):
+                self._times[id(time)] = time
+
+    def _add_those_of_own_epochs(self, times: list[Any], reader: readers.Reader) -> None:
+        """Add the dates that count from a constant of the reader, as those of Snowflake ids do."""
+        large = [time for time in times if type(time) in (int, float) and time > _DAY]
+        if self is not DATES or not large:
+            return
+        constants = chain(reader.code.co_consts, reader.times())
+        epochs = [
+            epoch for epoch in constants if type(epoch) in (int, float) and epoch > _FIRST_EPOCH
+        ]
+        for time, epoch, unit in product(large, epochs[:SAMPLES], self._units):
+            if self._first - 1 <= (epoch + time) * unit <= self._latest + 1:
                 self._times[id(time)] = time
 
     def _drop_oldest(self) -> None:

@@ -48,6 +48,18 @@ NEITHER, DATE, UPTIME = (False, False), (True, False), (False, True)
 
 PROGRAMS = {
     "discarded reading": ("run(time.time); run(lambda: time.monotonic())", NEITHER),
+    "milliseconds since an own epoch": (
+        "ids = {}\nrun(lambda: ids.update(last=int(time.time() * 1000) - 1288834974657))",
+        DATE,
+    ),
+    "seconds since a global epoch": (
+        "EPOCH, ids = 1.6e9, {}\nrun(lambda: ids.update(last=int(time.time() - EPOCH)))",
+        DATE,
+    ),
+    "large count beside an epoch": (
+        "EPOCH, ids = 1.6e9, {}\nrun(lambda: ids.update(n=(time.time() > EPOCH) * 10**6))",
+        NEITHER,
+    ),
     "returned reading": ("x = run(lambda: time.time())", DATE),
     "returned nanoseconds": ("x = run(lambda: [time.perf_counter_ns()])", UPTIME),
     "returned deadline": ("x = run(lambda: {'exp': int(time.time()) + 900})", DATE),

@@ -1,0 +1,54 @@
+"""With ``--lab-virtual``, the events of a test do not depend on the tests before it."""
+
+from tests.testing.inner import run_pytest
+
+pytest_plugins = ["pytester"]
+
+TESTS = """
+import threading, time
+import pytest
+from foundation_lab import telemetry
+from foundation_lab.testing import eventually
+
+def later(seconds, name, **fields):
+    threading.Timer(seconds, telemetry.emit, [name], fields).start()
+
+def test_earlier(assert_event):
+    time.sleep(100.3)
+    assert_event("shop.paid", block=lambda: telemetry.emit("shop.paid"))
+
+def test_time(assert_event, capture_events):
+    with capture_events("shop") as seen, assert_event("shop.paid", time=0) as paid:
+        telemetry.emit("shop.paid")
+    assert [paid.time, *(record.time for record in seen)] == [0, 0]
+
+def test_time_of_a_process(assert_event):
+    def pay():
+        yield 2.0
+        telemetry.emit("shop.paid")
+    assert assert_event("shop.paid", block=pay).time == 2
+
+def test_time_of_a_wait(wait_for_service_ready):
+    later(60, "service.started", service="shop")
+    assert wait_for_service_ready("shop", within=99).time == pytest.approx(60)
+    assert wait_for_service_ready("shop").time == pytest.approx(60)
+
+def test_gap(assert_sequence):
+    with pytest.raises(AssertionError, match="t=3"), assert_sequence(["shop.paid"], gap=2):
+        later(3, "shop.paid")
+
+def test_monitor(monitor):
+    with pytest.raises(AssertionError), monitor(eventually("shop.paid", within=2)):
+        time.sleep(3)
+        telemetry.emit("shop.paid")
+
+def test_sequence(assert_event):
+    with assert_event("shop.paid") as paid:
+        telemetry.emit("shop.paid")
+    assert paid.record.sequence == 0
+"""
+
+
+def test_times_and_sequence_numbers_count_from_the_start_of_the_test(pytester) -> None:
+    pytester.makepyfile(TESTS)
+    run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=7)
