@@ -91,6 +91,10 @@ _OPTIONAL_PART_OF_URL: Final = re.compile(
 )
 """A parameter, or a user without a password."""
 _DURATION: Final = re.compile(r"\d{1,4}(\.\d+)? ?([mµun]?s|m|min|h|d)")
+_SWITCH: Final = re.compile(
+    r"(?i:none|null|unset|missing|on|off|yes|no|true|false|enabled|disabled|required|optional)"
+)
+"""These words say whether there is a secret, as in ``auth_token="none"``."""
 _PLAIN_WORD: Final = re.compile(r"(?!eyJ)[\w.-]*")
 
 _BRACKETS: Final[dict[type, tuple[str, str]]] = {
@@ -241,7 +245,7 @@ def _masked(name: object, value: Any) -> Any:
 
 @lru_cache(maxsize=1024)  # each run of a sweep notes the same texts
 def _masked_text(words: str, text: str) -> str:
-    if not text or _DURATION.fullmatch(text):
+    if not text or _DURATION.fullmatch(text) or _SWITCH.fullmatch(text):
         return text
     if _is_secret_under(words, text):
         return MASK
@@ -315,6 +319,8 @@ def _words(name: object) -> str:
 
 def _members(name: object, value: Any, most: int) -> list[tuple[object, Any]]:
     """Return up to `most` members of a value, each with the name that says if it is secret."""
+    if isinstance(value, Enum) and str(value.value).lower() == value.name.lower():
+        return []  # it is a label, and holds nothing beside its name
     if isinstance(value, partial):
         value = value.keywords
     fields = value if isinstance(value, Mapping) else _fields(value)

@@ -1,5 +1,6 @@
 """Arguments are shown without secrets, in runs and in experiments alike. All keys are made up."""
 
+import enum
 import math
 from dataclasses import dataclass
 from datetime import timedelta
@@ -198,3 +199,19 @@ def test_search_for_secrets_ends_in_an_argument_that_holds_itself():
     options = {"password": "sesame", "rates": [0.5] * 1000}
     options["all"] = options
     assert secrets_in("options", options) == {"sesame": "***"}
+
+
+def test_switches_and_members_of_an_enum_are_no_secrets():
+    def model(seed, auth_token):
+        return seed
+
+    kinds = enum.StrEnum("kinds", ["jwt", "opaque"])
+    vary = {"auth_token": ["none", "Disabled", *kinds]}
+    shown = (
+        lab.sweep(model, vary, seeds=2, workers=0).frame["auth_token"].unique(maintain_order=True)
+    )
+    assert [text.removeprefix("kinds.") for text in shown] == ["none", "Disabled", "jwt", "opaque"]
+    for secret in ("none4me", enum.StrEnum("keys", {"live": "hunter22"}).live):
+        with pytest.warns(UserWarning, match="taken for a secret"):
+            hidden = lab.sweep(model, {"auth_token": [secret]}, seeds=2, workers=0)
+        assert secret not in hidden.frame["auth_token"][0]
