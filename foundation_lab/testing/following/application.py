@@ -255,6 +255,7 @@ class Application:
         if not self.wanted and not is_settled():  # another process emits no events
             self._children = child_processes()
         if loop is None and not self._children and not real_threads(self._sim):
+            is_settled()  # the last of them may have done its work and ended during the search
             return
         from foundation_lab.simulation.patching.dispatch import real  # noqa: PLC0415  (heavy)
 

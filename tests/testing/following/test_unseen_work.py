@@ -418,6 +418,19 @@ def test_wait_follows_a_child_process(tmp_path):
         assert testing.wait_for(Simulation(), (tmp_path / "done").exists, within=60)
 
 
+def test_wait_sees_the_work_of_a_child_that_ends_while_it_is_looked_for(monkeypatch):
+    done = []
+
+    def end_the_child():
+        done.append(True)
+        return []
+
+    module = "foundation_lab.testing.following.application"
+    monkeypatch.setattr(f"{module}.child_processes", end_the_child)
+    monkeypatch.setattr(f"{module}.real_threads", lambda sim: [])
+    assert testing.wait_for(Simulation(), lambda: done)
+
+
 @pytest.mark.parametrize("options", [[], ["--lab-virtual"]])
 def test_check_that_cannot_wait_names_the_worker_of_its_fixture(pytester, options):
     pytester.makepyfile(
