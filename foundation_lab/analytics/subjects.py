@@ -10,11 +10,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, cast
 
 import polars as pl
 
-from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.display import About, about_of
 from foundation_lab.errors import warn
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.calls import has_consumers, incoming_among, requests_among
@@ -51,6 +52,8 @@ TAKE_SWEEPS: Final = (
 """The analyses that take the results of a sweep."""
 
 _NOT_OF_REQUESTS: Final = "so the figures are not those of the requests"
+
+_OVERDUE: Final = "this leaves out overdue work"
 
 _LEVELS: Final = frozenset({"kind", "operation"})
 """Groups by these columns separate the calls that a service received from those that it made."""
@@ -234,7 +237,14 @@ def for_several_runs(note: str) -> str:
 def note_on_overdue(source: object) -> list[str]:
     """Return a note on the overdue work that is missing from a recording's ended work."""
     overdue = _overdue_in(source) if isinstance(source, Recording) else overdue_beside(source)
-    return [f"this leaves out overdue work: {overdue} that never ended"] if overdue else []
+    return [f"{_OVERDUE}: {overdue} that never ended"] if overdue else []
+
+
+def with_overdue_as_caution(about: About) -> About:
+    """Return an `About` whose note on overdue work is its first caution, which `print` shows."""
+    overdue = [note for note in about.notes if note.startswith(_OVERDUE)]
+    notes = tuple(note for note in about.notes if note not in overdue)
+    return replace(about, cautions=(*overdue, *about.cautions), notes=notes)
 
 
 def note_on_other_work(source: object) -> list[str]:

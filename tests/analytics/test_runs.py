@@ -119,7 +119,7 @@ def test_the_caption_of_nested_calls_begins_with_the_figures_of_the_requests(run
         (len(rows), duration_text(rows["duration"].quantile(0.25, "linear")))
         for rows in (run.requests, run.requests.filter(outcome="ok"))
     )
-    expected = "The {} requests took p25 {}; the {} that succeeded took p25 {}."
+    expected = "The {} requests of web took p25 {}; the {} that succeeded took p25 {}."
     assert about_of(found).caption.startswith(expected.format(*whole, *good))
     assert about_of(analytics.percentiles(run, by="service")).caption.startswith("Percentiles")
 

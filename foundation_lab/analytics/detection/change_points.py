@@ -30,7 +30,7 @@ from foundation_lab.analytics.named_series.table import SeriesTable, holds_serie
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, next_step, undecided
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.series.levels import WINDOWS, Levels, find_levels
-from foundation_lab.analytics.subjects import messages_instead, unmixed
+from foundation_lab.analytics.subjects import messages_instead, unmixed, with_overdue_as_caution
 
 _TIMES: Final = ("time", "low", "high")
 
@@ -188,6 +188,13 @@ class _Searched(NamedTuple):
         """Return the mean outside a stretch, and within it."""
         return float(np.delete(self.values, rise).mean()), float(self.values[rise].mean())
 
+    def means_between(self, bounds: list[float]) -> tuple[float, float] | None:
+        """Return the two means between three times, if it has values for both."""
+        begin, place, end = self.times.to_numpy().searchsorted(bounds)
+        if not begin < place < end:
+            return None
+        return float(self.values[begin:place].mean()), float(self.values[place:end].mean())
+
     def rise_text(self, rise: slice, timed: Timed[Any]) -> str:
         usual, level = (in_unit(mean, self.unit) for mean in self.means_around(rise))
         time = when(timed, self.times[rise.start], self.times[rise.stop - 1])
@@ -229,7 +236,8 @@ def _search_streams(
             continue
         penalty = _among(len(streams), len(own.values), strictness)
         levels = find_levels(own.values, least, penalty, WINDOWS, blocks_for(streams))
-        if is_main or any(is_large_change(*change[-2:]) for change in levels.changes):
+        is_large = any(is_large_change(*change[-2:]) for change in levels.changes)
+        if is_main or is_large or levels.undecided or levels.drifts:
             searched.append(own._replace(levels=levels))
     return searched
 
@@ -241,9 +249,12 @@ def _combine(
     found, sentences = whole.rows(), []
     bounds = [-math.inf, *found["time"], math.inf]
     for number, (time, _, _, before, after) in enumerate(found.rows()):
-        steps = _steps_of_streams(streams, bounds[number : number + 3]) if len(streams) > 1 else []
+        around = bounds[number : number + 3]
+        steps = _steps_of_streams(streams, around) if len(streams) > 1 else []
         single = streams[0] if len(streams) == 1 else whole
         text = ", and ".join(steps) or single.step_text(before, after)
+        if len(streams) > 1 and not steps and _is_of_mix(streams, around, after - before):
+            text += ", mainly because the mix of the streams changed"
         sentences.append(_Sentence(time, (_size(before, after),), f"{when(timed, time)}, {text}"))
     if len(streams) <= 1:
         return found, sentences
@@ -264,14 +275,18 @@ def _combine(
 
 def _steps_of_streams(streams: list[_Searched], bounds: list[float]) -> list[str]:
     """Return what the streams that changed most saw between three times."""
-    steps = []
-    for stream in streams:
-        begin, place, end = stream.times.to_numpy().searchsorted(bounds)
-        if begin < place < end:
-            before, after = stream.values[begin:place].mean(), stream.values[place:end].mean()
-            if is_large_change(before, after):
-                steps.append((_size(before, after), stream.step_text(before, after)))
+    steps = [
+        (_size(*means), stream.step_text(*means))
+        for stream in streams
+        if (means := stream.means_between(bounds)) and is_large_change(*means)
+    ]
     return [text for _, text in sorted(steps, reverse=True)[:_MOST_STREAMS_NAMED]]
+
+
+def _is_of_mix(streams: list[_Searched], bounds: list[float], step: float) -> bool:
+    """Return whether no stream's own mean made even half of a step of the mean of all work."""
+    means = filter(None, (stream.means_between(bounds) for stream in streams))
+    return all((after - before) / step < 1 / 2 for before, after in means) if step else False
 
 
 def _with_drawn_streams(timed: Timed[Frame], streams: list[_Searched]) -> Timed[Frame]:
@@ -350,13 +365,11 @@ def _concluded(
             "the intervals may be too narrow; they rest on one run of correlated values; "
             f"for more evidence, {next_step(source)}"
         )
-    if any(own.levels.drifts for own in searched):
-        subject = "the series" if len(searched) == 1 else "a series"
+    if drifting := [own.words for own in searched if own.levels.drifts]:
+        subject = "the series" if len(searched) == 1 else drifting[0]
         notes.append(f"{subject} drifts, so only its bends and jumps count; see analytics.trend")
     notes = [*notes, *timed.about.notes]
-    return replace(
-        timed,
-        about=replace(
-            timed.about, lead=tuple(lead), outcome=outcome, cautions=tuple(said), notes=tuple(notes)
-        ),
+    about = replace(
+        timed.about, lead=tuple(lead), outcome=outcome, cautions=tuple(said), notes=tuple(notes)
     )
+    return replace(timed, about=with_overdue_as_caution(about))

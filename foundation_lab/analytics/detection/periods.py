@@ -264,7 +264,15 @@ def _concluded(
         cautions.append(f"{subject} {too_few}; {next_step(source)}")
     elif small:
         notes.append(f"{count_text(small, 'group')} {too_few}")
-    if any(group.drift > math.log(_NOTABLE_DRIFT) for group in of_all.groups):
+    drifting = [(group.drift, words) for group, words in groups if words and len(streams) > 1]
+    drift, words = max(drifting, default=(0.0, ""))
+    # Of many streams, a small one drifts a little by chance, so only a large change counts.
+    if is_large_change(1.0, math.exp(drift)):
+        cautions.append(
+            f"the durations of the {words} change steadily by a factor of {math.exp(drift):.2g}, "
+            "which counts as usual; analytics.trend shows it"
+        )
+    elif any(group.drift > math.log(_NOTABLE_DRIFT) for group in of_all.groups):
         notes.append("a steady change of the durations counts as usual; analytics.trend shows it")
     # The first note is also that of the plot, so the findings come before all others.
     notes += [note for note in timed.about.notes if note not in overdue]

@@ -30,7 +30,13 @@ from foundation_lab.analytics.series.slopes import (
     evidence_text,
     finding_of,
 )
-from foundation_lab.analytics.subjects import failures, messages_instead, require_calls, unmixed
+from foundation_lab.analytics.subjects import (
+    failures,
+    messages_instead,
+    require_calls,
+    unmixed,
+    with_overdue_as_caution,
+)
 from foundation_lab.formatting import count_text, value_text
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
@@ -239,6 +245,8 @@ def _about_pooled(source: object, timed: Timed[Any], whole: _Tested, confidence:
     """Return what the trend of all rows is about, which is also that of each stream among them."""
     pooled = parts_of(source, timed.rows, timed.column)
     if len(pooled) <= 1:
+        if pooled and pooled[0].is_named_stream:
+            whole = whole._replace(subject=pooled[0].subject)
         return replace(_weighed(timed.about, [whole], source), lead=(whole.clause,))
     chosen = largest(pooled, _MOST_TESTED)
     every = _findings_first(_tested_parts(timed, timed.about, chosen, confidence))
@@ -249,6 +257,13 @@ def _about_pooled(source: object, timed: Timed[Any], whole: _Tested, confidence:
     # The swings of the streams explain that of their mixture.
     together = [] if is_repeated else [whole._replace(finding=whole.finding._replace(swing=None))]
     about = _weighed(timed.about, [*every, *together], source)
+    directions = {one.finding.trend.direction for one in every}
+    is_unexplained = whole.finding.trend.direction not in {"none", *directions}
+    if together and pooled[0].noun and len(chosen) == len(pooled) and is_unexplained:
+        caution = (
+            f"no stream shows the trend of all {noun} on its own, so their mix may have changed"
+        )
+        about = replace(about, cautions=(*about.cautions, caution))
     if len(chosen) < len(pooled):
         note = f"only the {len(chosen)} largest of {len(pooled):,} were tested on their own"
         about = replace(about, notes=(*about.notes, note))
@@ -307,7 +322,12 @@ def _tested_parts(
 
 
 def _findings_first(every: Sequence[_Tested]) -> list[_Tested]:
-    return sorted(every, key=lambda one: list(Outcome).index(one.finding.outcome))
+    def rank(one: _Tested) -> tuple[int, float]:
+        # The first trend gives a plot its title, so a slight one must not precede a clear one.
+        is_found = one.finding.outcome is Outcome.FOUND
+        return list(Outcome).index(one.finding.outcome), -abs(one.finding.trend.tau) * is_found
+
+    return sorted(every, key=rank)
 
 
 # -- The outcome and the cautions ------------------------------------------------------------------
@@ -315,6 +335,7 @@ def _findings_first(every: Sequence[_Tested]) -> list[_Tested]:
 
 def _weighed(about: About, every: Sequence[_Tested], source: object) -> About:
     """Return an `About` with the outcome of some tests, and with what may mislead in them."""
+    about = with_overdue_as_caution(about)
     cautions, notes = [], []
     unproven = [
         f"the median {one.subject} went from {one.figure(shift[0])} to {one.figure(shift[1])} in "

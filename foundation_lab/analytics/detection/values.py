@@ -283,6 +283,12 @@ def _lasting_rises(part: pl.DataFrame, step: float) -> pl.DataFrame:
     values, times = part["value"].to_numpy(), part["time"].to_numpy()
     scaled = logarithms(values)
     rises = [] if scaled is None else find_excursions(scaled, OF_LOGARITHMS)
+    # The beginning of a long rise may also have been found on its own.
+    rises = [
+        rise
+        for rise in rises
+        if not any(other.begin <= rise.begin < rise.end < other.end for other in rises)
+    ]
     is_usual = np.ones(len(values), dtype=bool)
     for begin, end, _ in rises:
         is_usual[begin:end] = False

@@ -54,6 +54,11 @@ class Part(NamedTuple):
     noun: str = ""
 
     @property
+    def is_named_stream(self) -> bool:
+        """Whether it is a stream whose name says more than the word for its work."""
+        return bool(self.noun) and self.name.replace("_", " ") not in {self.noun, f"{self.noun}s"}
+
+    @property
     def subject(self) -> str:
         """What its values are, such as ``duration of orders``."""
         return f"{self.column} of {self.name}" if self.noun else self.name

@@ -41,7 +41,12 @@ from foundation_lab.analytics.quantiles import (
 )
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.samples.intervals import clustered_interval
-from foundation_lab.analytics.subjects import failures, messages_instead, mixes_requests
+from foundation_lab.analytics.subjects import (
+    failures,
+    messages_instead,
+    mixes_requests,
+    with_overdue_as_caution,
+)
 from foundation_lab.formatting import count_text, duration_text, number_text
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
@@ -127,9 +132,11 @@ def percentiles(
     elif is_mixed and len(requests := cast("Recording", given).requests):
         part = Part("requests", requests, column, is_seconds=True, noun="request")
         about = replace(about, lead=(_clause(part, q, is_named=False),))
+    elif pooled and pooled[0].is_named_stream and len(pooled[0].rows) == len(rows):
+        about = replace(about, lead=(_clause(pooled[0], q, is_named=True),))
     if any(table.is_correlated for table in tables):
         about = replace(about, cautions=(*about.cautions, rests_on_one_run(frame)))
-    return back(whole.rows, about)
+    return back(whole.rows, with_overdue_as_caution(about))
 
 
 class _Table(NamedTuple):
@@ -214,7 +221,10 @@ def _with_parts(
     about: About, pooled: Sequence[Part], tables: Sequence[_Table], q: Sequence[float]
 ) -> About:
     """Return an `About` that begins with the percentiles of each stream or series."""
-    lead = [_clause(part, q, is_named=len(pooled) > 1) for part in largest(pooled, MOST_NAMED)]
+    lead = [
+        _clause(part, q, is_named=len(pooled) > 1 or part.is_named_stream)
+        for part in largest(pooled, MOST_NAMED)
+    ]
     if unnamed := len(pooled) - len(lead):
         lead.append(f"the plot shows {unnamed:,} more")
     return replace(about, lead=tuple(lead), parts=_results(pooled, tables))

@@ -28,7 +28,7 @@ MORE_SEEDS: Final = "to decide, give the sweep more seeds"
 
 _SECOND_SENTENCE: Final = re.compile(r"\. ([A-Z][a-z]*\b)")
 
-_MOST_NAMED: Final = 3
+MOST_NAMED: Final = 3
 """The rows that a caption describes; the table has all of them."""
 
 
@@ -94,9 +94,9 @@ def in_seeds(count: int, seeds: int) -> str:
 
 def first_of(clauses: Sequence[str], noun: str) -> tuple[str, ...]:
     """Return the first few clauses for a caption, and one that counts the others."""
-    others = len(clauses) - _MOST_NAMED
+    others = len(clauses) - MOST_NAMED
     rest = [f"that leaves out {count_text(others, f'further {noun}')}"] if others > 0 else []
-    return (*clauses[:_MOST_NAMED], *rest)
+    return (*clauses[:MOST_NAMED], *rest)
 
 
 def basis(repeats: Repeats[Any]) -> str:

@@ -76,11 +76,14 @@ def percentiles(
         )
         if count:
             text = f"{names[-1]} of the {runs[0].words} is {_text(found[-1], subject)}"
-            clauses.append(answers.with_setting(repeats, place, f"the {text}"))
+            clause = answers.with_setting(repeats, place, f"the {text}")
+            clauses.append((found[-1].estimate or 0.0, clause))
         if (failed := sum(run.failed for run in runs)) and "outcome" not in subject.groups:
             text = f"{share_text(failed / count)} of the {runs[0].words} failed"
             failing.append((failed / count, answers.with_setting(repeats, place, text)))
 
+    if len(clauses) > answers.MOST_NAMED:  # the slowest rows must not be those that are left out
+        clauses.sort(key=lambda entry: -entry[0])
     ends = [f"{name}_{end}" for name in names for end in ("low", "high")]
     schema = answers.key_schema(subject.groups, keys) | {"count": pl.Int64}
     schema |= dict.fromkeys(["mean", "min", "max", *names, *ends], pl.Float64) | {"seeds": pl.Int64}
@@ -103,7 +106,7 @@ def percentiles(
         seconds=statistics_of(pl.DataFrame(schema=schema)) if subject.is_seconds else (),
         groups=subject.groups,
         in_model_time=subject.in_model_time,
-        lead=answers.first_of(clauses, "row"),
+        lead=answers.first_of([clause for _, clause in clauses], "row"),
         notes=tuple(notes),
         cautions=tuple(cautions),
     )

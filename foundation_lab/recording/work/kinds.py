@@ -141,8 +141,12 @@ class Work:
 
     @property
     def overdue_text(self) -> str | None:
-        """The amount of overdue work in words, such as ``3 votes``; ``None`` if there is none."""
-        return self.kind.counted(len(self.overdue)) if len(self.overdue) else None
+        """The amount of overdue work in words, such as ``3 requests of web``, or ``None``."""
+        if self.overdue.is_empty():
+            return None
+        groups = self.groups_of(self.overdue).unique().to_list()
+        is_named = len(groups) == 1 and groups[0] not in {self.kind.name, self.kind.plural}
+        return self.kind.counted(len(self.overdue)) + f" of {groups[0]}" * is_named
 
     @property
     def open_work(self) -> dict[str, OpenWork]:

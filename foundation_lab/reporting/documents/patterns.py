@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.detection.anomalies import anomalies
 from foundation_lab.analytics.named_series.grid import METRIC
 from foundation_lab.analytics.named_series.table import series_of
 from foundation_lab.analytics.relations.findings import in_brief
@@ -84,6 +85,8 @@ def _anomalies(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> Pattern:
     ]
     if texts:
         return Pattern(_ANOMALIES, f"The {kind.plural} were {listed(texts)}.")
+    if of_streams := _periods_of_streams(evidence, kind, rows):
+        return Pattern(_ANOMALIES, as_sentence(listed(of_streams)))
     if evidence.is_searched and len(evidence.periods):
         return Pattern(_ANOMALIES, "Only the incidents stand out.")
     for doubt in filter(None, (group.undecided for group in search.groups)):
@@ -91,6 +94,19 @@ def _anomalies(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> Pattern:
         effect = f"the {kind.plural} were {doubt['finding']} from {period}"
         return Pattern(_ANOMALIES, f"Undecided: {effect}, but that may be chance.")
     return Pattern(_ANOMALIES, f"No period stands out among the {kind.plural} that ended.")
+
+
+def _periods_of_streams(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> list[str]:
+    """Return a clause for each period of a single stream, which the other streams may drown."""
+    if kind.group not in rows.columns or rows[kind.group].n_unique() == 1:
+        return []
+    periods = anomalies(rows).sort("count", descending=True, maintain_order=True)
+    clock = evidence.recording.clock
+    return [
+        f"the {kind.plural} of {stream} were {finding} from {clock.period(start, end)}"
+        for stream, finding, start, end in periods.select("stream", "finding", "time", "end").rows()
+        if stream is not None
+    ]
 
 
 def _trend_of_requests(evidence: Evidence) -> Pattern:
