@@ -64,6 +64,9 @@ def requests(runs):
 @pytest.mark.parametrize("name", [name for name in TAKE_RUNS if name != "trend"])
 def test_each_run_has_the_rows_that_it_has_alone_and_is_named_in_the_plot(runs, requests, name):
     given = runs if name == "resource_usage" else requests
+    if name == "change_points":  # the faults change no durations, which would leave no rows
+        slower = pl.col("duration") + (pl.col("time") > 20)
+        given = {key: rows.with_columns(slower) for key, rows in given.items()}
     analysis = partial(getattr(analytics, name), **OPTIONS.get(name, {}))
     found = analysis(given)
     assert found.columns[0] == "run"

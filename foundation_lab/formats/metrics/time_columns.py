@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
@@ -16,6 +17,11 @@ if TYPE_CHECKING:
 TIME_HEADINGS: Final = (*HEADINGS["time"], "date", "time (utc)", "timebucket")
 
 _DATE: Final = r"^\s*(?:\d{4}[-/.]\d\d?[-/.]\d\d?|\d\d?[-/.]\d\d?[-/.]\d{4})(?:$|[ T,])"
+
+_ELAPSED: Final = re.compile(
+    r"(?i)t|elapsed|offset|(sim|model)[ _]?time|(second|sec|minute|hour|day|step|tick)s?"
+)
+"""The headings of a first column that counts the time since a beginning, in whatever order."""
 
 _MOSTLY: Final = 0.8
 """The share of a column that must look like times. The times of a long table start again for each
@@ -47,6 +53,11 @@ def time_heading(table: Table) -> str:
         return candidate
     if _are_timestamps(numbers) or (named and _count_time(numbers)):
         return candidate
+    if not named and _ELAPSED.fullmatch(candidate.strip()):
+        # A date in each row tells the time better, but one that lasts for many rows is a label.
+        dated = dated_heading(table)
+        is_finer = dated and table.column(dated, "time").n_unique() >= len(np.unique(numbers))
+        return dated if dated and is_finer else candidate
     if found := dated_heading(table) or named or _timestamp_heading(table):
         return found
     if _count_time(numbers):

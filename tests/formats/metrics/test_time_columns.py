@@ -49,3 +49,18 @@ def test_measured_values_are_not_taken_for_times(tmp_path):
 def test_read_recognises_values_beside_dates_as_metrics(tmp_path):
     path = written(tmp_path, {"value": MEASURED, "runtime": MEASURED, "starttime": DATES})
     assert formats.read(path).counts["metric.sample"] == 80
+
+
+@pytest.mark.parametrize(
+    ("text", "times"),
+    [
+        ("t,host,value\n0.1,a,1\n5.2,a,2\n0.3,b,1\n5.4,b,2\n", [0.1, 0.3, 5.2, 5.4]),
+        ("elapsed,cpu\n0,1\n2.2,2\n1.4,3\n7,1\n", [0, 1.4, 2.2, 7]),
+        ("minute,rss_bytes\n0,1500000000\n1,1510000000\n2,1520000000\n", [0, 60, 120]),
+        ("minute,cpu,built\n0,1,2026-01-01\n1,2,2026-01-01\n2,3,2026-01-02\n", [0, 60, 120]),
+    ],
+)
+def test_a_first_column_that_is_named_as_elapsed_time_holds_the_times(tmp_path, text, times):
+    (tmp_path / "load.csv").write_text(text, encoding="utf-8")
+    samples = formats.read_series(tmp_path / "load.csv").frame("metric.sample")
+    assert samples["time"].to_list() == pytest.approx(times)
