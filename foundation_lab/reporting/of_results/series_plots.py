@@ -193,8 +193,16 @@ def change_points(found: pl.DataFrame, about: About) -> Chart:
     """Return the levels between the changes and their intervals, for each stream or series."""
     title = f"Changes of {about.column}" if about.column else "Changes"
     if about.series is None:
-        plot = _Plot(title, found, about, drawn="after")
-        _add_changes(plot, found, found[about.time], 0)
+        # The levels of different runs or series must not be joined to one line.
+        names = [name for name in ("run", "series") if name in found.columns and len(found)]
+        by_name = found.partition_by(names, as_dict=True) if names else {(): found}
+        shown = list(by_name.items())[:_MOST_PANELS]
+        headings = [" ".join(map(str, key)) for key, _ in shown]
+        plot = _Plot(title, found, about, headings, drawn="after")
+        for panel, (_, own) in enumerate(shown):
+            _add_changes(plot, own, found[about.time], panel)
+        if len(shown) < len(by_name):
+            plot.canvas.notes.append(f"{len(shown)} of {len(by_name)} series")
     else:
         by_stream = STREAM in about.series.columns and about.column != STREAM
         keys = (*about.groups, *[STREAM] * by_stream)
