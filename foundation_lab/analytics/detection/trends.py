@@ -261,7 +261,8 @@ def _about_pooled(source: object, timed: Timed[Any], whole: _Tested, confidence:
     is_unexplained = whole.finding.trend.direction not in {"none", *directions}
     if together and pooled[0].noun and len(chosen) == len(pooled) and is_unexplained:
         caution = (
-            f"no stream shows the trend of all {noun} on its own, so their mix may have changed"
+            f"no stream shows the trend of all {noun} on its own; it may be slight or chance, "
+            "or their mix may have changed"
         )
         about = replace(about, cautions=(*about.cautions, caution))
     if len(chosen) < len(pooled):
