@@ -130,7 +130,8 @@ the other tests have filled the memory."""
 
 
 def runs_default_tests(config: pytest.Config) -> bool:
-    return not (config.option.file_or_dir or config.option.keyword or config.option.markexpr)
+    paths = getattr(config.option, "file_or_dir", None)  # `--help` ends the parsing before them
+    return not (paths or config.option.keyword or config.option.markexpr)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

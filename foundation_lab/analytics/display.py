@@ -224,7 +224,7 @@ def described(result: Result, about: About) -> Result:
     object.__setattr__(frame, "_about", if_unchanged)
     object.__setattr__(frame, "_repr_html_", as_html)
     if about.cautions:
-        _print_cautions_of(type(frame))
+        _print_cautions_of(frame.__class__)
     return result
 
 
@@ -235,7 +235,7 @@ def with_cautions(text: str, result: object) -> str:
 
 
 @functools.cache
-def _print_cautions_of(frame_class: type) -> None:
+def _print_cautions_of(frame_class: Any) -> None:
     """Make `print` show the cautions of the results of a class; other frames print as before.
 
     Python looks for `__str__` only in the class. A column cannot carry the caution of a result
@@ -247,7 +247,7 @@ def _print_cautions_of(frame_class: type) -> None:
     def as_text(frame: object) -> str:
         return with_cautions(plain(frame), frame)
 
-    frame_class.__str__ = as_text  # type: ignore[method-assign, assignment]
+    frame_class.__str__ = as_text
 
 
 def as_sentence(sentence: str, about: About | None = None) -> str:

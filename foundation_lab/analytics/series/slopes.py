@@ -100,11 +100,12 @@ def finding_of(
     if np.ptp(levels) <= rounding:
         return Finding(Trend("none", 1.0, 0.0, 0.0, 0.0, 0.0, count), Outcome.NOT_FOUND)
 
-    tau, *plain = kendall_test(times, levels)
+    tau, plain_p_value, z_score = kendall_test(times, levels)
     inflation = inflation_of_tau(levels)
-    p_value = _corrected(*plain, count, inflation)
+    p_value = _corrected(plain_p_value, z_score, count, inflation)
     is_significant = p_value < 1 - confidence
-    is_certain = _corrected(*plain, count, _UNDERSTATED * inflation) < 1 - confidence
+    cautious_p_value = _corrected(plain_p_value, z_score, count, _UNDERSTATED * inflation)
+    is_certain = cautious_p_value < 1 - confidence
     sections = Sections.of(times, levels, np.median)
     is_correlated = inflation > CLEARLY_CORRELATED or sections.wander()
     shift, swing = _large_changes(levels, sections.levels, is_correlated=is_correlated)

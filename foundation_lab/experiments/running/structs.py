@@ -65,7 +65,8 @@ def reduced(cls: Any) -> tuple[Any, ...]:
         if name in _READ_AT_CREATION or type(value) in {str, bool, int}
     }
     namespace["__qualname__"] = cls.__qualname__
-    create = partial(type(cls), cls.__name__, cls.__bases__, **options)
+    metaclass: Any = type(cls)
+    create = partial(metaclass, cls.__name__, cls.__bases__, **options)
     state = members | {"__annotations__": annotations}
     return _created, (identifier, create, namespace, fields), state, None, None, _set_members
 

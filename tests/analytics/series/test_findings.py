@@ -19,7 +19,7 @@ from foundation_lab import (
     poisson,
 )
 from foundation_lab.analytics import anomalies, change_points, conclusion, time_series
-from tests.analytics.series.test_unusual_periods import ROWS, calls, sojourns
+from tests.analytics.series.generated_calls import ROWS, calls, sojourns
 
 
 @pytest.fixture

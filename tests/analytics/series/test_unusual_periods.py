@@ -26,8 +26,8 @@ from foundation_lab.analytics.display import about_of
 from foundation_lab.reporting import charts
 from tests.recording.sessions import teams
 
-TRIALS = int(os.environ.get("FOUNDATION_LAB_TRIALS", "10"))
-ROWS = np.arange(2000)
+TRIALS = int(os.environ.get("FOUNDATION_LAB_TRIALS", "10"))from tests.analytics.series.generated_calls import ROWS, calls, sojourns
+
 FAULT = (ROWS >= 800) & (ROWS < 1000)
 
 
@@ -54,27 +54,12 @@ def chance():
     return np.random.default_rng(7)
 
 
-def calls(durations, failed=0, **columns):
-    """Return a call that begins in each second, given the durations in milliseconds."""
-    number = np.arange(len(durations))
-    outcome = np.where(np.broadcast_to(failed, len(number)), "error", "ok")
-    known = {"sequence": number, "start": 1.0 * number, "time": number + durations / 1000}
-    return pl.DataFrame({**known, "duration": durations / 1000, "outcome": outcome, **columns})
-
-
 def periods(frame, **options):
     return anomalies(frame, **options).select("time", "end", "finding").rows()
 
 
 def near(start, end, finding, within=3):
     return (pytest.approx(start, abs=within), pytest.approx(end, abs=within), finding)
-
-
-def sojourns(chance, load, factor=1.0):
-    """Return the waits and service times of an M/M/1 queue (Lindley's recursion)."""
-    work = factor * chance.exponential(load, len(ROWS))
-    steps = np.cumsum(np.append(0, work[:-1] - chance.exponential(1, len(ROWS) - 1)))
-    return steps - np.minimum.accumulate(steps) + work
 
 
 def test_injected_faults_are_the_periods_of_a_recording_in_each_form(shop):
