@@ -47,6 +47,12 @@ ALLOWED = {
     "simulation/watching/watch.py: asked < began == now": "SimPy's own instants",
     "simulation/watching/watch.py: since[1] < its_own[1] == now": "SimPy's own instants",
     "simulation/watching/watch.py: since[1] < self._holding[latest][4] == now": "the same",
+    "simulation/asyncio_loop/clocks/kept_times.py: time > _DAY": "whether a number is a date",
+    "simulation/asyncio_loop/clocks/kept_times.py: (now - time) % 1 <= now - self._real_end": (
+        "real time"
+    ),
+    "simulation/asyncio_loop/clocks/kept_times.py: "
+    "self._first - 1 <= (epoch + time) * unit <= self._latest + 1": "a second of slack",
     "simulation/asyncio_loop/peers.py: waited < DELIVERY": "real time",
     "simulation/asyncio_loop/poller.py: waited < IN_TRANSIT": "real time",
     "simulation/asyncio_loop/poller.py: waited < last_grace": "real time",

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
 from typing import Any, Final, NamedTuple
 
 import numpy as np
@@ -84,7 +86,8 @@ class _Period(NamedTuple):
         return int(self.calls[-1]) + 1
 
 
-class Group(NamedTuple):
+@dataclass(frozen=True, eq=False)
+class Group:
     """What the search saw in the calls of one group, beside their periods.
 
     Attributes:
@@ -93,7 +96,7 @@ class Group(NamedTuple):
         drift: The logarithm of the factor by which its durations changed steadily.
         usual_calls: The number of its calls outside all periods.
         usual_failures: How many of these failed.
-        undecided: The row of a large rise that may be chance, if the group has no period.
+        doubt: The calls and a large rise in them that may be chance, if the group has no period.
         has_clear_period: Whether it has a period that its heavy tail does not explain.
     """
 
@@ -102,8 +105,16 @@ class Group(NamedTuple):
     drift: float
     usual_calls: int
     usual_failures: int
-    undecided: dict[str, Any] | None
+    doubt: tuple[pl.DataFrame, _Period] | None
     has_clear_period: bool
+
+    @cached_property
+    def undecided(self) -> dict[str, Any] | None:
+        """The row of that rise. It takes several queries, which a search of many groups avoids."""
+        if self.doubt is None:
+            return None
+        calls, rise = self.doubt
+        return dict(zip(COLUMNS, _describe_periods(calls, [rise])[0], strict=False))
 
 
 class Search(NamedTuple):
@@ -181,9 +192,8 @@ def search_calls(
         is_usual = _outside(periods, len(part))
         failures = part[_FAILED].to_numpy()[is_usual]
         is_clear = not all(_is_in_tail(period, part, is_usual) for period in periods)
-        undecided = doubt and dict(zip(COLUMNS, _describe_periods(part, [doubt])[0], strict=False))
         counts = len(failures), int(failures.sum())
-        seen.append(Group(key, is_judged, drift, *counts, undecided, is_clear))
+        seen.append(Group(key, is_judged, drift, *counts, doubt and (part, doubt), is_clear))
     schema = {name: calls.schema[name] for name in groups} | COLUMNS | {ROW: pl.UInt32}
     return Search(pl.DataFrame(rows, schema=schema, orient="row"), seen)
 

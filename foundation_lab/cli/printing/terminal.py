@@ -20,7 +20,7 @@ from foundation_lab.reporting.imported_tables import has_outcomes
 from foundation_lab.reporting.tables import cell_text, descriptions, tables as summary_tables
 from foundation_lab.summary.description import times
 from foundation_lab.summary.incidents import fault_plans
-from foundation_lab.summary.judge import stood_still
+from foundation_lab.summary.judge import TOO_LONG, stood_still
 from foundation_lab.summary.objectives import LATENCIES
 from foundation_lab.summary.summary import Summary
 
@@ -86,6 +86,10 @@ def _headline(summary: Summary | AggregateSummary) -> Text:
         for each in summary.clients:
             if each.standstill is not None:
                 text.append(f"\nThe requests of {each.name} {stood_still(each.standstill)}.", "red")
+            if each.too_long:
+                text.append(
+                    f"\nOf the requests of {each.name}, {each.too_long:,} {TOO_LONG}.", "red"
+                )
     return text
 
 

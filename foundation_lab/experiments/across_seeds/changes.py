@@ -62,13 +62,13 @@ class _Figure(NamedTuple):
     Attributes:
         value: What is compared; NaN if the run has no work for it.
         shown: What a sentence states. For latency that is the median, and else the `value`.
-        count: The pieces of work on which it rests.
+        size: The pieces of work on which it rests.
         course: The `shown` figure over time.
     """
 
     value: float
     shown: float
-    count: int
+    size: int
     course: Course
 
 
@@ -135,7 +135,7 @@ def what_changed(
                 test for test in _tests(setting, key, both) if _PART_OF[test.measure] in measures
             ]
             for side in (0, 1):
-                counts[side] += sum(pair[side].figures["rate"].count for pair in both)
+                counts[side] += sum(pair[side].figures["rate"].size for pair in both)
 
     # As for two runs, the intervals hold together. A test without any difference cannot err.
     level = 1 - (1 - confidence) / max(sum(any(test.differences) for test in tests), 1)
@@ -275,7 +275,7 @@ def _change(test: _Test, subject: Subject, confidence: float) -> Change:
         ratio=float(ratios[1]),
         low=float(ratios[0]),
         high=float(ratios[2]),
-        requests=sum(figure.count for figure in sides[1]),
+        requests=sum(figure.size for figure in sides[1]),
         blocks=pl.concat(blocks).select(
             "side", pl.int_range(pl.len()).alias("block"), "slice", "others", "time", "low", "high"
         ),

@@ -160,7 +160,10 @@ def change_points(
 def _answer(repeats: Repeats[_OfRun], detection: _Detection) -> pl.DataFrame:
     subject = repeats.every[0].subject
     places, keys, rows, outcomes = [], [], [], []
-    lead, minor, cautions, notes = ([], [], [], [])
+    lead: list[str] = []
+    minor: list[str] = []
+    cautions: list[str] = []
+    notes: list[str] = []
     lines: dict[bool, list[pl.DataFrame]] = {True: [], False: []}
     for place, key, runs in answers.gathered(repeats, lambda found: found.parts):
         by_seed = repeats.by_setting[place]
@@ -307,7 +310,8 @@ def _drifts(levels: courses.Course) -> bool:
 
 def _span(seed: int, row: _Row, length: float) -> Span:
     """Return the time of a finding, which is no shorter than one of the `PLACES` of its run."""
-    start, end = row["time"], row.get("end", row["time"])
+    start: float = row["time"]
+    end: float = row.get("end", start)
     room = max(length / PLACES - (end - start), 0) if "end" in row else 2 * length / PLACES
     return Span(seed, start - room / 2, end + room / 2, row)
 

@@ -12,8 +12,8 @@ import polars as pl
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.display import statistics_of
 from foundation_lab.analytics.outcomes import is_large_change_of_share
+from foundation_lab.analytics.quantiles import as_quantiles, quantile_names
 from foundation_lab.analytics.runs import AcrossSeeds
-from foundation_lab.analytics.samples.percentiles import as_quantiles, quantile_names
 from foundation_lab.experiments import intervals
 from foundation_lab.experiments.across_seeds import answers
 from foundation_lab.experiments.across_seeds.repeats import Run, repeat

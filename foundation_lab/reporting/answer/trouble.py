@@ -8,7 +8,7 @@ from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, SESSIONS, work_of
 from foundation_lab.reporting.answer.wording import listed
 from foundation_lab.reporting.of_agents import findings as of_agents
-from foundation_lab.summary.judge import NOTABLE_SHARE
+from foundation_lab.summary.judge import NOTABLE_SHARE, TOO_LONG
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from foundation_lab.summary.summary import Summary
 
 _FEWEST_HELD_UP: Final = 10
-"""Fewer pieces of late work are long jobs, and not an outage that the end of the run has hidden."""
+"""Fewer pieces of slow work are long jobs, and not an outage that the end of the run has hidden."""
 
 
 def grave_trouble(evidence: Evidence, summary: Summary) -> list[str]:
@@ -50,6 +50,9 @@ def overdue_work(evidence: Evidence, stated: Collection[str] = ()) -> list[str]:
             judged = work.kind.counted(len(overdue) + len(work.timings))
             age = duration_text(until - overdue["start"][0])
             clauses.append(f"{len(overdue):,} of {judged} never ended (the oldest waited {age})")
+        if len(too_long := work.too_long) >= _FEWEST_HELD_UP:
+            groups = listed(too_long["group"].unique(maintain_order=True).to_list(), ", ")
+            clauses.append(f"{work.kind.counted(len(too_long))} of {groups} {TOO_LONG}")
         if len(work.late) < _FEWEST_HELD_UP:
             continue
         total = len(work.late) + len(work.timings)

@@ -75,9 +75,7 @@ class StormWatch:
 def is_storm(doublings: list[Doubling]) -> bool:
     """Return whether the next of these doublings is likely to come, and not to fit into memory."""
     match doublings:
-        case [*_, Doubling(free=int(then)), Doubling(free=int(now))] if now < _MARGIN * (
-            then - now
-        ):
+        case [*_, Doubling(free=int(had)), Doubling(free=int(has))] if has < _MARGIN * (had - has):
             return True
         case [*_, first, _, middle, _, last] if last.waiting >= _MOST_WAITING:
             # Without any time between them, this may be a large model that is being set up.

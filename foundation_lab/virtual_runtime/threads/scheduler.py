@@ -345,7 +345,7 @@ class ThreadScheduler:
             vars(pools)["_shutdown"] = self._shut_pools is not None
             pool._work_queue.put(None)
             # A worker ends at the first `None` in the queue, so the jobs must come before it.
-            waiting = getattr(pool._work_queue, "_queue", deque())
+            waiting: deque[object] = getattr(pool._work_queue, "_queue", deque())
             for _ in range(waiting.count(None)):
                 waiting.remove(None)
                 waiting.append(None)

@@ -24,9 +24,10 @@ from foundation_lab import (
 from foundation_lab.analytics import anomalies
 from foundation_lab.analytics.display import about_of
 from foundation_lab.reporting import charts
+from tests.analytics.series.generated_calls import ROWS, calls, sojourns
 from tests.recording.sessions import teams
 
-TRIALS = int(os.environ.get("FOUNDATION_LAB_TRIALS", "10"))from tests.analytics.series.generated_calls import ROWS, calls, sojourns
+TRIALS = int(os.environ.get("FOUNDATION_LAB_TRIALS", "10"))
 
 FAULT = (ROWS >= 800) & (ROWS < 1000)
 

@@ -429,9 +429,9 @@ def test_fixture_has_the_same_ending(pytester) -> None:
         """
     )
     result = run_pytest(pytester, "-W", "default::UserWarning")
-    result.assert_outcomes(passed=1, warnings=2)
-    result.stdout.fnmatch_lines(["*ModelDefect*", "*died of a bug*", "*The call query() in page*"])
-    assert "The call db.request()" not in result.stdout.str()
+    result.assert_outcomes(passed=1, warnings=3)
+    for defect in ("died of a bug", "The call query() in page", "The call db.request() in page"):
+        assert result.stdout.str().count(defect) == 1
 
 
 # -- Alerts ----------------------------------------------------------------------------------------
