@@ -76,7 +76,7 @@ def evidence(summary: Summary) -> list[tuple[str, str]]:
         others = [each for each in queued[1:] if each.resource != summary.bottleneck.resource]
         lines += [("Runner-up", f"{_use(each)}: {_waits(each)}.") for each in others[:1]]
         busiest = max(served, key=lambda each: each.utilisation or 0)
-        if busiest is not first and busiest.utilisation:
+        if busiest is not first and first.role != QUEUE:  # its workers may be busier
             lines.append(("Busiest", f"{_use(busiest)}."))
     if backlogs := [each.resource for each in served if _has_backlog(each)]:
         text = f"The waits at {', '.join(backlogs[:3])} leave out many requests that still wait"

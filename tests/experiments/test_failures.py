@@ -91,9 +91,10 @@ def test_each_sweep_warns_again():
 
 
 def test_warning_shows_no_secret():
-    with pytest.warns(ModelFailed) as warned:
+    with pytest.warns(UserWarning, match="taken for a secret|failed") as warned:
         sweep_here(wait, {"servers": [2], "password": ["hunter2"]}, seeds=2)
-    assert "hunter2" not in str(warned[0].message)
+    assert ModelFailed in {warning.category for warning in warned}
+    assert not any("hunter2" in str(warning.message) for warning in warned)
 
 
 @with_failing_runs
