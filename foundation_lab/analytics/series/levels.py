@@ -7,7 +7,11 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.autocorrelation import INDEPENDENT, inflation_of_mean
+from foundation_lab.analytics.autocorrelation import (
+    CLEARLY_CORRELATED,
+    INDEPENDENT,
+    inflation_of_mean,
+)
 from foundation_lab.analytics.floats import Numbers, magnitude
 from foundation_lab.analytics.outcomes import is_large_change
 from foundation_lab.analytics.series.excursions import (
@@ -106,7 +110,8 @@ def find_levels(
     )
     if not places and window == 1 and scaled is not None:
         searched = scaled
-    for begin, end, _ in filter(lambda rise: _is_level(values, rise), rises):
+    lasting = [rise for rise in rises if _is_level(values, rise)]
+    for begin, end, _ in (rise for rise in lasting if not _may_be_a_chance_queue(values, rise)):
         reach = max(fewest, (end - begin) / window / 2)  # a nearer change stands for this edge
         for edge in (round(begin / window), round(end / window)):
             is_new = all(abs(edge - place) >= reach for place in places)
@@ -115,6 +120,8 @@ def find_levels(
         return _with_changes(found, values, _Windows(searched, edges, fewest), sorted(places))
     if scaled is None:
         return found
+    if lasting:
+        return found._replace(undecided=slice(lasting[0].begin, lasting[0].end))
     clearest = max(rises, key=lambda rise: rise.score, default=None)
     brief = None if clearest is None else slice(clearest.begin, clearest.end)
     return found._replace(brief=brief, undecided=find_undecided(scaled, OF_LOGARITHMS))
@@ -136,6 +143,17 @@ def _is_level(values: Numbers, rise: Excursion) -> bool:
     inside = slice(rise.begin, rise.end)
     is_lasting = LASTING * len(values) <= rise.end - rise.begin < len(values)
     return is_lasting and is_large_change(np.delete(values, inside).mean(), values[inside].mean())
+
+
+def _may_be_a_chance_queue(values: Numbers, rise: Excursion) -> bool:
+    """Return whether a rise in correlated values is less than huge.
+
+    The waits of a queue at 90 % load have such a rise in 5 % of the runs, and a huge one in 1 %.
+    """
+    inside = slice(rise.begin, rise.end)
+    usual = np.delete(values, inside)
+    is_huge = values[inside].mean() >= math.exp(OF_LOGARITHMS.huge_rise) * usual.mean()
+    return not is_huge and inflation_of_mean(usual / magnitude(values)) > CLEARLY_CORRELATED
 
 
 def _with_changes(found: Levels, values: Numbers, windows: _Windows, places: list[int]) -> Levels:
