@@ -174,14 +174,16 @@ _THREAD: Final = _Thread()
 @cache
 def _add_audit_hook() -> None:
     """Add the hook once; Python cannot remove it."""
+    # The hook is still called at exit, after the variables of this module have been cleared.
+    outside_events, thread = _OUTSIDE_EVENTS, _THREAD
 
     def hook(event: str, arguments: tuple[Any, ...]) -> None:
-        if event not in _OUTSIDE_EVENTS and event != "open":
+        if event not in outside_events and event != "open":
             return
-        if _THREAD.sim is None or (event == "open" and not arguments[2] & _WRITING):
+        if thread.sim is None or (event == "open" and not arguments[2] & _WRITING):
             return
         if not _is_own_writing(sys._getframe(1)):
-            _THREAD.sim.stop()  # a task would keep the exception to itself
+            thread.sim.stop()  # a task would keep the exception to itself
             raise OutsideEffect
 
     sys.addaudithook(hook)
