@@ -29,7 +29,7 @@ def shop(seed=1, *, api_key="", fails=False):
     async def main():
         task = asyncio.create_task(log_in())
         while task:  # noqa: ASYNC110  (the task is kept, but never awaited)
-            await asyncio.sleep(1)
+            await asyncio.sleep(1)  # lab: allow-sleep it is on the virtual clock
 
     sim = Simulation(seed)
     Workload(sim, "web", poisson(5), Backend(sim, "db", service_time=0.05).request)

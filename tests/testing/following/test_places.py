@@ -1,4 +1,3 @@
-# lab: allow-sleep-in-file the application under test works in real time
 """Every form of expectation and wait, against each place where an application can live."""
 
 import pytest

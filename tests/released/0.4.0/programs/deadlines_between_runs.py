@@ -1,5 +1,7 @@
 """Deadlines and tokens that are made between simulations: each simulation starts at the present."""
 
+# lab: allow-sleep-in-file every sleep is on the virtual clock
+
 import asyncio
 import datetime as dt
 import time
