@@ -90,13 +90,13 @@ def find_unusual_periods(frame: Rows[Frame], by: str | Sequence[str], time: str)
     by_start = _by_start(calls, timed)
     search = search_calls(by_start, groups)
     streams = [] if groups else _search_streams(frame, timed, by_start, search)
-    rows, told = _combine(search.periods.sort("time", maintain_order=True), streams)
+    rows, stated = _combine(search.periods.sort("time", maintain_order=True), streams)
     found = pl.DataFrame(rows, {**search.periods.schema, **_OF_STREAM})
     if found.is_empty() and kind is None and isinstance(frame, Recording):
         _warn_of_other_periods(frame, groups)
 
-    series = _drawn_calls(timed, by_start, streams, told)
-    timed = _concluded(timed, frame, told, search, streams, plural=plural)
+    series = _drawn_calls(timed, by_start, streams, stated)
+    timed = _concluded(timed, frame, stated, search, streams, plural=plural)
     is_split = len(streams) > 1
     shown = (*groups, *_MAIN_COLUMNS, *(_OF_STREAM if is_split else ()))
     about = replace(timed.about, series=series, time="time", main_columns=shown)
@@ -160,7 +160,7 @@ def _combine(of_all: pl.DataFrame, streams: list[_Searched]) -> tuple[list[_Row]
         for stream, _, search in streams
         for period in search.periods.to_dicts()
     ]
-    rows, told = [], []
+    rows, stated = [], []
     for period in of_all.to_dicts():
         within = [own for own in of_streams if own[IS_MAIN] and _overlap(own, period)]
         # A single stream may also have a neighbouring period that touches this one.
@@ -169,15 +169,15 @@ def _combine(of_all: pl.DataFrame, streams: list[_Searched]) -> tuple[list[_Row]
         ]
         clearest = max(same or within, key=lambda own: own["score"], default=None)
         rows.append(period if clearest is None else period | _figures_of_stream(clearest))
-        told += [period] if clearest is None else []
+        stated += [period] if clearest is None else []
     shared, is_single = list(rows), len(streams) == 1
     for period in sorted(of_streams, key=lambda own: own["time"]):
         if is_single or any(_overlap(period, row) for row in shared):
-            told.append(period)
+            stated.append(period)
         elif _is_large(period):  # among many streams, some have a slight period by chance
-            told.append(period)
+            stated.append(period)
             rows.append(period | _figures_of_stream(period) | {"episode": len(rows), ROW: None})
-    return rows, told
+    return rows, stated
 
 
 def _overlap(first: _Row, second: _Row) -> bool:
@@ -201,12 +201,12 @@ def _fails_far_more(period: _Row) -> bool:
 
 
 def _drawn_calls(
-    timed: Timed[Any], by_start: pl.DataFrame, streams: list[_Searched], told: list[_Row]
+    timed: Timed[Any], by_start: pl.DataFrame, streams: list[_Searched], stated: list[_Row]
 ) -> pl.DataFrame:
     """Return the rows for the plot; of other kinds of work, only streams that have a period."""
     columns = ["time", *timed.about.groups, "duration", "outcome"]
     series = by_start.select(*dict.fromkeys(columns))
-    affected = {period.get(STREAM) for period in told}
+    affected = {period.get(STREAM) for period in stated}
     drawn = [
         ordered.select(
             "time", pl.col("duration").cast(pl.Float64), pl.col("outcome").cast(str)
@@ -225,7 +225,7 @@ def _drawn_calls(
 def _concluded(
     timed: Timed[Frame],
     source: Any,
-    told: list[_Row],
+    stated: list[_Row],
     of_all: Search,
     streams: list[_Searched],
     *,
@@ -243,18 +243,18 @@ def _concluded(
     is_judged = any(group.is_judged for group in of_all.groups)
     overdue = note_on_overdue(unmixed(source, names, with_peers=True))
     # Work that hangs is the largest effect of all, but has no row that a test could see.
-    is_large = bool(told or doubts or overdue or not is_judged)
+    is_large = bool(stated or doubts or overdue or not is_judged)
     is_clear = any(
         group.has_clear_period for group in [*of_all.groups, *(own for own, _ in groups)]
     )
-    outcome = Outcome.of(is_significant=bool(told) and is_clear, is_large=is_large)
+    outcome = Outcome.of(is_significant=bool(stated) and is_clear, is_large=is_large)
 
     cautions = [undecided(_describe(doubt, timed), source) for doubt in doubts[:MOST_SENTENCES]]
-    if told and not is_clear:
+    if stated and not is_clear:
         tail = f"the slowest 1 % of the other {plural} were about as slow as those in the periods"
         cautions.append(f"undecided: {tail}; to decide, {next_step(source)}")
-    cautions += [*overdue, *_on_usual_failures(groups, plural, names, has_periods=bool(told))]
-    notes = _list_periods(told, timed)
+    cautions += [*overdue, *_on_usual_failures(groups, plural, names, has_periods=bool(stated))]
+    notes = _list_periods(stated, timed)
     if outcome is Outcome.NOT_FOUND:
         notes = ["no period was unusually slow or had unusually many failures"]
     too_few = f"cannot be judged: it takes {FEWEST_VALUES} {plural} to see the usual"
