@@ -68,7 +68,7 @@ def check_tour(notebook: nbformat.NotebookNode) -> None:
     """Readers wait in a queue, which a larger database shortens; votes lose messages."""
     shown = str(displayed(notebook))
     assert "Because of the errors of db from 120 s to 150 s" in shown
-    assert re.search(r"Duration( of \S+)? has no steady trend", shown)
+    assert "Duration has no steady trend" in shown
     assert "in the queue of db" in views(notebook)[0]
     assert "Lost: vote" in shown
     assert {"text/plain": "True"} in displayed(notebook)
@@ -79,7 +79,7 @@ def check_tour(notebook: nbformat.NotebookNode) -> None:
 def check_analyses_to_report(notebook: nbformat.NotebookNode) -> None:
     """The shop slows down, payments fail, and the alert escalates three minutes after it fired."""
     shown = str(displayed(notebook))
-    assert re.search(r"Duration( of \S+)? rises by", shown)
+    assert "Duration rises by" in shown
     assert "The cause is probably payments" in shown
     assert " 0 s instead of 0 s" not in shown
     assert re.search(r"09:09:00 UTC +┆ on call +┆ firing", shown)
