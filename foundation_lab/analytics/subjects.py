@@ -116,7 +116,7 @@ def rows_of(recording: Recording) -> pl.DataFrame:
     if not recording.calls.is_empty():
         return recording.calls
     main = kinds.main_work(recording)
-    return recording.requests if main is None or main.ended.is_empty() else main.ended
+    return recording._requests if main is None or main.ended.is_empty() else main.ended
 
 
 def messages_instead(
@@ -156,7 +156,7 @@ def unmixed(source: Any, by: str | Sequence[str] = (), *, with_peers: bool = Fal
         is_traced = with_peers and source.facts.files and source.calls["parent"].count()
         rows = _work_by_service(source) if is_traced else incoming_among(source.calls)
         return _chosen(source, rows)
-    return source if source.requests.is_empty() else _chosen(source, source.requests)
+    return source if source._requests.is_empty() else _chosen(source, source._requests)
 
 
 def require_calls(source: object) -> None:
@@ -403,7 +403,7 @@ def _mixture(recording: Recording, groups: Sequence[str]) -> str | None:
         what = "nested calls of" if calls["parent"].count() else "spans of consumers and of"
         rows = "analytics.incoming(recording) and " if inner else ""
         return (
-            f"these are {len(calls):,} {what} {count_text(len(recording.requests), 'request')}, "
+            f"these are {len(calls):,} {what} {count_text(len(recording._requests), 'request')}, "
             f"{_NOT_OF_REQUESTS}; give recording.requests, or analyse each service with "
             f"{rows}by='service'"
         )

@@ -168,6 +168,14 @@ def with_facts_of(source: Any, rows: pl.DataFrame) -> pl.DataFrame:
     return marked
 
 
+def with_all_facts_of(frame: pl.DataFrame, widened: pl.DataFrame) -> pl.DataFrame:
+    """Return the same rows with more columns, which know all that the frame knows."""
+    for name in (_SAMPLE_RATE, _START, _INSTEAD, _OVERDUE, _CONSUMERS):
+        if hasattr(frame, name):
+            setattr(widened, name, getattr(frame, name))
+    return widened
+
+
 def in_place_of(rows: pl.DataFrame, counts: dict[str, int]) -> pl.DataFrame:
     """Return an empty frame of calls that knows which events its recording has instead."""
     setattr(rows, _INSTEAD, counts)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 from weakref import WeakKeyDictionary
 
 import msgspec
@@ -47,6 +47,12 @@ def excerpt(
             wanted |= pl.col("sequence").is_in(sequences.implode())
         spine = recording.lazy().filter(wanted).collect(engine="streaming").rechunk()
     return type(recording)([_Excerpt(recording, spine)], _of_a_part(recording.facts))
+
+
+def sequences_in_whole(part: Recording) -> pl.Series:
+    """Return the `sequence` that each event of an `excerpt` has in the whole recording."""
+    (rows,) = part._parts
+    return cast("_Excerpt", rows)._kept
 
 
 def is_in_sample(number: pl.Expr, share: float) -> pl.Expr:

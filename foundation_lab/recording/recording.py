@@ -41,6 +41,7 @@ from foundation_lab.recording.storage.parquet_folder import (
 )
 from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts_of
 from foundation_lab.recording.traces.attributes import with_attributes
+from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, work_named
 from foundation_lab.telemetry.event import catalogue, fields_of, is_dotted
 from foundation_lab.telemetry.events.simpy import is_simpy_model
@@ -339,20 +340,23 @@ class Recording:
         one of agents alone has its `sessions`, with their columns. The spans of consumers are
         requests only in traces that have no others; see ``work("messages")``.
 
+        Two more columns say where a failure began, and are null for a request that succeeded. They
+        describe the innermost call that `analytics.causes` blames; of a retry, the last attempt.
+
+        - `root_error`: the type of its error, such as ``CircuitOpen``. The request's own `error` is
+          often just that of the server in between.
+        - `root_service`: what it called. This is the request's own `service` if no call explains
+          the failure, as when a client gives up.
+
         Examples:
             >>> from foundation_lab import lab
             >>> recording = lab.run("first_run", until=1)
             >>> recording.requests.height, recording.calls.height > 54
             (54, True)
         """
-        if "foundation.request.finished" in self.counts or not self.calls.is_empty():
-            requests = dataframes.with_facts_of(self, requests_of(self))
-            dataframes.beside_overdue(requests, Work(REQUESTS, self).overdue_text)
-            is_beside = imported_calls(self) and has_consumers(self.calls)
-            return dataframes.beside_consumers(requests) if is_beside else requests
-        if not self.sessions.is_empty():
-            return self.sessions
-        return dataframes.in_place_of(self.calls.clone(), self.counts)
+        if are_sessions(self._requests):
+            return self._requests
+        return dataframes.with_all_facts_of(self._requests, with_root_errors(self, self._requests))
 
     @cached_property
     def sessions(self) -> pl.DataFrame:
@@ -441,7 +445,7 @@ class Recording:
             True
         """
         work = main_work(self) if kind is None else work_named(self, kind)
-        if work is None:
+        if work is None or (work.kind == REQUESTS and not are_sessions(self._requests)):
             return self.requests
         return dataframes.beside_overdue(work.ended, work.overdue_text)
 
@@ -705,6 +709,18 @@ class Recording:
         return str(overview.cells().recording_cell(self))
 
     # -- Private -------------------------------------------------------------------------------
+
+    @cached_property
+    def _requests(self) -> pl.DataFrame:
+        """The `requests` without their root errors, for which their calls would be needed."""
+        if "foundation.request.finished" in self.counts or not self.calls.is_empty():
+            requests = dataframes.with_facts_of(self, requests_of(self))
+            dataframes.beside_overdue(requests, Work(REQUESTS, self).overdue_text)
+            is_beside = imported_calls(self) and has_consumers(self.calls)
+            return dataframes.beside_consumers(requests) if is_beside else requests
+        if not self.sessions.is_empty():
+            return self.sessions
+        return dataframes.in_place_of(self.calls.clone(), self.counts)
 
     @property
     def _in_memory(self) -> Rows | None:

@@ -20,6 +20,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, TableFacts
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.parts import FramePart
+from foundation_lab.recording.traces.failures import ROOT_COLUMNS
 from foundation_lab.recording.traces.routes import OPERATIONS
 
 Calls: TypeAlias = Any
@@ -180,7 +181,7 @@ def _attributes(rows: pl.DataFrame) -> pl.Series:
     """Return the further columns with text, numbers or truth values as JSON objects."""
     fields = {
         "http.route" if each.name == "route" else each.name.removeprefix("attributes."): each
-        for each in rows.drop(*SCHEMA, "node", strict=False)
+        for each in rows.drop(*SCHEMA, *ROOT_COLUMNS, "node", strict=False)
         if each.dtype.is_numeric() or each.dtype in (pl.String, pl.Categorical, pl.Enum, pl.Boolean)
         if each.count()
     }

@@ -20,6 +20,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.traces.attributes import shown_calls
+from foundation_lab.recording.traces.failures import FAILED, RELAYS, inner_failures
 from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.telemetry import events
 
@@ -33,18 +34,7 @@ _OUTCOME_VERBS: Final = {
     "rejected": "was rejected",
     "cancelled": "was cancelled",
 }
-_FAILED: Final = ("error", "timeout", "rejected")
-"""A cancelled call is the effect of its caller's decision, so it explains nothing."""
-
 _GAVE_UP: Final = ("timeout", "cancelled")
-
-_RELAYS: Final = ("client", "retry", "hedge", "timeout", "circuit_breaker")
-"""These kinds of simulated calls only pass a request on, so their self time is not their own
-work."""
-
-_NETWORK_KINDS: Final = ("network_link", "transit")
-"""An error takes time to travel back through these calls, so they may end later than the
-failure."""
 
 _NOUNS: Final = {"connection": "pool", "load_shed": "load shedder", "transit": "connection to"}
 """The words for the kinds of calls whose names do not fit into a sentence."""
@@ -60,7 +50,7 @@ class Account(NamedTuple):
 def explain_request(recording: Recording, correlation_id: str) -> Account | None:
     """Explain the request with this id, if any. If several have it, prefer a failed one."""
     own = recording.calls.filter(pl.col("parent").is_null(), correlation_id=correlation_id)
-    requests = own.filter(pl.col("sequence").is_in(recording.requests["sequence"].implode()))
+    requests = own.filter(pl.col("sequence").is_in(recording._requests["sequence"].implode()))
     if requests.is_empty():
         still_open = recording.open_requests().filter(correlation_id=correlation_id)
         if len(still_open):
@@ -78,14 +68,14 @@ def explain_call(recording: Recording, sequence: int) -> Account:
     correlation_id = outermost["correlation_id"][0]
     is_related = pl.col("correlation_id").eq_missing(pl.lit(correlation_id, pl.String))
     tree = add_inner_calls(outermost, all_calls.filter(is_related, pl.col("sequence") != sequence))
-    is_relay = pl.col("kind").is_in(_RELAYS) & (not recording.facts.files)
+    is_relay = pl.col("kind").is_in(RELAYS) & (not recording.facts.files)
     calls = shown_calls(recording, tree).with_columns(is_relay=is_relay)
     request = calls.row(0, named=True)
     children = by_parent(calls.with_columns(pl.col("duration").fill_null(0)))
 
-    chain = _failure_chain(request, children)
+    chain = _failure_chain(calls, are_simulated=not recording.facts.files)
     origin = chain[-1]
-    failed = [call for call in calls[1:].to_dicts() if call["outcome"] in _FAILED]
+    failed = [call for call in calls[1:].to_dicts() if call["outcome"] in FAILED]
     context = (
         _breaker_opening(recording, origin)
         | _failed_sessions(recording, correlation_id)
@@ -127,39 +117,18 @@ def _account(sentences: list[str], details: dict[int, str], last_event: int) -> 
 # -- Where the failure began -----------------------------------------------------------------------
 
 
-def _failure_chain(request: Row, children: Children) -> list[Row]:
-    """Return the request, its failed call, the failed call within that one, and so on."""
-    chain = [request]
-    while inner := _failed_within(chain[-1], children.get(chain[-1]["sequence"], [])):
-        chain.append(inner)
+def _failure_chain(calls: pl.DataFrame, *, are_simulated: bool) -> list[Row]:
+    """Return the request, its failed call, the failed call within that one, and so on.
+
+    Each of them says whether it `passes_on` the error of the next.
+    """
+    links = inner_failures(calls, are_simulated=are_simulated)
+    rows = calls.join(links, on="sequence", how="left", maintain_order="left").to_dicts()
+    by_sequence = {call["sequence"]: call for call in rows}
+    chain = rows[:1]
+    while (inner := chain[-1]["inner"]) is not None:
+        chain.append(by_sequence[inner] | {"duration": by_sequence[inner]["duration"] or 0})
     return chain
-
-
-def _failed_within(call: Row, inner: list[Row]) -> Row | None:
-    """Return the last failure within a failed call, unless the call went on after it."""
-    failed = [each for each in inner if each["outcome"] in _FAILED and not _outlasts(each, call)]
-    if call["outcome"] not in _FAILED or not failed:
-        return None
-    last = max(failed, key=_end_order)
-    went_on = any(
-        _end_order(each) > _end_order(last) and not passed(each["start"], last["time"])
-        for each in inner
-    )
-    inherits_timeout = last["outcome"] == "timeout" and not call["is_relay"]
-    has_own_timeout = call["outcome"] == "timeout" and not inherits_timeout
-    return None if went_on or (has_own_timeout and not _passes_on(call, last)) else last
-
-
-def _passes_on(call: Row, inner: Row) -> bool:
-    """Return whether a call ended with the error of an inner one, without doing anything else."""
-    if call["error"] is None:  # some events do not name their error
-        is_same = call["outcome"] == inner["outcome"]
-    else:
-        is_same = inner["error"] in {None, call["error"]}
-    if call["kind"] in _NETWORK_KINDS:
-        return bool(is_same)
-    # A server answers with an error of its own.
-    return (is_same or call["kind"] == "server") and not _outlasts(call, inner)
 
 
 def _awaited(call: Row, children: Children) -> Row | None:
@@ -199,7 +168,7 @@ def _main_sentence(recording: Recording, chain: list[Row], children: Children) -
     if request["duration"]:
         text += f", {duration_text(request['duration'])} after it began"
     if origin is not request:
-        link = "because" if all(map(_passes_on, chain, chain[1:])) else "after"
+        link = "because" if all(call["passes_on"] for call in chain[:-1]) else "after"
         text += f", {link} {_ending_text(origin, known_error=request['error'])}"
     if reason := _field(recording, origin, "reason"):
         text += f" (reason: {str(reason).replace('_', ' ')})"
@@ -326,7 +295,7 @@ def _faults(recording: Recording, request: Row, services: set[str]) -> dict[int,
         pl.col("time") <= request["time"],
         ~pl.col("fault_id").is_in([*cleared["fault_id"], *(each["fault_id"] for each in strikes)]),
     )
-    if not texts and request.get("outcome") in _FAILED:
+    if not texts and request.get("outcome") in FAILED:
         # It may have failed before it reached the faulty service, for example in an exhausted pool.
         is_same_client = pl.col("client").eq_missing(request["client"]) & (
             pl.col("kind") != "consumer"

@@ -33,6 +33,7 @@ from foundation_lab.recording.texts.field_names import is_private
 from foundation_lab.recording.texts.shown import is_shown
 from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attributes import with_attribute_columns
+from foundation_lab.recording.traces.failures import ROOT_COLUMNS
 from foundation_lab.recording.traces.headings import copies_in
 from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
 from foundation_lab.recording.work.rows import TIME_UNIT
@@ -177,12 +178,12 @@ def _rows(source: Any, name: str, by: str | Sequence[str] | None) -> pl.DataFram
     """Return one side in order of time, with `time` and `duration` in seconds."""
     refuse_several(source)
     if isinstance(source, Recording):
-        rows = rows_of(source) if source.requests.is_empty() else source.requests
+        rows = rows_of(source) if source._requests.is_empty() else source._requests
         labels = [by] if isinstance(by, str) else by or ()
         if isinstance(messages := messages_instead(source, {*labels} - {"service"}), pl.DataFrame):
             rows = messages
         elif not kind_of_rows(rows):
-            rows = with_attribute_columns(source, source.requests)
+            rows = with_attribute_columns(source, source._requests)
         if source.clock.start is not None:  # each recording counts its seconds from 0
             rows = rows.with_columns(pl.col("time") + source.clock.start.timestamp())
     else:
@@ -273,7 +274,7 @@ def _usual_labels(rows: pl.DataFrame) -> list[str]:
     """Return the columns that say where a request went or came from; service and route first."""
     if kind_of_rows(rows):
         rows = rows.drop(_OF_OTHER_WORK, strict=False)
-    excluded = {*_OF_CALLS, *routes.ATTRIBUTES, _source_of_routes(rows)}
+    excluded = {*_OF_CALLS, *ROOT_COLUMNS, *routes.ATTRIBUTES, _source_of_routes(rows)}
     names = [name for name in rows.columns if name not in excluded and _is_label(rows[name])]
     return sorted(names, key=lambda name: (name != "service", name != "route"))
 

@@ -103,7 +103,7 @@ def working_calls(recording: Recording) -> pl.DataFrame:
     receives = (kind == "consumer") & sequence.is_in(holders).any().over("service", "operation")
     is_poll = (
         parent.is_null()
-        & ~sequence.is_in(recording.requests["sequence"].implode())
+        & ~sequence.is_in(recording._requests["sequence"].implode())
         & ((kind == "client") | receives)
     )
     is_empty = ~sequence.is_in(parent.drop_nulls().implode()) & (pl.col("outcome") == "ok")

@@ -105,7 +105,7 @@ class Work:
     def ended(self) -> pl.DataFrame:
         """The work that has ended, in the order of its ends; see `Recording.work`."""
         if self.kind.name == REQUESTS.name:
-            calls = self.recording.requests
+            calls = self.recording._requests
             return self.recording.calls if are_sessions(calls) else calls
         if self.kind.name == SESSIONS.name:
             return self.recording.sessions
@@ -404,7 +404,7 @@ def _requests_only_publish(recording: Recording) -> bool:
         return False  # without a consumer, the run is about publishing
     if request.Started.event_name not in counts:
         is_of_queue = has_role("queue", recording) | has_role("consumer", recording)
-        return bool(recording.requests.select(is_of_queue.all()).item())
+        return bool(recording._requests.select(is_of_queue.all()).item())
     ended = recording.frame(request.Finished, ["client", "outcome", "duration"])
     successful = ended.filter(outcome="ok")
     fastest = successful.group_by("client").agg(pl.col("duration").min())["duration"]

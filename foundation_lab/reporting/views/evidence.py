@@ -89,7 +89,7 @@ class Evidence:
         if self.weight == 1:
             has_clients = "foundation.request.finished" in recording.counts and not self.is_searched
             self.requests = (
-                recording.requests if has_clients else analytics.requests(recording.calls)
+                recording._requests if has_clients else analytics.requests(recording.calls)
             )
 
     @property

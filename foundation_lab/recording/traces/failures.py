@@ -1,0 +1,128 @@
+"""The call in which a failure began.
+
+A recording does not say which exception caused which. A failed call is traced to the last call that
+failed within it, unless it went on after that one or ran into a time limit of its own.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+from foundation_lab.instants import latest
+from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
+from foundation_lab.recording.traces.placed import served_calls
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+ROOT_COLUMNS: Final = {"root_error": pl.String, "root_service": pl.String}
+"""The columns that requests have beside those of calls; `Recording.requests` describes them."""
+
+FAILED: Final = ("error", "timeout", "rejected")
+"""A cancelled call is the effect of its caller's decision, so it explains nothing."""
+
+RELAYS: Final = ("client", "retry", "hedge", "timeout", "circuit_breaker")
+"""These kinds of simulated calls only pass a request on, so their self time is not their own
+work."""
+
+_NETWORK_KINDS: Final = ("network_link", "transit")
+"""An error takes time to travel back through these calls, so they may end later than the
+failure."""
+
+
+def with_root_errors(recording: Recording, requests: pl.DataFrame) -> pl.DataFrame:
+    """Return some requests of a recording with the `ROOT_COLUMNS`."""
+    failed = requests.filter(pl.col("outcome") != "ok")
+    roots = failed.select("sequence", root_error="error", root_service="service")
+    if failed["correlation_id"].count() and _may_have_inner_calls(recording):
+        roots = roots.update(_roots(recording, failed), on="sequence")
+    return requests.join(roots, on="sequence", how="left", maintain_order="left")
+
+
+def inner_failures(calls: pl.DataFrame, *, are_simulated: bool) -> pl.DataFrame:
+    """Return a row for each failed call that can be traced to a call within it.
+
+    Returns:
+        The call's `sequence`, that of the `inner` call, and whether it `passes_on` the error of
+        that call without doing anything else.
+    """
+    failed = calls.filter(pl.col("outcome").is_in(FAILED))
+    last_time = failed.select(pl.col("time").abs().max()).item() or 0.0
+    rounding = latest(last_time) - last_time
+
+    def is_after(later: str, earlier: str) -> pl.Expr:
+        return (pl.col(later) - pl.col(earlier) > rounding).fill_null(value=False)
+
+    callers = failed.select(
+        parent="sequence", ended="time", kind="kind", own_outcome="outcome", own_error="error"
+    )
+    within = (
+        calls.select("sequence", "parent", "start", "time", "outcome", "error")
+        .join(callers, on="parent")
+        .sort("time", "sequence")
+        .with_row_index("place")
+    )
+    last = within.filter(pl.col("outcome").is_in(FAILED), ~is_after("time", "ended")).unique(
+        "parent", keep="last"
+    )
+    went_on = within.join(
+        last.select("parent", failed_place="place", failed_at="time"), on="parent"
+    ).filter(pl.col("place") > pl.col("failed_place"), ~is_after("failed_at", "start"))
+
+    kind, error, own_error = pl.col("kind"), pl.col("error"), pl.col("own_error")
+    is_same = (
+        pl.when(own_error.is_null())  # some events do not name their error
+        .then(pl.col("outcome") == pl.col("own_outcome"))
+        .otherwise(error.is_null() | (error == own_error))
+    )
+    # A server answers with an error of its own.
+    at_once = (is_same | kind.eq_missing("server")) & ~is_after("ended", "time")
+    passes_on = pl.when(kind.is_in(_NETWORK_KINDS)).then(is_same).otherwise(at_once)
+    is_relay = kind.is_in(RELAYS).fill_null(value=False) & are_simulated
+    inherits_timeout = (pl.col("outcome") == "timeout") & ~is_relay
+    has_own_timeout = (pl.col("own_outcome") == "timeout") & ~inherits_timeout
+    return (
+        last.join(went_on, on="parent", how="anti")
+        .filter(passes_on | ~has_own_timeout)
+        .select(sequence="parent", inner="sequence", passes_on=passes_on)
+    )
+
+
+def _may_have_inner_calls(recording: Recording) -> bool:
+    """Return whether calls can be nested; the lines of an access log are not."""
+    return not recording.facts.files or recording.calls["parent"].count() > 0
+
+
+def _roots(recording: Recording, failed: pl.DataFrame) -> pl.DataFrame:
+    """Return the `sequence` and the `ROOT_COLUMNS` of failed requests."""
+    calls = _calls_of(recording, failed["correlation_id"].drop_nulls())
+    links = inner_failures(calls, are_simulated=not recording.facts.files)
+    steps = links.join(calls.select("service", "error", inner="sequence"), on="inner").select(
+        "inner", "service", "error", reached="sequence"
+    )
+    pending = failed.select("sequence", reached="sequence", root_error="error")
+    levels = [pl.DataFrame(schema={"sequence": pl.Int64, **ROOT_COLUMNS})]
+    while len(deeper := pending.join(steps, on="reached")):
+        # A backend does not name its error, so the name is the one that its caller saw.
+        pending = deeper.select(
+            "sequence",
+            reached="inner",
+            root_error=pl.coalesce("error", "root_error"),
+            root_service="service",
+        )
+        levels.append(pending.drop("reached"))
+    return pl.concat(levels).unique("sequence", keep="last")
+
+
+def _calls_of(recording: Recording, correlation_ids: pl.Series) -> pl.DataFrame:
+    """Return at least the calls with some ids. Most requests succeed, so this saves much time."""
+    if recording._calls is not None and not recording.facts.files:
+        return recording.calls
+    part = excerpt(recording, correlation_ids)
+    calls = served_calls(part) if recording.facts.files else part.calls
+    numbers = sequences_in_whole(part)
+    return calls.with_columns(
+        sequence=numbers.gather(calls["sequence"]), parent=numbers.gather(calls["parent"])
+    )

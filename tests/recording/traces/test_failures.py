@@ -1,0 +1,109 @@
+"""A failed request names the call in which its failure began."""
+
+from collections import Counter
+
+import polars as pl
+import pytest
+
+from foundation_lab import (
+    Backend,
+    CircuitBreaker,
+    Fallback,
+    Outage,
+    Retry,
+    Server,
+    ServiceError,
+    Simulation,
+    Timeout,
+    Workload,
+    analytics,
+    formats,
+    inject,
+    poisson,
+)
+
+ROOT = ["root_error", "root_service"]
+
+
+def run_of(wrap, *, seconds=0.01):
+    """Return a run in which a server calls a backend that is down from 2 s to 4 s."""
+    sim = Simulation(seed=1)
+    db = Backend(sim, "db", concurrency=50, service_time=seconds)
+    call_db, api = wrap(sim, db.request), Server(sim, "api", workers=50)
+
+    @api.endpoint
+    def page(call):
+        yield from call_db()
+
+    Workload(sim, "web", poisson(rate=10), api.request)
+    inject(sim, db, Outage(start=2, duration=2))
+    sim.run(until=6)
+    return sim.recording
+
+
+def guarded(sim, call):
+    retry = Retry(sim, "retry", max_attempts=2)
+    breaker = CircuitBreaker(sim, "breaker", failure_threshold=4, reset_timeout=0.5)
+    return lambda: retry.call(lambda: breaker.call(call))
+
+
+def roots_of_failures(run):
+    return Counter(run.requests.remove(outcome="ok").select(ROOT).rows())
+
+
+@pytest.mark.parametrize("has_loaded_calls", [False, True])
+def test_root_error_is_that_of_the_last_attempt_and_not_that_of_the_server(has_loaded_calls):
+    run = run_of(guarded)
+    if has_loaded_calls:
+        assert len(run.calls)
+    last_errors = Counter(run.frame("retry.exhausted")["final_error"])
+
+    assert len(last_errors) == 2
+    assert roots_of_failures(run) == {
+        (error, "breaker" if error == "CircuitOpen" else "db"): count
+        for error, count in last_errors.items()
+    }
+    assert "CircuitOpen" not in run.requests["error"]
+    assert run.requests.filter(outcome="ok").select(ROOT).unique().rows() == [(None, None)]
+    assert run.work().equals(run.requests)
+
+
+def test_time_limit_is_the_root_and_not_the_call_that_it_cut_short():
+    def limited(sim, call):
+        limit = Timeout(sim, "limit", seconds=0.1)
+        return lambda: limit.call(call)
+
+    run = run_of(limited, seconds=0.5)
+
+    assert roots_of_failures(run)["TimedOut", "limit"] == run.counts["foundation.timeout.timed_out"]
+
+
+def test_failure_that_the_server_survived_is_not_the_root_of_a_later_one():
+    def with_own_error(sim, call):
+        fallback = Fallback(sim, "stale", value="old")
+        other = Backend(sim, "other", concurrency=50, service_time=0.01)
+
+        def call_both():
+            yield from fallback.call(call)
+            yield from other.request()
+            raise ServiceError("out of stock")
+
+        return call_both
+
+    assert {service for _, service in roots_of_failures(run_of(with_own_error))} == {"api"}
+
+
+def test_line_of_a_log_is_its_own_root():
+    lines = pl.DataFrame(
+        {"time": [1, 2], "duration_ms": 5, "service": "shop", "status": [200, 503]}
+    )
+
+    requests = formats.read_calls(lines).requests
+
+    assert requests.select(ROOT).rows() == [(None, None), (requests["error"][1], "shop")]
+
+
+def test_roots_do_not_explain_a_change_of_the_error_rate():
+    calm, broken = run_of(guarded).requests.filter(outcome="ok"), run_of(guarded).requests
+
+    assert "root_" not in str(analytics.what_changed(calm, broken))
