@@ -1,9 +1,11 @@
 """Agents that exchange messages over a network and coordinate in sessions.
 
 Start with `agent`. `network` carries the messages. A `coordinator` runs a `session`, whose rules
-are in `protocols`; agents without a coordinator state theirs with a `peer_session`. `model_server`
-is a scripted language model. Functions marked `accelerated` have a second version in
-`foundation_lab._core`.
+are in `protocols`; agents without a coordinator state theirs with a `peer_session`. Both kinds are
+`awaited` in the same way. `model_server` is a scripted language model. Functions marked
+`accelerated` have a second version in `foundation_lab._core`.
+
+Import all protocols, their events and their invariants from here.
 """
 
 from foundation_lab.agents.agent import Agent
@@ -17,19 +19,35 @@ from foundation_lab.agents.network.message import Endpoint, Message
 from foundation_lab.agents.network.network import Network
 from foundation_lab.agents.peer_session import PeerSession
 from foundation_lab.agents.protocols import (
+    ALL_OR_NONE,
+    INFORMED_ONCE,
+    NO_OLD_WRITER,
+    ONE_BUYER,
+    ONE_CONTRACTOR,
+    ONE_LEADER_PER_TERM,
+    ONE_VOTE,
+    PATIENCE_GROWS,
     Assignment,
     Auction,
+    Awarded,
     ContractNet,
     CoordinationProtocol,
     Decision,
+    Elected,
     Election,
+    Ended,
     FailureDetector,
     FencedLease,
     Gossip,
+    Informed,
     MajorityVote,
     NoMajority,
     Poll,
+    Sold,
+    Suspected,
+    Trusted,
     TwoPhaseCommit,
+    Written,
     decide,
     majority,
 )
@@ -39,6 +57,14 @@ from foundation_lab.agents.signal_bus import Signal, SignalBus, Subscription
 from foundation_lab.errors import AgentLost, SessionFailed, SessionTimedOut
 
 __all__ = [
+    "ALL_OR_NONE",
+    "INFORMED_ONCE",
+    "NO_OLD_WRITER",
+    "ONE_BUYER",
+    "ONE_CONTRACTOR",
+    "ONE_LEADER_PER_TERM",
+    "ONE_VOTE",
+    "PATIENCE_GROWS",
     "TRANSITIONS",
     "Agent",
     "AgentLost",
@@ -46,17 +72,21 @@ __all__ = [
     "AgentState",
     "Assignment",
     "Auction",
+    "Awarded",
     "ContractNet",
     "CoordinationProtocol",
     "Coordinator",
     "Decision",
     "Departure",
     "Direction",
+    "Elected",
     "Election",
+    "Ended",
     "Endpoint",
     "FailureDetector",
     "FencedLease",
     "Gossip",
+    "Informed",
     "Mailbox",
     "MajorityVote",
     "Message",
@@ -73,9 +103,13 @@ __all__ = [
     "SessionTimedOut",
     "Signal",
     "SignalBus",
+    "Sold",
     "Subscription",
+    "Suspected",
     "ToolCall",
+    "Trusted",
     "TwoPhaseCommit",
+    "Written",
     "check_transition",
     "decide",
     "majority",

@@ -23,6 +23,7 @@ from foundation_lab.agents.life_cycle import (
 from foundation_lab.agents.network.faults import OF_AGENTS
 from foundation_lab.agents.network.participant import Participant
 from foundation_lab.agents.network.requests import Request
+from foundation_lab.agents.peer_session import ProtocolSession
 from foundation_lab.distributions.distribution import Constant, as_distribution
 from foundation_lab.quantities import PositiveSeconds, Seconds, converts_arguments
 from foundation_lab.services.service import Health
@@ -529,6 +530,21 @@ class Agent(Participant):
             self._held.append(partial(trigger, resumed))
             yield resumed
 
+    def _refuse_wait_in_handler(self, awaited: str) -> None:
+        """Raise `RuntimeError` if the running code keeps the agent from handling its messages."""
+        process: Any = self._process
+        if process is None:
+            return
+        running = self.sim.active_process
+        # A coroutine's handler is a task, which waits through a process of its own.
+        task = getattr(getattr(process._target, "future", None), "emitter", None)
+        if running is process or (task is not None and getattr(running, "caller", None) is task):
+            raise RuntimeError(
+                f"agent {self.agent_id!r} waits for {awaited} in its behaviour or on_start, and so "
+                "cannot handle the answers; wait beside its handlers, in a function that you give "
+                "to agent.after(0, ...) or as main="
+            )
+
     def _is_running(self) -> bool:
         return self.state in ALIVE
 
@@ -681,6 +697,6 @@ def _completion(result: Any) -> Any:
     """Return the generator that waits for what a handler returned; ``None`` for a plain value."""
     if result.__class__ is GeneratorType:
         return result
-    if result is None or isinstance(result, (str, int, float)):
+    if result is None or isinstance(result, (str, int, float, ProtocolSession)):
         return None
     return waiting_for(result)

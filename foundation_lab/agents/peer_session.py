@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Any, ClassVar, Self
 
+from foundation_lab.agents.awaited import Awaited, session_failure
 from foundation_lab.errors import AgentLost, SessionTimedOut
 from foundation_lab.quantities import PositiveSeconds, converts_arguments, whole
 from foundation_lab.simulation.invocation import error_name
@@ -18,11 +19,12 @@ from foundation_lab.telemetry import events
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
+    from foundation_lab.agents.agent import Agent
     from foundation_lab.agents.network.message import Message
     from foundation_lab.agents.network.participant import Participant
 
 
-class PeerSession:
+class PeerSession(Awaited):
     """One run of a protocol without a coordinator, such as an auction or a probe; it starts now.
 
     End it with `complete` or `fail`. A session that nothing ends is reported as open. Give it as
@@ -31,6 +33,8 @@ class PeerSession:
 
     Any agent may end the session, and the first end counts. A repetition of that end, or a further
     failure, is ignored. Any other end contradicts the first; it is recorded, and reported.
+
+    ``yield from session`` and ``await session`` return its result; see `wait`.
 
     Args:
         agent: The agent or mailbox that starts the session, and so leads it.
@@ -71,6 +75,9 @@ class PeerSession:
     Completed = events.coordination.PeerCompleted
     Failed = events.coordination.PeerFailed
     EndedAgain = events.coordination.PeerEndedAgain
+
+    _given_result: object = None
+    _detail: str | None = None
 
     @converts_arguments
     def __init__(
@@ -128,10 +135,10 @@ class PeerSession:
         return self._is_running
 
     def complete(self, result: object = "done") -> None:
-        """End the session with a result, which is recorded as text."""
+        """End the session with a result, which waiters get as it is; it is recorded as text."""
         text = str(result)
         if self._is_running:
-            self.result = text
+            self.result, self._given_result = text, result
             self._close()
             self.sim.telemetry._emit_leaf(self.Completed(self.session_id, text, self._age()))
         elif text != self.result:
@@ -154,7 +161,7 @@ class PeerSession:
         if self._is_running:
             self.error = reason
             self._close()
-            text = str(detail) if detail else None
+            text = self._detail = str(detail) if detail else None
             self.sim.telemetry._emit_leaf(self.Failed(self.session_id, reason, self._age(), text))
         elif self.error is None:
             self.sim.telemetry._emit_leaf(
@@ -192,6 +199,17 @@ class PeerSession:
 
     # -- Private -----------------------------------------------------------------------------------
 
+    def _awaited(self) -> str:
+        return f"the end of session {self.session_id!r}"
+
+    def _has_ended(self) -> bool:
+        return not self._is_running
+
+    def _outcome(self) -> Any:
+        if self.error is not None:
+            raise session_failure(self.session_id, self.error, self._detail)
+        return self._given_result
+
     def _rank_for(self, name: str) -> tuple[bool, bool]:
         """Return how much `find` prefers the session for an agent."""
         return self.running, self.leader == name
@@ -220,6 +238,34 @@ class PeerSession:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None  # it refers to the session, and would keep it in memory
+        if self._waits:
+            self._wake_waiters()
+
+
+class ProtocolSession(PeerSession):
+    """A session that a protocol of this package has started.
+
+    A handler that ends with the start of such a session has nothing left to do, just as if it had
+    returned ``None``: its agent does not become busy.
+    """
+
+
+class AnsweredSession(ProtocolSession):
+    """A session whose leader has to handle the answers of the others."""
+
+    def __init__(self, leader: Agent, protocol: str, subject: object, **options: Any) -> None:
+        super().__init__(leader, protocol, subject, **options)
+        self._leading = leader
+
+    def _prepare_wait(self) -> None:
+        if self._is_running:
+            self._leading._refuse_wait_in_handler(self._awaited())
+
+
+def led_by(agent: Participant, protocol: str, subject: object) -> Any:
+    """Return the latest session about a subject that an agent has started, if there is one."""
+    sessions = sessions_about(agent, protocol, subject)
+    return next((session for session in sessions if session.leader == agent.name), None)
 
 
 def sessions_about(agent: Participant, protocol: str, subject: object) -> Sequence[PeerSession]:

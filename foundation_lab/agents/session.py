@@ -13,9 +13,10 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 import simpy
 
+from foundation_lab.agents.awaited import Awaited, session_failure
 from foundation_lab.agents.life_cycle import AgentState
 from foundation_lab.agents.network.message import Message
-from foundation_lab.errors import SessionFailed, SessionTimedOut
+from foundation_lab.errors import DeadlinePassed, SessionFailed, SessionTimedOut
 from foundation_lab.quantities import positive
 from foundation_lab.simulation.invocation import error_name, ignore_failure
 from foundation_lab.simulation.kernel.waiting import trigger
@@ -54,11 +55,14 @@ class SessionStatus(StrEnum):
     FAILED = "failed"
 
 
-class Session:
+class Session(Awaited):
     """A session; created by `Coordinator.session`, which describes the arguments.
 
     Agents that are not idle at the start do not take part and count as lost, like agents that fail
     or stop during the session.
+
+    ``yield from session`` and ``await session`` return its result, and start it if it is new; see
+    `wait`. If the protocol raises a simulated failure, waiters get that.
 
     Attributes:
         participants: The ids of the agents, including lost ones.
@@ -108,6 +112,8 @@ class Session:
         self._inbox: deque[Message | Departure] = deque()
         self._arrival: Wait | None = None
         self._started = 0.0
+        self._given_result: object = None
+        self._failure: BaseException | None = None
 
     # -- Run -----------------------------------------------------------------------------------
 
@@ -135,6 +141,7 @@ class Session:
             except BaseException as error:
                 self._fail(error)
                 raise
+            self._given_result = result
             self._complete("done" if result is None else str(result))
             return result
 
@@ -244,6 +251,23 @@ class Session:
 
     # -- Private -------------------------------------------------------------------------------
 
+    def _prepare_wait(self) -> None:
+        if self.status is SessionStatus.NEW and self.process is None:
+            self.start()
+
+    def _awaited(self) -> str:
+        return f"the end of session {self.session_id!r}"
+
+    def _has_ended(self) -> bool:
+        return self.status in (SessionStatus.COMPLETED, SessionStatus.FAILED)
+
+    def _outcome(self) -> Any:
+        if self.error is None:
+            return self._given_result
+        if self._failure is not None:
+            raise self._failure
+        raise session_failure(self.session_id, self.error, None)
+
     def _begin(self) -> None:
         for agent_id in self.participants:
             agent = self.coordinator.registry.find(agent_id)
@@ -266,6 +290,9 @@ class Session:
 
     def _fail(self, error: BaseException) -> None:
         self.error = _reason(error)
+        # An interrupt, the time limit of a caller and a bug concern only the session's own process.
+        if isinstance(error, self.sim.failures) and not isinstance(error, DeadlinePassed):
+            self._failure = error
         duration = self._close(SessionStatus.FAILED)
         if isinstance(error, SessionTimedOut):
             self.sim.telemetry.emit(events.coordination.Timeout(self.session_id, self.timeout))
@@ -279,6 +306,7 @@ class Session:
         self.status = status
         self.duration = self.sim.now - self._started
         self.coordinator.network.discard(unread, "session_over")
+        self._wake_waiters()
         return self.duration
 
     def _release(self) -> None:

@@ -38,9 +38,7 @@ def scenario_file(given: str | Path) -> Path:
         return path
     name = path.stem
     is_name = str(path) == name
-    # No folder is listed here: a sweep repeats its runs when a folder that they listed changes.
-    candidates = (folder / f"{name}{suffix}" for folder in _folders() for suffix in _SUFFIXES)
-    if is_name and (found := next(filter(Path.exists, candidates), None)):
+    if is_name and (found := next(filter(Path.exists, _candidates(name)), None)):
         return found
     known = _by_name()
     near = nearest(name, known) if is_name else [name] if name in known else []
@@ -49,6 +47,27 @@ def scenario_file(given: str | Path) -> Path:
     hint = f"did you mean {' or '.join(map(repr, near))}?" if near else ""
     names = () if near else tuple(known)
     raise InvalidFile(Problem.at(Place(str(path)), "there is no such file", hint, known=names))
+
+
+def shipped_function(given: str | Path) -> str | None:
+    """Return the place of the model function that comes with the package under a name, if any.
+
+    A scenario or a folder of that name takes precedence.
+    """
+    name = str(given)
+    file = shipped("scenarios") / f"{name}.py"
+    if not (name.isidentifier() and file.is_file()):
+        return None
+    is_taken = Path(name).exists() or any(map(Path.exists, _candidates(name)))
+    return None if is_taken else f"{file}:{name}"
+
+
+def _candidates(name: str) -> list[Path]:
+    """Return the files that a name may stand for.
+
+    No folder is listed here: a sweep repeats its runs when a folder that they listed changes.
+    """
+    return [folder / f"{name}{suffix}" for folder in _folders() for suffix in _SUFFIXES]
 
 
 def _folders() -> list[Path]:

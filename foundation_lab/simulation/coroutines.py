@@ -27,6 +27,7 @@ import simpy
 from foundation_lab.errors import TaskFailed
 from foundation_lab.simulation.delegated_call import DelegatedCall
 from foundation_lab.simulation.kernel.process import ABANDONED
+from foundation_lab.simulation.kernel.waiting import Ongoing
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Generator, Iterator
@@ -149,7 +150,8 @@ class Coroutines:
         loop = sim.event_loop()
         emitter: Any = sim._active_proc
         words = getattr(emitter, "name", None) if name is None else name
-        delegated = DelegatedCall(generator, copy_context().run)
+        work = generator.wait() if isinstance(generator, Ongoing) else generator
+        delegated = DelegatedCall(work, copy_context().run)
         process = sim.process(delegated, name=words)
         process.caller = loop.running_emitter() if emitter is None else emitter
         try:

@@ -15,7 +15,7 @@ from foundation_lab.errors import FAILURES, ServiceError, nearest
 from foundation_lab.simulation.arguments import a_function
 from foundation_lab.simulation.delegated_call import DelegatedCall
 from foundation_lab.simulation.kernel.process import Process
-from foundation_lab.simulation.kernel.waiting import Call, is_awaitable
+from foundation_lab.simulation.kernel.waiting import Call, Ongoing, is_awaitable
 from foundation_lab.simulation.kernel.withdrawal import requeue, withdraw
 
 
@@ -38,7 +38,7 @@ def waiting_for(result: Any) -> Generator[Any, Any, Any]:
     """Return the generator that waits for what a function has returned; see `invoke`."""
     if result.__class__ is GeneratorType:
         return result
-    if result is None or isinstance(result, simpy.Event):
+    if result is None or isinstance(result, (simpy.Event, Ongoing)):
         return _settle(result)
     if is_awaitable(result):
         return Call(result).wait()

@@ -10,7 +10,7 @@ import simpy
 from foundation_lab.quantities import as_whole_number
 from foundation_lab.simulation.invocation import ignore_failure, invoke
 from foundation_lab.simulation.kernel.process import ABANDONED
-from foundation_lab.simulation.kernel.waiting import is_awaitable
+from foundation_lab.simulation.kernel.waiting import Ongoing, is_awaitable
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable
@@ -34,6 +34,8 @@ def wait_for_quorum(
 
 
 def _as_function(call: Any) -> Callable[[], Any]:
+    if isinstance(call, Ongoing):
+        return call.wait
     if isinstance(call, GeneratorType | simpy.Event) or is_awaitable(call):
         return lambda: call
     if not callable(call):

@@ -8,7 +8,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, ClassVar, Final, Literal
 
-from foundation_lab.agents.peer_session import PeerSession
+from foundation_lab.agents.peer_session import AnsweredSession, PeerSession, led_by
 from foundation_lab.quantities import NotNegative, PositiveSeconds, converts_arguments
 from foundation_lab.simulation.arguments import one_of
 from foundation_lab.telemetry import Event, Invariant, Label, Measurement
@@ -52,13 +52,12 @@ class Auction:
 
     Examples:
         >>> from foundation_lab import Simulation
-        >>> from foundation_lab.agents import AgentRegistry, Network
-        >>> from foundation_lab.agents.protocols import Auction, Sold
+        >>> from foundation_lab.agents import AgentRegistry, Auction, Network, Sold
         >>> sim = Simulation(seed=1)
         >>> registry = AgentRegistry(sim, network=Network(sim, latency=0.01))
         >>> auction = Auction(lambda agent, item: {"a": 5, "b": 9}[agent.name], price="second")
         >>> seller, *_ = [registry.register(name, behaviour=auction.handle) for name in "sab"]
-        >>> auction.offer(seller, "vase")
+        >>> session = auction.offer(seller, "vase")
         >>> sim.run()
         >>> sim.recording.frame(Sold).select("buyer", "price").rows()
         [('b', 5.0)]
@@ -78,13 +77,19 @@ class Auction:
         self.reserve = reserve
         self.deadline = deadline
 
-    def offer(self, seller: Agent, item: str) -> None:
-        """Ask the seller's neighbours for bids, unless the item is sold or on offer."""
+    def offer(self, seller: Agent, item: str) -> PeerSession:
+        """Ask the seller's neighbours for bids, unless the item is sold or on offer.
+
+        Returns:
+            The item's latest session, for which one can `wait`.
+        """
         if not self.is_sold(seller, item) and ("bids", item) not in seller.ram:
             seller.ram["bids", item] = {}
             seller.after(self.deadline, partial(self.close, seller, item))
-            session = PeerSession(seller, "auction", item, agents=seller.neighbours)
+            session = AnsweredSession(seller, "auction", item, agents=seller.neighbours)
             seller.broadcast("offer", item, session=session)
+        offered: PeerSession = led_by(seller, "auction", item)
+        return offered
 
     def handle(self, agent: Agent, message: Message) -> None:
         """Handle a message as a seller or as a bidder; late and repeated bids are ignored."""

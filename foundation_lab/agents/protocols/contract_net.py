@@ -9,7 +9,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final
 
-from foundation_lab.agents.peer_session import PeerSession
+from foundation_lab.agents.peer_session import AnsweredSession, PeerSession, led_by
 from foundation_lab.agents.protocols.protocol import as_members
 from foundation_lab.quantities import PositiveSeconds, converts_arguments
 from foundation_lab.telemetry import Event, Invariant, Label, Measurement
@@ -46,6 +46,21 @@ class ContractNet:
         bidders: The ids of the bidders.
         bid: Returns an agent's price for a task; ``None`` if it declines.
         deadline: Seconds after which the manager no longer waits for bids.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.agents import AgentRegistry, ContractNet, Network
+        >>> sim = Simulation(seed=1)
+        >>> registry = AgentRegistry(sim, network=Network(sim, latency=0.25))
+        >>> prices = {"van": 7, "bike": 4}
+        >>> net = ContractNet(prices, bid=lambda agent, task: prices[agent.name])
+        >>> hub, *_ = [registry.register(name, behaviour=net.handle) for name in ("hub", *prices)]
+        >>> def dispatch(parcel):
+        ...     courier = yield from net.announce(hub, parcel)  # in a coroutine: await
+        ...     print(f"{courier} takes {parcel} after {sim.now} s")
+        >>> _ = sim.process(dispatch("parcel-1"))
+        >>> sim.run()
+        bike takes parcel-1 after 0.5 s
     """
 
     @converts_arguments
@@ -60,17 +75,23 @@ class ContractNet:
         self.bid = bid
         self.deadline = deadline
 
-    def announce(self, manager: Agent, task: str) -> None:
-        """Request a price from all bidders."""
+    def announce(self, manager: Agent, task: str) -> PeerSession:
+        """Request a price from all bidders, and return the session, for which one can `wait`.
+
+        A task is awarded once, so give each its own name. The session of a task that is awarded
+        already is the one that awarded it.
+        """
         manager.ram[task] = {}
         session = _session_of(manager, task)
         if session is not None and session.running:
             session.fail("cancelled", "the task was announced again")
         if self.is_open(manager, task):
-            session = PeerSession(manager, "contract_net", task, agents=self.bidders)
+            session = AnsweredSession(manager, "contract_net", task, agents=self.bidders)
         for bidder in self.bidders:
             manager.send(bidder, "call", task, session=session)
         manager.after(self.deadline, partial(self._close, manager, task, session))
+        announced: PeerSession = led_by(manager, "contract_net", task)
+        return announced
 
     def handle(self, agent: Agent, message: Message) -> Any:
         """Handle a message as a manager or as a bidder."""

@@ -9,12 +9,14 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from foundation_lab.agents.peer_session import PeerSession
+from foundation_lab.agents.awaited import Awaited
+from foundation_lab.agents.peer_session import ProtocolSession
 from foundation_lab.agents.protocols.majority_vote import majority
 from foundation_lab.agents.protocols.protocol import as_members
 from foundation_lab.distributions.distribution import as_distribution
+from foundation_lab.errors import AgentLost
 from foundation_lab.quantities import PositiveSeconds, as_seconds, converts_arguments, positive
 from foundation_lab.telemetry import Count, Event, Invariant, Label
 
@@ -54,6 +56,9 @@ class Election:
     a member has to repeat them: such a round begins a session, too, which fails with ``no_quorum``
     if no candidacy follows.
 
+    Members begin their terms by themselves. To wait for the outcome, however many terms that takes,
+    write ``yield from election.leader(member)``.
+
     Args:
         members: The ids of the agents that elect a leader among themselves.
         timeout: The seconds for which an agent waits for a leader until it is a candidate: a
@@ -84,6 +89,24 @@ class Election:
         agent.ram.update(leader=None, ballot=None, voters=set(), timer=None)
         self.wait(agent)
 
+    def leader(self, agent: Agent) -> Awaited:
+        """Return the leader as a member knows it, for which one can `wait` as for a session.
+
+        The result is the leader's id. After a leader's crash, a member names it until its own
+        timeout has passed. The wait fails with `AgentLost` if the member crashes before it knows
+        a leader.
+
+        Raises:
+            ServiceDown: The member is not running.
+        """
+        agent._refuse_if_down("knows no leader")
+        if agent.ram.get("leader") is not None:
+            return _KnownLeader(agent, agent.ram["leader"])
+        if _AWAITED not in agent.ram:
+            agent.ram[_AWAITED] = _KnownLeader(agent, None)
+        awaited: Awaited = agent.ram[_AWAITED]
+        return awaited
+
     def handle(self, agent: Agent, message: Message) -> None:
         """Handle a message; its body is a term."""
         self._follow_rules(agent, message)
@@ -109,6 +132,7 @@ class Election:
             agent.send(sender, "vote", term, session=message.session)
         elif message.type == "heartbeat":
             ram.update(leader=sender, ballot=None)  # a follower counts no late votes
+            _tell_waiters(agent)
             self.wait(agent)
         elif message.type in ("vote", "pre_vote"):
             self.count(agent, sender, (message.type, term))
@@ -159,6 +183,7 @@ class Election:
             self.stand(agent)
         else:
             agent.ram["leader"] = agent.agent_id
+            _tell_waiters(agent)
             agent.sim.telemetry.emit(Elected(agent.agent_id, ballot[1]))
             if session is not None:
                 session.complete(agent.agent_id)
@@ -195,10 +220,59 @@ def _draw(timeouts: Distribution, agent: Agent) -> float:
     return timeouts.sample(agent.sim.stream(f"election.{agent.agent_id}"))
 
 
+# -- Waiting for a leader --------------------------------------------------------------------------
+
+_AWAITED: Final = "awaited leader"
+
+
+class _KnownLeader(Awaited):
+    """The next leader that a member learns of. Until then it is kept in the member's `ram`."""
+
+    def __init__(self, member: Agent, leader: str | None) -> None:
+        self.sim = member.sim
+        self._member = member
+        self._leader = leader
+        self._loss: str | None = None
+        self._dependants: dict[Any, None] = member._life.sessions
+        if leader is None:
+            self._dependants[self] = None
+
+    def learn(self, leader: str) -> None:
+        """End the wait with a result."""
+        self._leader = leader
+        self._dependants.pop(self, None)
+        self._wake_waiters()
+
+    def _lose(self, agent: Participant, reason: str) -> None:
+        agent.ram.pop(_AWAITED, None)  # it survives a durable crash
+        self._loss = reason
+        self._wake_waiters()
+
+    def _prepare_wait(self) -> None:
+        if not self._has_ended():
+            self._member._refuse_wait_in_handler(self._awaited())
+
+    def _awaited(self) -> str:
+        return f"a leader of {self._member.name!r}"
+
+    def _has_ended(self) -> bool:
+        return self._leader is not None or self._loss is not None
+
+    def _outcome(self) -> str:
+        if self._leader is None:
+            raise AgentLost(f"{self._member.name} went down ({self._loss}) before it knew a leader")
+        return self._leader
+
+
+def _tell_waiters(agent: Agent) -> None:
+    if _AWAITED in agent.ram:
+        agent.ram.pop(_AWAITED).learn(agent.ram["leader"])
+
+
 # -- The session of a term -------------------------------------------------------------------------
 
 
-class _Term(PeerSession):
+class _Term(ProtocolSession):
     """The session of a term. It depends on its candidates, who keep it in ``ram["candidacy"]``."""
 
     def __init__(self, candidate: Agent, members: tuple[str, ...], term: int) -> None:

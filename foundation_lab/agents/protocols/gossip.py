@@ -8,7 +8,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final
 
-from foundation_lab.agents.peer_session import PeerSession, sessions_about
+from foundation_lab.agents.peer_session import PeerSession, ProtocolSession, sessions_about
 from foundation_lab.agents.protocols.protocol import as_members
 from foundation_lab.quantities import PositiveSeconds, Whole, converts_arguments
 from foundation_lab.telemetry import Count, Event, Invariant, Label
@@ -60,14 +60,13 @@ class Gossip:
 
     Examples:
         >>> from foundation_lab import Simulation
-        >>> from foundation_lab.agents import AgentRegistry, Network
-        >>> from foundation_lab.agents.protocols import Gossip, Informed
+        >>> from foundation_lab.agents import AgentRegistry, Gossip, Informed, Network
         >>> sim = Simulation(seed=1)
         >>> registry = AgentRegistry(sim, network=Network(sim, latency=0.01))
         >>> registry.network.rewire({"a": ["b"], "b": ["c"]})
         >>> gossip = Gossip(fanout=1, rounds=1)
         >>> first, *_ = [registry.register(name, behaviour=gossip.handle) for name in "abc"]
-        >>> gossip.tell(first, "rain")
+        >>> session = gossip.tell(first, "rain")
         >>> sim.run()
         >>> sim.recording.frame(Informed)["agent_id"].to_list()
         ['a', 'b', 'c']
@@ -87,14 +86,20 @@ class Gossip:
         self.interval = interval
         self.members = None if members is None else as_members("members", members)
 
-    def tell(self, agent: Agent, rumour: str, hops: int = 0) -> None:
-        """Give an agent a rumour, which it spreads if it is new."""
-        if not self.knows(agent, rumour):
-            agent.disk["rumour", rumour] = hops
-            agent.after(self.interval, partial(self.spread, agent, rumour, self.rounds))
-            agent.sim.telemetry.emit(Informed(agent.agent_id, rumour, hops))
-            session = _Rumour.about(agent, rumour) or _Rumour(agent, rumour, self.members)
-            session.add(agent)
+    def tell(self, agent: Agent, rumour: str, hops: int = 0) -> PeerSession:
+        """Give an agent a rumour, which it spreads if it is new.
+
+        Returns:
+            The rumour's session, for which one can `wait`.
+        """
+        if self.knows(agent, rumour):
+            return _Rumour.about(agent, rumour)  # type: ignore[return-value]
+        agent.disk["rumour", rumour] = hops
+        agent.after(self.interval, partial(self.spread, agent, rumour, self.rounds))
+        agent.sim.telemetry.emit(Informed(agent.agent_id, rumour, hops))
+        session = _Rumour.about(agent, rumour) or _Rumour(agent, rumour, self.members)
+        session.add(agent)
+        return session
 
     def handle(self, agent: Agent, message: Message) -> None:
         """Learn the rumour of a message."""
@@ -118,7 +123,7 @@ class Gossip:
             session.retire(agent)
 
 
-class _Rumour(PeerSession):
+class _Rumour(ProtocolSession):
     """The session of a rumour. It depends on the agents that still pass the rumour on."""
 
     def __init__(self, origin: Agent, rumour: str, members: tuple[str, ...] | None) -> None:

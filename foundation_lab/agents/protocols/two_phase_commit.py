@@ -13,7 +13,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, ClassVar, Final
 
-from foundation_lab.agents.peer_session import PeerSession
+from foundation_lab.agents.peer_session import AnsweredSession, PeerSession
 from foundation_lab.agents.protocols.protocol import as_members
 from foundation_lab.quantities import PositiveSeconds, converts_arguments
 from foundation_lab.telemetry import Event, Invariant, Label, Metadata
@@ -81,15 +81,18 @@ class TwoPhaseCommit:
         for transaction in agent.disk:
             self.inquire(agent, transaction)
 
-    def begin(self, coordinator: Agent, transaction: str) -> None:
-        """Request the votes of all participants."""
+    def begin(self, coordinator: Agent, transaction: str) -> PeerSession:
+        """Request the votes of all participants; return the session, for which one can `wait`."""
         coordinator.ram[transaction] = set()
-        if _session_of(coordinator, transaction) is None:
-            others = self.participants
-            PeerSession(coordinator, _PROTOCOL, transaction, agents=others, outlives_leader=True)
+        session = _session_of(coordinator, transaction)
+        if session is None:
+            session = AnsweredSession(
+                coordinator, _PROTOCOL, transaction, agents=self.participants, outlives_leader=True
+            )
         for participant in self.participants:
             _send(coordinator, participant, "prepare", transaction)
         coordinator.after(self.timeout, partial(self.decide, coordinator, transaction, "abort"))
+        return session
 
     def handle(self, agent: Agent, message: Message) -> None:
         """Handle a message; its body is a transaction."""

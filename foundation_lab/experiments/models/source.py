@@ -130,8 +130,10 @@ def resolved(given: Runnable) -> Runnable:
     module, colon, name = str(given).rpartition(":")
     if colon and expanded(f"{module}.py").is_file():
         raise ValueError(f"{given}: name the file with its ending, as in {module}.py:{name}")
-    from foundation_lab.scenario.shipped import scenario_file
+    from foundation_lab.scenario.shipped import scenario_file, shipped_function
 
+    if place := shipped_function(given):
+        return function_of(place)
     return Recording.load(given) if is_saved(scenario_file(given)) else given
 
 

@@ -83,6 +83,14 @@ class Host:
         return f"<Host {self.name!r} weight={self.weight:g} active={self.active}>"
 
 
+def request_to_endpoint(balancer: Any, endpoint: str) -> Callable[..., Any]:
+    """Return the function that requests an endpoint through a balancer or a replica set."""
+    request = partial(balancer.request, endpoint=endpoint)
+    # Like a server's endpoint, it can be a host itself, with a name and the health of its service.
+    vars(request).update(__self__=balancer, name=f"{balancer.name}.{endpoint}")
+    return request
+
+
 def slow_start_share(age: float, window: float) -> float:
     """Return the share of its weight that a host has `age` seconds after its slow start began.
 

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from collections import defaultdict
 from functools import partial
-from itertools import count
+from itertools import chain, count
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from foundation_lab.errors import NoHost
+from foundation_lab.errors import NoHost, UnknownName
 from foundation_lab.quantities import PositiveSeconds, Share, Whole, converts_arguments
 from foundation_lab.services.load_balancer.algorithm_names import as_algorithm
 from foundation_lab.services.load_balancer.hosts import (
@@ -22,13 +22,14 @@ from foundation_lab.services.load_balancer.hosts import (
     HostEvents,
     Rotation,
     by_name,
+    request_to_endpoint,
 )
 from foundation_lab.services.service import Health, Outbox, Service
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable, Mapping
+    from collections.abc import Callable, Generator, Iterable, Mapping
 
     import simpy
 
@@ -151,6 +152,42 @@ class LoadBalancer(Service):
         if health_check_interval is not None:
             sim.process(self._checks(health_check_interval), name=f"{name}.checks", daemon=True)
 
+    def endpoint(self, name: str) -> Callable[..., Generator[Any, Any, Any]]:
+        """Return a function that requests an endpoint of the hosts, like ``api.order`` in YAML.
+
+        The function takes the arguments of `request`.
+
+        Raises:
+            TypeError: `name` is not text.
+            UnknownName: The hosts are servers, and none of them has this endpoint.
+
+        Examples:
+            >>> from foundation_lab import LoadBalancer, Server, Simulation, Workload, poisson
+            >>> sim = Simulation(seed=1)
+            >>> replicas = [Server(sim, name) for name in ("api-1", "api-2")]
+            >>> for replica in replicas:
+            ...     _ = replica.endpoint(lambda call: call.work("20ms"), "order")
+            ...     _ = replica.endpoint(lambda call: call.work("5ms"), "menu")
+            >>> api = LoadBalancer(sim, "api", replicas)
+            >>> orders = Workload(sim, "orders", poisson(rate=4), api.endpoint("order"))
+            >>> sim.run(until=10)
+            >>> set(sim.recording.frame(Server.Finished)["endpoint"])
+            {'order'}
+        """
+        if not isinstance(name, str):
+            raise TypeError(
+                f"name={name!r}; give the name of an endpoint of the hosts. To add an endpoint, "
+                "use @server.endpoint on each host"
+            )
+        targets = [host.target for host in self._rotation.hosts.values()]
+        offered = [getattr(target, "endpoints", None) for target in targets]
+        # Other hosts do not say what they offer, and servers may get their endpoints later.
+        if offered and all(isinstance(names, tuple) and names for names in offered):
+            known = dict.fromkeys(chain.from_iterable(filter(None, offered)))
+            if name not in known:
+                raise UnknownName.among("endpoint", name, known)
+        return request_to_endpoint(self, name)
+
     def request(self, key: Key | None = None, **facts: Any) -> Generator[Any, Any, Any]:
         """Send one request to a host and wait for the response (``yield from``).
 
@@ -158,7 +195,8 @@ class LoadBalancer(Service):
             key: Key of the request. Hashing algorithms send equal keys to the same host. The host
                 gets the key if its `request` has a parameter `key`, as that of a server has. A
                 plain function gets it unless that parameter has a default other than ``None``.
-            facts: Keyword arguments for the host's `request`, such as `priority` and `deadline`.
+            facts: Keyword arguments for the host's `request`, such as `endpoint`, `priority` and
+                `deadline`.
 
         Returns:
             The result of the host's `request`.

@@ -134,6 +134,10 @@ class ReplicaSet(Service):
         self._begun = True
         self._fleet.begin(replicas, self.generation)
 
+    def endpoint(self, name: str) -> Callable[..., Generator[Any, Any, Any]]:
+        """Return a function that requests an endpoint of the replicas; see `LoadBalancer`."""
+        return self.balancer.endpoint(name)
+
     def request(self, key: Key | None = None, **facts: Any) -> Generator[Any, Any, Any]:
         """Send a request to a replica (``yield from``); see `LoadBalancer.request`.
 

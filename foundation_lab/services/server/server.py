@@ -160,7 +160,7 @@ class Server(QueueingResponder):
 
         Returns:
             A function that makes a request to the endpoint, with the keywords of `request`. Behind
-            a load balancer or a replica set, use ``balancer.request(endpoint="name")`` instead.
+            a load balancer or a replica set, use ``balancer.endpoint("name")`` instead.
 
         Raises:
             TypeError: The handler is not a function, or has no name and `name` is missing.
@@ -220,6 +220,11 @@ class Server(QueueingResponder):
         if endpoint not in self._endpoints:
             known = ", ".join(self._endpoints) or "none; add one with @server.endpoint"
             message = f"endpoint={endpoint!r}; the endpoints of server {self.name!r} are: {known}"
+            if endpoint is None and isinstance(key, str) and key in self._endpoints:
+                message += (
+                    f". The first argument of a balancer's request is a key; write "
+                    f"request(endpoint={key!r}), or give a workload balancer.endpoint({key!r})"
+                )
             raise ValueError(message)
         work = self._endpoints[endpoint](key, priority, deadline, baggage)
         if self.abandoned == "dropped":

@@ -306,6 +306,18 @@ class Call:
                 process.cause = max(process.cause, emitter.cause)
 
 
+class Ongoing:
+    """Work that goes on by itself, such as a session of agents, and that can be awaited.
+
+    A function that returns it has only started the work. So, unlike with other awaitables, a
+    service that has called the function does not wait.
+    """
+
+    def wait(self) -> Generator[Any, Any, Any]:
+        """Wait for the result (``yield from``)."""
+        raise NotImplementedError
+
+
 def is_awaitable(target: Any) -> bool:
     """Return whether an object is awaitable, such as a coroutine, a task or a future."""
     return target.__class__ is CoroutineType or hasattr(target, "__await__")

@@ -19,6 +19,7 @@ from foundation_lab.simulation.asyncio_loop.loop import Idle
 from foundation_lab.simulation.asyncio_loop.network.memory import network_of
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.disturbances import TURN
+from foundation_lab.simulation.kernel.waiting import Ongoing
 from foundation_lab.virtual_runtime.hosts.freezing import (
     freeze_loop,
     freeze_thread,
@@ -174,7 +175,7 @@ class RunningProgram:
         with self._sim.telemetry.context(node=self.name):
             try:
                 result = function()
-                if inspect.isawaitable(result):
+                if inspect.isawaitable(result) and not isinstance(result, Ongoing):
                     asyncio.run(self._await(result))
                 self.result = result
             except (KeyboardInterrupt, self._scheduler.greenlet.GreenletExit):
