@@ -10,7 +10,12 @@ from foundation_lab.analytics.replays.comparison import Pair, compare
 from foundation_lab.analytics.replays.episodes import Episode, Occurrence, episode_of, episodes_of
 from foundation_lab.analytics.replays.ledger import Ledger, ledger_of
 from foundation_lab.analytics.replays.periods import episodes_within
-from foundation_lab.analytics.replays.reactions import Reaction, added_reactions, reactions_of
+from foundation_lab.analytics.replays.reactions import (
+    Reaction,
+    added_reactions,
+    reactions_of,
+    with_effect,
+)
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.spans import fault_spans
 from foundation_lab.telemetry.events import fault
@@ -43,6 +48,7 @@ class FaultEffects:
         spans = fault_spans(run).select("plan", "kind", "service", "start", "end", "open")
         self.faults = [Occurrence(*row) for row in spans.iter_rows()]
         self.ledger = ledger_of(run, only)
+        self._run = run
         self._reactions = reactions_of(run)
         self._strikes = run.frame(fault.Struck, ["time"])["time"]
 
@@ -91,5 +97,6 @@ class FaultEffects:
 
     def _finding(self, episode: Episode, usual: dict[str, pl.DataFrame], end: float) -> Finding:
         start = episode.period.start
-        reactions = added_reactions(usual, self._reactions, start, end)
+        added = added_reactions(usual, self._reactions, start, end)
+        reactions = [with_effect(self._run, reaction, start, end) for reaction in added]
         return Finding(episode, reactions, self._strikes.is_between(start, end).any())

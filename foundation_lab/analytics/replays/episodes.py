@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from itertools import groupby, pairwise
 from statistics import median
 from typing import Final, NamedTuple
@@ -24,6 +25,7 @@ from foundation_lab.analytics.replays.recovery import (
     harmed_measures,
     recovery_of,
 )
+from foundation_lab.recording.work.kinds import words_for
 
 _SLOWER: Final = 1.5
 """Work that only became slower is in trouble if its mean wait grew by this factor. The value is a
@@ -32,8 +34,12 @@ convention: any added load lengthens a queue a little, and that is not something
 _MOST_HARMLESS: Final = 3
 """More harmless episodes, such as those of a rolling restart, are not worth a statement each."""
 
-_WEIGHT_OF_DELAY: Final = 0.5
-"""In a ranking, work that was only slow counts as this much of a failure."""
+_WEIGHT_OF_DELAY: Final = 0.2
+"""In a ranking, work that was only slow counts as this much of a failure. The value is a
+convention: a delay must last five times as long as an outage to be the graver fault."""
+
+_MOST_STREAMS: Final = 3
+"""More harmed streams of one kind are described together; a sentence has no room for each."""
 
 
 class Occurrence(NamedTuple):
@@ -57,6 +63,10 @@ class Effect(NamedTuple):
         usual: The work from the first fault to the recovery, in the run without the faults.
         affected: The same in the run with them.
         of_kind: All work of this kind in both runs; `pair` may have only one client.
+        group: The client, queue or protocol by which a sentence names this work. It is ``None``
+            for several of them together, and for the only one of a run.
+        of_streams: The effects on single streams of this kind, if they tell more than this one.
+        served_from: If some work is lost for good: from when the rest was served as usual.
     """
 
     pair: Pair
@@ -65,6 +75,19 @@ class Effect(NamedTuple):
     usual: Pieces
     affected: Pieces
     of_kind: Pair
+    group: str | None = None
+    of_streams: tuple[Effect, ...] = ()
+    served_from: float | None = None
+
+    @property
+    def words(self) -> str:
+        """This work in a sentence, such as ``requests of web``."""
+        return words_for(self.pair.kind, self.group)
+
+    @property
+    def is_collapse(self) -> bool:
+        """Whether new work still suffered at the end; a few losses for good are no collapse."""
+        return self.recovery.is_lasting and self.served_from is None
 
     @property
     def severity(self) -> float:
@@ -75,13 +98,16 @@ class Effect(NamedTuple):
 
         def spoilt(pieces: Pieces) -> float:
             is_lost = pieces.is_failed | pieces.is_overdue
-            return float(np.where(is_lost, 1, _WEIGHT_OF_DELAY * (pieces.wait > slow_from)).sum())
+            weights = np.where(is_lost, 1, _WEIGHT_OF_DELAY * (pieces.wait > slow_from))
+            return float(weights.mean()) if len(pieces) else 0.0
 
         missing = max(len(self.usual) - len(self.affected), 0) if "rate" in self.harmed else 0
         # Users who hang lose their further requests. Other missing work mostly follows from a
         # failure elsewhere, which should come first.
         weight = 1 if "unfinished" in self.harmed else _WEIGHT_OF_DELAY**2
-        extra = max(spoilt(self.affected) - spoilt(self.usual), 1) + weight * missing
+        # Shares are compared, since the usual work may be that of an earlier and longer period.
+        worse = (spoilt(self.affected) - spoilt(self.usual)) * len(self.affected)
+        extra = max(worse, _WEIGHT_OF_DELAY) + weight * missing
         return extra / max(len(self.pair.whole.before), len(self.pair.whole.after))
 
     @property
@@ -109,6 +135,22 @@ class Episode(NamedTuple):
     def harms(self) -> list[Effect]:
         """The effects on the work that was harmed."""
         return [each for each in self.effects if each.harmed]
+
+    @property
+    def harmed_streams(self) -> list[Effect]:
+        """The effects on each harmed client, queue or protocol, the worst first."""
+        streams = [stream for kind in self.harms for stream in kind.of_streams or (kind,)]
+        return sorted(streams, key=lambda each: (each.is_trouble, each.severity), reverse=True)
+
+    @property
+    def gravity(self) -> tuple[bool, bool, float]:
+        """The rank among episodes: a collapse comes first, and then the most harmed stream.
+
+        Harm to further streams is not added up, because it is often the same work further on.
+        """
+        trouble = [effect for effect in self.harmed_streams if effect.is_trouble]
+        severity = max((effect.severity for effect in self.harmed_streams), default=0.0)
+        return any(effect.is_collapse for effect in trouble), bool(trouble), severity
 
     @property
     def recovered(self) -> float | None:
@@ -153,11 +195,20 @@ def episode_of(
     period = period_of(faults, min(next_start, pairs[0].horizons[1][1]))
     period = period._replace(is_recurring=math.isinf(next_start) and _recur(faults, period.until))
     effects = [_effect(each.between(period.start, next_start), period) for each in pairs]
-    of_kinds = [_of_kind(*own) for _, own in groupby(effects, lambda each: each.pair.kind)]
+    return Episode(tuple(faults), period, by_kind(effects, period))
+
+
+def by_kind(effects: Sequence[Effect], period: Period) -> tuple[Effect, ...]:
+    """Return one effect for each kind of work, the worst first, given one for each pair."""
+    named = [
+        effect._replace(group=_group_to_name(effect.pair, is_only_work=len(effects) == 1))
+        for effect in effects
+    ]
+    of_kinds = [_of_kind(period, *own) for _, own in groupby(named, lambda each: each.pair.kind)]
     of_kinds.sort(
         key=lambda each: (each.is_trouble, each.severity, each.pair.differs), reverse=True
     )
-    return Episode(tuple(faults), period, tuple(of_kinds))
+    return tuple(of_kinds)
 
 
 def period_of(faults: Sequence[Occurrence], until: float) -> Period:
@@ -202,24 +253,71 @@ def _effect(pair: Pair, period: Period) -> Effect:
         recovery = recovery_of(pair, period, harmed)
     else:  # a fault that is still on may do harm that is too small to be seen
         recovery = Recovery(None if period.is_open and pair.differs else period.last_change)
+    usual, affected = _until_recovery(pair, period, recovery)
+    effect = Effect(pair, harmed, recovery, usual, affected, pair.whole)
+    if "unfinished" in harmed and not period.is_open:
+        return effect._replace(served_from=_recovery_of_the_rest(pair, period, harmed))
+    return effect
+
+
+def _until_recovery(pair: Pair, period: Period, recovery: Recovery) -> tuple[Pieces, Pieces]:
+    """Return the work of both runs that began before a recovery."""
+    # A fault without a length, which did no harm, is judged by all that follows it.
     last = math.inf if recovery.time in {None, period.start} else recovery.time
-    usual, affected = (each[each.start < last] for each in (pair.before, pair.after))
-    return Effect(pair, harmed, recovery, usual, affected, pair.whole)
+    return pair.before[pair.before.start < last], pair.after[pair.after.start < last]
 
 
-def _of_kind(whole: Effect, *groups: Effect) -> Effect:
+def _recovery_of_the_rest(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> float | None:
+    """Return from when new work was served as usual, although some earlier work never ended."""
+    lost = pair.after.is_overdue
+    rest = replace(pair, after=pair.after[~lost])
+    since_last_loss = period._replace(
+        last_change=pair.after.start[lost].max(initial=period.last_change)
+    )
+    measures = tuple(measure for measure in harmed if measure != "unfinished")
+    # Users who wait for ever send nothing more, so the rate must be back, too.
+    time = recovery_of(rest, since_last_loss, (*measures, "rate")).time
+    is_served = time is not None and (rest.after.is_ok & (rest.after.start >= time)).any()
+    return time if is_served else None
+
+
+def _group_to_name(pair: Pair, *, is_only_work: bool) -> str | None:
+    """Return the stream of a pair, unless it has several, or the run has no other."""
+    if pair.group is not None:
+        return pair.group
+    groups = {*pair.before.groups, *pair.after.groups}
+    return groups.pop() if len(groups) == 1 and not is_only_work else None
+
+
+def _of_kind(period: Period, whole: Effect, *groups: Effect) -> Effect:
     """Return the effect on a kind of work, which has recovered only when all its groups have."""
     harms = [each for each in (whole, *groups) if each.harmed]
     if not harms:
         return whole
-    last = max(
-        (each.recovery for each in harms),
-        key=lambda each: (each.is_lasting, math.inf if each.time is None else each.time),
-    )
-    victims = [each for each in groups if each.harmed]
+
+    def lateness(effect: Effect) -> tuple[bool, float]:
+        time = effect.recovery.time
+        return effect.recovery.is_lasting, math.inf if time is None else time
+
+    last = max(harms, key=lateness).recovery
+
+    def until_last(effect: Effect) -> Effect:
+        """Return an effect whose figures reach to the recovery that is stated beside them."""
+        if effect.recovery == last:
+            return effect
+        usual, affected = _until_recovery(effect.pair, period, last)
+        return effect._replace(recovery=last, usual=usual, affected=affected)
+
+    victims = sorted((each for each in groups if each.harmed), key=lateness)
     preferred = victims[0] if len(victims) == 1 else whole
     shown = max(harms, key=lambda each: (each.is_trouble, each is preferred, each.severity))
-    return shown._replace(recovery=last, of_kind=whole.of_kind)
+    # Streams that are too small to show trouble singly may show it together.
+    tell_all = any(each.is_trouble for each in victims) or not whole.is_trouble
+    streams: tuple[Effect, ...] = ()
+    if 1 < len(victims) <= _MOST_STREAMS and tell_all:
+        victims[-1] = until_last(victims[-1])
+        streams = tuple(victim._replace(of_kind=whole.of_kind) for victim in victims)
+    return until_last(shown)._replace(of_kind=whole.of_kind, of_streams=streams)
 
 
 def _joined(
@@ -234,12 +332,12 @@ def _joined(
             faults = [fault for each in alike for fault in each.faults]
             one = episode_of(pairs, faults, next_start)
             # The calm times between short harms must not dilute them until they seem harmless.
-            if _gravity(one) >= max(map(_gravity, alike)):
+            if _degree(one) >= max(map(_degree, alike)):
                 alike = [one]
         joined += alike
     return joined
 
 
-def _gravity(episode: Episode) -> tuple[bool, bool]:
+def _degree(episode: Episode) -> tuple[bool, bool]:
     worst = episode.effects[0]
     return worst.is_trouble, bool(worst.harmed)

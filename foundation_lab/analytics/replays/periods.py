@@ -4,23 +4,27 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from itertools import groupby
+from typing import Final
 
 import numpy as np
 
-from foundation_lab.analytics.replays.comparison import Measure, Pair
+from foundation_lab.analytics.replays.comparison import Measure, Pair, compare
 from foundation_lab.analytics.replays.episodes import (
     Effect,
     Episode,
     Occurrence,
+    by_kind,
     is_much_slower,
     overlapping,
     period_of,
 )
 from foundation_lab.analytics.replays.ledger import Ledger, Pieces
-from foundation_lab.analytics.replays.recovery import DEVIATIONS, Recovery
-from foundation_lab.recording.work.kinds import Kind
+from foundation_lab.analytics.replays.recovery import DEVIATIONS, Period, Recovery
 
 _MEASURES: tuple[Measure, ...] = ("errors", "unfinished", "wait")
+
+_ENDING: Final = 0.1
+"""The last share of a run, by which it is judged whether harm lasted."""
 
 
 def episodes_within(ledger: Ledger, faults: Sequence[Occurrence]) -> list[Episode]:
@@ -30,17 +34,14 @@ def episodes_within(ledger: Ledger, faults: Sequence[Occurrence]) -> list[Episod
     may still suffer from one.
     """
     episodes, first = [], min(each.start for each in faults)
+    streams = compare(ledger, ledger)
     for _, groups in groupby(overlapping(faults), lambda group: {each.plan for each in group}):
         own = tuple(fault for group in groups for fault in group)
         later = [each.start for each in faults if each.start > own[-1].start]
         period = period_of(own, min(later, default=ledger.horizon[1]))
         spans = observed_spans(own, period.until)
-        effects = [
-            _effect(ledger.kinds[name], pieces, spans, first, ledger.horizon)
-            for name, pieces in ledger.pieces.items()
-        ]
-        effects.sort(key=lambda each: -each.severity)
-        episodes.append(Episode(own, period, tuple(effects)))
+        effects = [_effect(stream, period, spans, first) for stream in streams]
+        episodes.append(Episode(own, period, by_kind(effects, period)))
     return episodes
 
 
@@ -62,24 +63,28 @@ def overlaps_any(
 
 
 def _effect(
-    kind: Kind,
-    pieces: Pieces,
-    spans: Sequence[tuple[float, float]],
-    first_fault: float,
-    horizon: tuple[float, float],
+    whole: Pair, period: Period, spans: Sequence[tuple[float, float]], first_fault: float
 ) -> Effect:
+    pieces, (begin, end) = whole.after, whole.horizons[1]
     usual = pieces[pieces.end < first_fault]
     is_older_trouble = pieces.is_overdue & (pieces.start < spans[0][0] - usual.wait.max(initial=0))
     during = pieces[overlaps_any(pieces.start, pieces.end, spans) & ~is_older_trouble]
-    pair = Pair(kind, None, usual, during, (horizon, horizon))
+    harmed = _worse_measures(whole, usual, during)
+    # No sentence states this. It ranks a collapse first, as the comparison with a repeat does.
+    ending = pieces[pieces.start >= max(end - _ENDING * (end - begin), period.last_change)]
+    is_lasting = bool(harmed and period.until == end and _worse_measures(whole, usual, ending))
+    return Effect(whole, harmed, Recovery(None, is_lasting), usual, during, whole)
+
+
+def _worse_measures(whole: Pair, usual: Pieces, later: Pieces) -> tuple[Measure, ...]:
+    pair = Pair(whole.kind, whole.group, usual, later, whole.horizons)
 
     def is_worse(measure: Measure) -> bool:
-        if measure == "wait" and not is_much_slower(during, usual):
+        if measure == "wait" and not is_much_slower(later, usual):
             return False
         found = pair.overall(measure)
         if not found.before > 0:  # there was no such trouble before, or no work at all
             return bool(found.after > 0)
         return bool(found.after > found.before and found.is_clear(DEVIATIONS))
 
-    whole = Pair(kind, None, pieces, pieces, pair.horizons)
-    return Effect(whole, tuple(filter(is_worse, _MEASURES)), Recovery(None), usual, during, whole)
+    return tuple(filter(is_worse, _MEASURES))

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from typing import Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.replays import reaction_outcomes as outcomes
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.event import Event
 from foundation_lab.telemetry.events import circuit_breaker, fallback, hedge, queue, retry
@@ -31,12 +33,17 @@ rule: of two large Poisson counts with equal means, the first does so about once
 
 
 class Reaction(NamedTuple):
-    """A reaction, the services that showed it, and its number with and without some faults."""
+    """A reaction, the services that showed it, and its number with and without some faults.
+
+    `effective` counts the attempts that reached a server, or the calls for which a fallback had an
+    answer. It is ``None`` if the events do not tell.
+    """
 
     word: str
     services: tuple[str, ...]
     times: int
     usual: int
+    effective: int | None = None
 
 
 def reactions_of(run: Recording) -> dict[str, pl.DataFrame]:
@@ -55,14 +62,31 @@ def added_reactions(
     """Return the reactions of a period that were clearly more frequent than usual."""
     added, is_inside = [], pl.col("time").is_between(start, end)
     for word, rows in found.items():
-        services = rows.filter(is_inside)["service_id"]
-        times, otherwise = len(services), len(usual.get(word, rows.clear()).filter(is_inside))
+        counts, usual_counts = (
+            Counter(each.filter(is_inside)["service_id"])
+            for each in (rows, usual.get(word, rows.clear()))
+        )
+        # A service that reacts no more often than usual has nothing to do with the faults.
+        services = tuple(name for name in counts if counts[name] > usual_counts[name])
+        times, otherwise = (sum(each[name] for name in services) for each in (counts, usual_counts))
         is_new = word in {OPENINGS, FALLBACKS} and times > 0 and not otherwise
         if is_new or is_clearly_more(times, otherwise):
-            added.append(
-                Reaction(word, tuple(services.unique(maintain_order=True)), times, otherwise)
-            )
+            added.append(Reaction(word, services, times, otherwise))
     return added
+
+
+def with_effect(run: Recording, reaction: Reaction, start: float, end: float) -> Reaction:
+    """Return a reaction of a period with its count of `Reaction.effective`."""
+    event, condition = _REACTIONS[reaction.word]
+    if event not in {fallback.Used, retry.AttemptStart, hedge.Started}:
+        return reaction
+    is_counted = (
+        condition
+        & pl.col("time").is_between(start, end)
+        & pl.col("service_id").is_in(reaction.services)
+    )
+    count = outcomes.answered_by_fallbacks if event is fallback.Used else outcomes.reached_servers
+    return reaction._replace(effective=count(run, event, is_counted))
 
 
 def is_clearly_more(count: int, usual: int) -> bool:

@@ -240,6 +240,20 @@ def work_named(recording: Recording, name: str) -> Work:
     raise UnknownName.among("kind of work", name, list(found or KINDS))
 
 
+def words_for(kind: Kind, group: str | None) -> str:
+    """Return the work of one stream, or of a whole kind, as in "3 % of the ... failed".
+
+    >>> words_for(REQUESTS, "web"), words_for(_sessions_of(["auction"]), "auction")
+    ('requests of web', 'auctions')
+    """
+    if group is None:
+        return kind.plural
+    if kind.name == SESSIONS.name and (noun := noun_for([group])) != SESSIONS.noun:
+        return f"{noun}s"  # only this protocol has that noun
+    is_unnamed = group in {kind.name, kind.noun, kind.plural}
+    return kind.plural if is_unnamed else f"{kind.plural} of {group}"
+
+
 def kind_named(name: str) -> Kind:
     """Return a kind of this package, or else the kind of the own event with this name."""
     return KINDS.get(name) or Kind(name, f"{name} event", "by their duration")

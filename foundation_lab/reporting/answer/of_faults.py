@@ -39,7 +39,8 @@ def other_episodes(faults: Faults, clock: Clock) -> tuple[tuple[str, ...], ...]:
         if faults.counterfactual is None:
             effect = sentences.observed(episode)
         elif episode.harms:
-            effect = f"{sentences.harm(episode)}. {capitalised(sentences.ending(episode, clock))}"
+            ending = capitalised(sentences.ending(episode, clock))
+            effect = f"{sentences.harm(episode, clock)}. {ending}"
         else:
             effect = sentences.lack_of_harm(finding)
         name = named_with_times(episode.faults, clock)

@@ -26,19 +26,13 @@ class Faults(NamedTuple):
 
     @property
     def worst_first(self) -> list[Finding]:
-        """The episodes by their harm; lasting trouble is worse than any that ended."""
-
-        def harm(finding: Finding) -> tuple[bool, bool, float]:
-            trouble = [each for each in finding.episode.effects if each.is_trouble]
-            is_lasting = any(each.recovery.is_lasting for each in trouble)
-            return is_lasting, bool(trouble), sum(each.severity for each in finding.episode.effects)
-
-        return sorted(self.findings, key=harm, reverse=True)
+        """The episodes by their `Episode.gravity`."""
+        return sorted(self.findings, key=lambda each: each.episode.gravity, reverse=True)
 
     @property
     def harms(self) -> list[Effect]:
-        """The effects that count as trouble, beginning with the worst of the worst episode."""
-        effects = (effect for each in self.worst_first for effect in each.episode.effects)
+        """The streams in trouble, beginning with the worst of the worst episode."""
+        effects = (effect for each in self.worst_first for effect in each.episode.harmed_streams)
         return [each for each in effects if each.is_trouble]
 
     @property

@@ -111,11 +111,11 @@ def test_harm_that_is_barely_above_the_noise_recovers_only_if_it_ends(
     [
         (pieces_of([1] * 40, failed=range(8)), [], 0),
         (pieces_of([1] * 40, failed=range(8)), ["errors"], 8 - 1),
-        (pieces_of([1] * 30 + [3] * 10), ["wait"], 10 / 2 - 1),
-        (pieces_of([1] * 40), ["wait", "rate"], 1),
-        (pieces_of([1] * 20, failed=range(4)), ["errors"], 4 - 1),
-        (pieces_of([1] * 20, failed=range(4)), ["errors", "rate"], 4 - 1 + 20 / 4),
-        (pieces_of([1] * 20, hung=range(4)), ["unfinished", "rate"], 4 - 1 + 20),
+        (pieces_of([1] * 30 + [3] * 10), ["wait"], 10 / 5 - 1),
+        (pieces_of([1] * 40), ["wait", "rate"], 1 / 5),
+        (pieces_of([1] * 20, failed=range(4)), ["errors"], 4 - 0.5),
+        (pieces_of([1] * 20, failed=range(4)), ["errors", "rate"], 4 - 0.5 + 20 / 25),
+        (pieces_of([1] * 20, hung=range(4)), ["unfinished", "rate"], 4 - 0.5 + 20),
     ],
 )
 def test_severity_weighs_lost_work_above_slow_and_missing_work(affected, harmed, pieces):

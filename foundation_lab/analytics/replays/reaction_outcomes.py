@@ -1,0 +1,118 @@
+"""What came of reactions: which attempts reached a server, and which fallbacks had an answer.
+
+No event states either, so both follow from the calls of the requests concerned.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+from foundation_lab.recording.call_roles import call_parts, has_role
+from foundation_lab.recording.excerpt import excerpt
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.telemetry.event import Event
+
+_REQUEST: Final = pl.col("correlation_id").fill_null("")
+"""Calls outside of any request are treated as those of one request."""
+
+_DECIMALS: Final = 6
+"""The start of a call is computed from its end, so it agrees with an event only when rounded."""
+
+
+def reached_servers(run: Recording, event: type[Event], is_counted: pl.Expr) -> int | None:
+    """Return how many of some attempts reached a server or a queue.
+
+    The others ended before, as at an open breaker or in a cache. An attempt that is still open
+    counts as having reached one. The result is ``None`` if none of them called any service.
+    """
+    part = _requests_with(run, event, is_counted)
+    starts = part.frame(event).filter(is_counted)
+    calls = part.calls.with_columns(_REQUEST)
+    keys = ["correlation_id", "service", "attempt", "start"]
+    began = starts.select(
+        _REQUEST,
+        "attempt",
+        service="service_id",
+        start=pl.col("time").round(_DECIMALS),
+        opened="sequence",
+    ).cast({"attempt": calls.schema["attempt"]})
+    attempts = (
+        calls.with_columns(pl.col("start").round(_DECIMALS))
+        .join(began.unique(keys), on=keys)
+        .select("correlation_id", "opened", "sequence", "outcome")
+    )
+
+    served = calls.filter(has_role("server", part) | has_role("queue", part))
+    has_reached = pl.col("sequence").is_in(_ancestors(calls, served).implode())
+    # A server may work on after its caller has given up, and then its call may have no row yet.
+    given_up = attempts.filter(~has_reached, pl.col("outcome").is_in(["timeout", "cancelled"]))
+    arrived = given_up.join(_arrivals(part), on="correlation_id").filter(
+        pl.col("arrival").is_between("opened", "sequence")
+    )
+    in_vain = attempts.filter(~has_reached).height - arrived["sequence"].n_unique()
+    has_called = attempts["sequence"].is_in(calls["parent"].drop_nulls().implode()).any()
+    return len(starts) - in_vain if has_called or len(arrived) else None
+
+
+def answered_by_fallbacks(run: Recording, event: type[Event], is_counted: pl.Expr) -> int:
+    """Return for how many of some failed calls a fallback had an answer.
+
+    A fixed value cannot fail. Another substitute has failed if the next call to end failed, and
+    either the request failed as well or a further fallback took over.
+    """
+    part = _requests_with(run, event, is_counted)
+    is_failed = pl.col("outcome") != "ok"
+    ends = part.calls.sort("sequence").select(
+        _REQUEST,
+        "sequence",
+        next_end="time",
+        next_failed=is_failed,
+        request_failed=is_failed.last().over(_REQUEST),
+    )
+    uses = part.frame(event).with_columns(
+        _REQUEST, next_use=pl.col("time").shift(-1).over(_REQUEST)
+    )
+    uses = uses.filter(is_counted).join_asof(
+        ends.cast({"sequence": uses.schema["sequence"]}),
+        on="sequence",
+        by="correlation_id",
+        strategy="forward",
+        check_sortedness=False,
+    )
+    was_replaced = pl.col("next_use").eq_missing(pl.col("next_end"))
+    has_failed = (
+        (pl.col("source") != "value")
+        & pl.col("next_failed")
+        & (pl.col("request_failed") | was_replaced)
+    )
+    return len(uses) - uses.filter(has_failed).height
+
+
+def _requests_with(run: Recording, event: type[Event], is_counted: pl.Expr) -> Recording:
+    """Return only the requests that have some events; all calls of a long run take much memory."""
+    ids = run.frame(event).filter(is_counted)["correlation_id"]
+    return run if ids.has_nulls() else excerpt(run, ids.unique())
+
+
+def _ancestors(calls: pl.DataFrame, inner: pl.DataFrame) -> pl.Series:
+    """Return the `sequence` of each call that encloses any of the `inner` ones."""
+    levels = [inner["parent"].drop_nulls().unique()]
+    while len(levels[-1]):
+        enclosing = calls.filter(pl.col("sequence").is_in(levels[-1].implode()))
+        levels.append(enclosing["parent"].drop_nulls().unique())
+    return pl.concat(levels)
+
+
+def _arrivals(run: Recording) -> pl.DataFrame:
+    """Return the request and the sequence number (`arrival`) of each start of a server's call."""
+    starts = [
+        run.frame(name, ["correlation_id", "sequence"]).select(_REQUEST, arrival="sequence")
+        for name, part in call_parts(run).items()
+        if part.kind.role == "server" and part.place == "start"
+    ]
+    nothing = pl.DataFrame(schema={"correlation_id": pl.String, "arrival": pl.Int64})
+    return pl.concat([nothing, *starts], how="vertical_relaxed")
