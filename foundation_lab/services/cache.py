@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections import OrderedDict, deque
+from collections import OrderedDict
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
+import msgspec
 import simpy
 
 from foundation_lab.errors import DeadlinePassed, ServiceDown
@@ -18,14 +19,14 @@ from foundation_lab.quantities import (
 )
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.kernel.process import Process
+from foundation_lab.simulation.kernel.waiting import Wait
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Hashable
 
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.kernel.process import Process
-    from foundation_lab.simulation.kernel.waiting import Wait
     from foundation_lab.simulation.node_clock import Clock, NodeClock
 
 
@@ -121,6 +122,11 @@ class Cache(Service):
         self._entries: OrderedDict[Hashable, Entry] = OrderedDict()
         self._loads: dict[Hashable, list[Load]] = {}
         self._stream = sim.stream(f"cache.{name}.jitter")
+        self._hits = sim.telemetry.emitting(events.cache.Hit)
+        self._misses = sim.telemetry.emitting(events.cache.Miss)
+        self._has_loaded = sim.telemetry.emitting(events.cache.Loaded)
+        self._puts = sim.telemetry.emitting(events.cache.Put)
+        self._evicts = sim.telemetry.emitting(events.cache.Evicted)
         super().__init__(sim, name)
 
     @property
@@ -132,7 +138,9 @@ class Cache(Service):
     def clock(self, clock: NodeClock) -> None:
         self._clock = clock
 
-    def call(self, fn: Callable[[], Any], *, key: Hashable = "") -> Generator[Any, Any, Any]:
+    def call(  # noqa: C901, PLR0912  (not split: another generator would slow down each miss)
+        self, fn: Callable[[], Any], *, key: Hashable = ""
+    ) -> Generator[Any, Any, Any]:
         """Return the cached value of `key`, or load it with `fn` (``yield from``).
 
         Args:
@@ -151,30 +159,58 @@ class Cache(Service):
         if not self.up:
             self._emit(events.cache.Refused(self.name))
             self.require_up()
-        entry = self._look_up(key)
+        entry = self._entries.get(key)
         if entry is not None:
-            error = None if entry.error is None else error_name(entry.error)
-            age, negative = self._age(entry), error is not None
-            self._emit(events.cache.Hit(self.name, str(key), age, negative, error))
-            return entry.answer()
-        process = self.sim.running_process(f"a load of cache {self.name!r}")
+            now = self._clock.now
+            if not reached(entry.expires, now):
+                self._entries.move_to_end(key)
+                age = now - entry.since if now > entry.since else 0.0  # a clock can be set back
+                if entry.error is None:
+                    self._hits(self.name, str(key), age, False, None)  # noqa: FBT003  (a field)
+                    return entry.value
+                self._hits(self.name, str(key), age, True, error_name(entry.error))  # noqa: FBT003
+                return entry.answer()
+            self._evict(key, "expired")
+        sim = self.sim
+        process = sim._active_proc
+        if process.__class__ is not Process:
+            process = sim.running_process(f"a load of cache {self.name!r}")
         loads = self._loads.get(key)
-        load = loads[0] if self.single_flight and loads is not None else None
-        joined = load is not None
-        if load is not None and load.leader is process:
+        if loads is None:
+            loads = self._loads[key] = []
+        joined = bool(self.single_flight and loads)
+        if joined and loads[0].leader is process:
             raise RuntimeError(
                 f"the load of {key!r} requests the same key from cache {self.name!r} and would "
                 "wait for itself; load the value from another source"
             )
-        with self.ending_with(events.cache.Loaded):
-            if load is not None:
+        began, outcome, error = sim.now, "ok", None
+        try:
+            if joined:
+                load = loads[0]
                 leads, value = yield from self._join(load, key, process)
                 if not leads:
                     return value
             else:
                 load = Load(process)
-                self._loads.setdefault(key, []).append(load)
-            return (yield from self._lead(load, key, fn, joined=joined))
+                loads.append(load)
+            try:
+                if not joined:
+                    self._misses(self.name, str(key), joined)
+                value = yield from invoke(fn)
+            except BaseException as raised:
+                self._fail(load, key, raised)
+                raise
+            if self._finish(load, key):
+                self._keep(key, value, None, self.ttl)
+            if load.waiters:
+                load.settle(value, None)
+        except BaseException as raised:
+            outcome, error = sim.outcome_of(raised), error_name(raised)
+            raise
+        finally:
+            self._has_loaded(self.name, outcome, error, sim.now - began)
+        return value
 
     def put(self, key: Hashable, value: Any) -> None:
         """Store a value, which a load in progress will not overwrite.
@@ -257,29 +293,18 @@ class Cache(Service):
 
     # -- private -------------------------------------------------------------------------------
 
-    def _look_up(self, key: Hashable) -> Entry | None:
-        """Return the entry of a key unless it has expired, and mark it as recently used."""
-        entry = self._entries.get(key)
-        if entry is None:
-            return None
-        if reached(entry.expires, self._clock.now):
-            self._evict(key, "expired")
-            return None
-        self._entries.move_to_end(key)
-        return entry
-
     def _join(
         self, load: Load, key: Hashable, process: Process
     ) -> Generator[Any, Any, tuple[bool, Any]]:
         """Wait for a shared load; return whether to take it over, and its result if not."""
         waiter = self.sim.wait(f"the load of {key!r} by cache {self.name!r}")
-        load.waiters.append(waiter)
+        load.waiters[waiter] = None
         try:
-            self._missed(key, joined=True)
+            self._misses(self.name, str(key), True)  # noqa: FBT003  (the field `joined`)
             leads, value = yield waiter
         except BaseException:
             if not waiter.triggered:
-                load.waiters.remove(waiter)
+                del load.waiters[waiter]
             elif waiter.ok and waiter.value is BECOME_LEADER:
                 self._give_up(load, key)
             raise
@@ -287,27 +312,15 @@ class Cache(Service):
             load.leader = process
         return leads, value
 
-    def _lead(
-        self, load: Load, key: Hashable, fn: Callable[[], Any], *, joined: bool
-    ) -> Generator[Any, Any, Any]:
-        """Load a key for this caller and all that wait for it."""
-        try:
-            if not joined:
-                self._missed(key, joined=False)
-            value = yield from invoke(fn)
-        except BaseException as error:
-            if not isinstance(error, Exception) or isinstance(error, _NOT_OF_THE_LOAD):
-                self._give_up(load, key)
-                raise
-            kept = self._finish(load, key) and isinstance(error, self.sim.failures)
-            if kept and self.negative_ttl is not None:
-                self._keep(key, None, error, self.negative_ttl)
-            load.settle(None, error)
-            raise
-        if self._finish(load, key):
-            self._keep(key, value, None, self.ttl)
-        load.settle(value, None)
-        return value
+    def _fail(self, load: Load, key: Hashable, error: BaseException) -> None:
+        """Tell all that wait for a load of the exception that has ended it."""
+        if not isinstance(error, Exception) or isinstance(error, _NOT_OF_THE_LOAD):
+            self._give_up(load, key)
+            return
+        kept = self._finish(load, key) and isinstance(error, self.sim.failures)
+        if kept and self.negative_ttl is not None:
+            self._keep(key, None, error, self.negative_ttl)
+        load.settle(None, error)
 
     def _give_up(self, load: Load, key: Hashable) -> None:
         """Pass a load on to the next waiting caller, or end it if there is none."""
@@ -316,8 +329,8 @@ class Cache(Service):
 
     def _finish(self, load: Load, key: Hashable) -> bool:
         """Remove a load from those in progress; return whether its result is to be stored."""
-        loads = self._loads.get(key, [])
-        if load not in loads:
+        loads = self._loads.get(key)
+        if loads is None or load not in loads:
             return False
         loads.remove(load)
         if not loads:
@@ -325,29 +338,22 @@ class Cache(Service):
         return True
 
     def _keep(self, key: Hashable, value: Any, error: Exception | None, ttl: float) -> None:
-        now = self._clock.now
+        now, entries = self._clock.now, self._entries
         if self.jitter:
             ttl *= 1 - self.jitter * self._stream.random()
-        self._entries[key] = Entry(value, error, now, now + ttl)
-        self._entries.move_to_end(key)
-        while self.max_size is not None and len(self._entries) > self.max_size:
-            self._evict(next(iter(self._entries)), "least_used")
-        size, negative = len(self._entries), error is not None
-        self._emit(events.cache.Put(self.name, str(key), ttl, size, negative))
+        entries[key] = Entry(value, error, now, now + ttl)
+        entries.move_to_end(key)
+        while self.max_size is not None and len(entries) > self.max_size:
+            self._evict(next(iter(entries)), "least_used")
+        self._puts(self.name, str(key), ttl, len(entries), error is not None)
 
     def _evict(self, key: Hashable, reason: str) -> bool:
         entry = self._entries.pop(key, None)
-        if entry is not None:
-            age = self._age(entry)
-            self._emit(events.cache.Evicted(self.name, str(key), reason, age))
-        return entry is not None
-
-    def _age(self, entry: Entry) -> float:
-        """Return the age of an entry in seconds, 0 if the clock was set back before its storage."""
-        return max(0.0, self._clock.now - entry.since)
-
-    def _missed(self, key: Hashable, *, joined: bool) -> None:
-        self._emit(events.cache.Miss(self.name, str(key), joined))
+        if entry is None:
+            return False
+        age = self._clock.now - entry.since
+        self._evicts(self.name, str(key), reason, age if age > 0 else 0.0)
+        return True
 
 
 # -- Shared loads ----------------------------------------------------------------------------------
@@ -357,24 +363,25 @@ BECOME_LEADER: Final = (True, None)
 """Sent to the caller that takes over a load; the others receive ``(False, result)``."""
 
 
-class Load:
-    """A load in progress: the process that loads, and the callers that wait for it."""
+class Load(msgspec.Struct, eq=False):
+    """A load in progress: the process that loads, and the callers that wait for it, in order."""
 
-    def __init__(self, leader: Process) -> None:
-        self.leader: Process | None = leader  # None until the next leader resumes
-        self.waiters: deque[Wait] = deque()
+    leader: Process | None  # None until the next leader resumes
+    waiters: dict[Wait, None] = {}
 
     def hand_over(self) -> bool:
         """Make the caller that has waited longest load the key; return whether there is one."""
         self.leader = None
         if not self.waiters:
             return False
-        self.waiters.popleft().succeed(BECOME_LEADER)
+        first = next(iter(self.waiters))
+        del self.waiters[first]
+        first.succeed(BECOME_LEADER)
         return True
 
     def settle(self, value: Any, error: Exception | None) -> None:
         """Pass the result or the error to all waiting callers."""
-        waiters, self.waiters = self.waiters, deque()
+        waiters, self.waiters = self.waiters, {}
         for waiter in waiters:
             if error is None:
                 waiter.succeed((False, value))

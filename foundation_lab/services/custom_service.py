@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable, Generator
+from collections.abc import Generator
 from contextlib import suppress
 from inspect import isfunction
 from typing import Any, ClassVar
@@ -12,7 +12,14 @@ from typing import Any, ClassVar
 from foundation_lab.faults import Fault
 from foundation_lab.faults.impairments import OF_WHOLE_CALLS, SLOWING
 from foundation_lab.instants import reached
-from foundation_lab.quantities import PositiveSeconds, Seconds, Whole, converts_arguments, positive
+from foundation_lab.quantities import (
+    PositiveSeconds,
+    Seconds,
+    Whole,
+    converts_arguments,
+    positive,
+    whole,
+)
 from foundation_lab.services.custom.jobs import Job, Jobs
 from foundation_lab.services.custom.methods import (
     USUAL_CALLS,
@@ -24,8 +31,9 @@ from foundation_lab.services.custom.methods import (
 )
 from foundation_lab.services.custom.open_calls import Dropped, OpenCalls
 from foundation_lab.services.service import Service
+from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.invocation import invoke
 from foundation_lab.telemetry import events
 
 
@@ -96,8 +104,6 @@ class CustomService(Service):
         self.__jobs = Jobs(sim, f"{self.kind} {name!r}")
         self.__has_main = type(self).main is not CustomService.main
         self.__main: object = None
-        self.__starts = sim.telemetry.emitting(events.custom_service.Started)
-        self.__finishes = sim.telemetry.emitting(events.custom_service.Finished)
         super().__init__(sim, name, health_interval=health_interval)
         self._follow_availability()
 
@@ -118,7 +124,12 @@ class CustomService(Service):
                 f"{type(self).__name__} cannot serve a request; give it a method request(self), "
                 "or a loop main(self) that finishes the jobs of self.wait_for_jobs()"
             )
-        return (yield from self.__jobs.submit(positive("size", size, zero=True), body))
+        job = self.__jobs.add(positive("size", size, zero=True), body)
+        try:
+            return (yield job._answer)
+        except BaseException:
+            self.__jobs.remove(job)
+            raise
 
     # -- for subclasses ------------------------------------------------------------------------
 
@@ -128,7 +139,6 @@ class CustomService(Service):
         A crash or an outage ends it. Afterwards it begins again, with new local variables.
         """
 
-    @converts_arguments
     def wait_for_jobs(
         self, at_least: Whole = 1, *, timeout: Seconds | None = None
     ) -> Generator[Any, Any, list[Job]]:
@@ -141,12 +151,12 @@ class CustomService(Service):
             at_least: The number of jobs to wait for.
             timeout: Seconds after which fewer jobs are returned, perhaps none.
         """
-        end = math.inf if timeout is None else self.sim.now + timeout
-        while len(self.__jobs.open) < at_least and not reached(end, self.sim.now):
-            yield from self.__jobs.wait_for_change(end)
-        return list(self.__jobs.open)
+        jobs, at_least = self.__jobs, whole("at_least", at_least)
+        end = math.inf if timeout is None else self.sim.now + length("timeout", timeout, zero=True)
+        while len(jobs.open) < at_least and not reached(end, self.sim.now):
+            yield from jobs.wait_for_change(end)
+        return jobs.listed()
 
-    @converts_arguments
     def work(self, seconds: Seconds, *, preemptible: bool = False) -> Generator[Any, Any, float]:
         """Work for some time, or for longer if the service is slowed down (``yield from``).
 
@@ -157,7 +167,8 @@ class CustomService(Service):
         Returns:
             The seconds of work that are left; exactly 0 if it is done.
         """
-        slowdown = self._call_guard.impairments.strike_slowdowns()
+        seconds, impairments = length("seconds", seconds, zero=True), self._call_guard.impairments
+        slowdown = impairments.strike_slowdowns() if impairments.active else 1.0
         if not preemptible:
             yield seconds * slowdown
             return 0.0
@@ -177,29 +188,8 @@ class CustomService(Service):
         return name in USUAL_CALLS or (waits(method) and not hasattr(CustomService, name))
 
     def _guard_calls(self) -> None:
-        self._call_guard = OpenCalls(self, self.possible_faults, drops_last=False)
+        self._call_guard = OpenCalls(self, self.possible_faults, records=True)
         self.impairments = self._call_guard.impairments
-
-    def _take_call(
-        self, operation: str, work: Callable[[], Any], **_: bool
-    ) -> Generator[Any, Any, Any]:
-        """Run one call under the active faults, and emit the events of its start and its end."""
-
-        def admitted() -> Generator[Any, Any, Any]:
-            self.require_up()
-            return self._call_guard.run(work)
-
-        began, error = self.sim.now, None
-        try:
-            self.__starts(self.name, operation)
-            return (yield from self._call_guard.round_trip(admitted))
-        except BaseException as raised:
-            error = raised
-            raise
-        finally:
-            outcome = self.sim.outcome_of(error)
-            name = None if error is None else error_name(error)
-            self.__finishes(self.name, operation, outcome, name, self.sim.now - began)
 
     def _record_transit(
         self, way: Generator[Any, Any, None], /, *_: object

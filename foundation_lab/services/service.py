@@ -7,7 +7,7 @@ from collections.abc import Callable
 from enum import StrEnum
 from inspect import isgeneratorfunction
 from itertools import count
-from typing import TYPE_CHECKING, Any, ClassVar, cast
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import ServiceDown
 from foundation_lab.faults.impairments import OF_WHOLE_CALLS, SLOWING
@@ -295,24 +295,9 @@ class Service:
     def _guard_calls(self) -> None:
         if not self._has_guarded_calls:
             return
-        calls = self._call_guard = OpenCalls(self, OF_WHOLE_CALLS, drops_last=True)
+        calls = self._call_guard = OpenCalls(self, OF_WHOLE_CALLS, records=False)
         if not hasattr(self, "fault_changed"):  # otherwise the class applies faults itself
             vars(self).update(impairments=calls.impairments, fault_changed=calls.fault_changed)
-
-    def _take_call(
-        self, _operation: str, work: Callable[[], Any], /, *, checks_up: bool
-    ) -> Generator[Any, Any, Any]:
-        """Return the generator of one call.
-
-        The method runs even while the service is down, because it records the refusal. If it reads
-        `up` (`checks_up`), it may also answer then, as a cache does that passes calls on.
-        """
-        calls = cast("OpenCalls", self._call_guard)
-
-        def serve() -> Generator[Any, Any, Any]:
-            return calls.run(work, refused=calls.impairments.down or not (self.up or checks_up))
-
-        return calls.round_trip(serve)
 
     @property
     def _takes_calls(self) -> bool:

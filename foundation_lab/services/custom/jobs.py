@@ -3,11 +3,19 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Generator
-from typing import Any
+from bisect import bisect_left
+from collections import deque
+from collections.abc import Callable, Generator
+from functools import partial
+from operator import attrgetter
+from sys import getrefcount
+from typing import Any, Final
 
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.waiting import Wait, trigger
+
+_FEW_JOBS: Final = 200
+"""Copying a list of this many jobs takes about as long as applying one change to it."""
 
 
 class Job:
@@ -24,7 +32,8 @@ class Job:
         self.body = body
         self.arrived = jobs.sim.now
         self._jobs = jobs
-        self._answer = jobs.sim.wait(f"{jobs.subject} to finish the job")
+        self._number = jobs.arrivals
+        self._answer = Wait(jobs.sim, jobs.awaited_answer)
 
     def finish(self, result: object = None) -> None:
         """Give the caller a result, unless it has one or has given up."""
@@ -41,36 +50,60 @@ class Job:
 
 
 class Jobs:
-    """The open jobs of a service, in the order of their arrival."""
+    """The open jobs of a service, in the order of their arrival.
+
+    Attributes:
+        arrivals: The number of jobs so far.
+        awaited_answer: What the caller of a job waits for, in deadlock messages.
+    """
 
     def __init__(self, sim: Simulation, subject: str) -> None:
         self.sim = sim
-        self.subject = subject
         self.open: dict[Job, None] = {}
+        self.arrivals = 0
+        self.awaited_answer = f"{subject} to finish the job"
+        self._awaited_change = f"a job of {subject}"
         self._watchers: list[Wait] = []
+        # A main loop still holds its last list while it asks for the next, so two take turns.
+        self._backlogs: deque[_Backlog] = deque(maxlen=2)
 
-    def submit(self, size: float, body: Any) -> Generator[Any, Any, Any]:
-        """Add a job, and wait for its result (``yield from``)."""
+    def add(self, size: float, body: Any) -> Job:
+        """Add a job, and return it."""
         job = Job(self, size, body)
+        self.arrivals += 1
         self.open[job] = None
-        self._announce()
-        try:
-            return (yield job._answer)
-        finally:
-            self.remove(job)
+        self._announce(job)
+        return job
 
     def remove(self, job: Job) -> bool:
         """Remove a job; return whether it was open."""
         if job not in self.open:
             return False
         del self.open[job]
-        self._announce()
+        self._announce(job)
         return True
+
+    def listed(self) -> list[Job]:
+        """Return the open jobs, in a list that belongs to the caller.
+
+        Copying a long backlog for each job would take quadratic time. So an earlier list is brought
+        up to date instead, if the caller has neither changed nor kept it.
+        """
+        backlogs = self._backlogs
+        if len(self.open) <= _FEW_JOBS:
+            backlogs.clear()
+            return list(self.open)
+        if backlogs and _references_of_first(backlogs) == _UNSHARED and backlogs[0].can_catch_up:
+            backlogs[0].catch_up()
+            backlogs.rotate(-1)
+        else:
+            backlogs.append(_Backlog(self.open))
+        return backlogs[-1]
 
     def wait_for_change(self, until: float = math.inf) -> Generator[Any, Any, None]:
         """Wait until a job arrives or leaves, at most until a virtual time (``yield from``)."""
-        change = self.sim.wait(f"a job of {self.subject}")
-        timer = None if until == math.inf else self.sim.call_at(until, lambda: trigger(change))
+        change = Wait(self.sim, self._awaited_change)
+        timer = None if until == math.inf else self.sim.call_at(until, partial(trigger, change))
         self._watchers.append(change)
         try:
             yield change
@@ -79,6 +112,72 @@ class Jobs:
             if timer is not None:
                 timer.cancel()
 
-    def _announce(self) -> None:
+    def _announce(self, job: Job) -> None:
         for watcher in self._watchers:
             trigger(watcher)
+        for backlog in self._backlogs:
+            backlog.note(job)
+
+
+# -- Long lists of jobs ----------------------------------------------------------------------------
+
+
+class _Backlog(list[Job]):
+    """The jobs that were open at some time. It changes only when `catch_up` is called."""
+
+    __slots__ = ("_length", "_missed")
+
+    def __init__(self, jobs: dict[Job, None]) -> None:
+        super().__init__(jobs)
+        self._length = len(self)
+        self._missed: list[Job] | None = []  # those that came or left since; None if it is given up
+
+    @property
+    def can_catch_up(self) -> bool:
+        """Whether all changes are known. The functions of `heapq` show only in the length."""
+        return self._missed is not None and len(self) == self._length
+
+    def note(self, job: Job) -> None:
+        """Note that a job has arrived or left."""
+        if self._missed is not None:
+            self._missed.append(job)
+            if len(self._missed) > self._length:  # the loop takes few lists, so copies are cheap
+                self._missed = None
+
+    def catch_up(self) -> None:
+        """Add the jobs that have arrived, and remove those that have left."""
+        for job in self._missed or ():
+            place = bisect_left(self, job._number, key=_NUMBER)
+            if place == len(self):
+                list.append(self, job)
+            else:
+                list.__delitem__(self, place)
+        self._length, self._missed = len(self), []
+
+    def __reduce_ex__(self, _protocol: object) -> tuple[Any, ...]:
+        return list, (), None, iter(self)
+
+
+def _giving_up(change: Callable[..., Any]) -> Callable[..., Any]:
+    def method(backlog: _Backlog, /, *arguments: Any, **options: Any) -> Any:
+        backlog._missed = None
+        return change(backlog, *arguments, **options)
+
+    return method
+
+
+for _name in (
+    "append", "clear", "extend", "insert", "pop", "remove", "reverse", "sort",
+    "__delitem__", "__iadd__", "__imul__", "__setitem__",
+):  # fmt: skip
+    setattr(_Backlog, _name, _giving_up(getattr(list, _name)))
+
+
+def _references_of_first(backlogs: deque[_Backlog]) -> int:
+    return getrefcount(backlogs[0])
+
+
+_NUMBER: Final = attrgetter("_number")
+
+_UNSHARED: Final = _references_of_first(deque([_Backlog({})]))
+"""The references to a list that only `Jobs` has."""

@@ -10,6 +10,7 @@ from typing import Any, Final
 from foundation_lab._bytecode import with_inner_code
 from foundation_lab._own_code import PRODUCT
 from foundation_lab.simulation.invocation import invoke
+from foundation_lab.simulation.kernel.process import Process
 
 Method = Callable[..., Any]
 
@@ -47,9 +48,12 @@ def guarded(name: str, method: Method) -> Method:
 
     def call(self: Any, /, *args: Any, **kwargs: Any) -> Generator[Any, Any, Any]:
         work = partial(method, self, *args, **kwargs)
-        if self._call_guard is None or not self._call_guard.is_new_caller():
-            return (yield from invoke(work))
-        return (yield from self._take_call(name, work, checks_up=checks_up))
+        calls = self._call_guard
+        if calls is not None:
+            process = calls.sim._active_proc
+            if process.__class__ is Process and process not in calls.open:
+                return (yield from calls.serve(process, name, work, checks_up))
+        return (yield from invoke(work))  # the process is already inside the service
 
     async def awaited_call(self: Any, /, *args: Any, **kwargs: Any) -> Any:
         return await self.sim.do(call(self, *args, **kwargs))

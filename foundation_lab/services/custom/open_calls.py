@@ -4,20 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+import msgspec
 import simpy
 from simpy.events import Condition
 
 from foundation_lab.errors import BackendError, ServiceDown
 from foundation_lab.faults import Crash, Fault, Impairments, Outage
 from foundation_lab.faults.fault import Injection
-from foundation_lab.simulation.invocation import ignore_failure, invoke
+from foundation_lab.simulation.invocation import error_name, ignore_failure, invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.withdrawal import withdraw
+from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
     from foundation_lab.services.service import Service
@@ -31,8 +32,7 @@ class Dropped(BaseException):
     """
 
 
-@dataclass(eq=False, slots=True)
-class OpenCall:
+class OpenCall(msgspec.Struct, eq=False):
     """A process that runs the code of a service.
 
     Attributes:
@@ -44,7 +44,7 @@ class OpenCall:
 
     process: Process
     dropped: Dropped | None = None
-    faults: list[Injection] = field(default_factory=list)
+    faults: list[Injection] = []
     has_drawn_error: bool = False
 
 
@@ -54,72 +54,93 @@ class OpenCalls:
     Args:
         service: The service.
         faults: The faults that it supports.
-        drops_last: Whether calls are ended only after all other events of the instant, so that a
-            service that fails them itself comes first.
+        records: Whether to emit the start and the end of each call, and to refuse calls while the
+            service is down. Otherwise the service's own methods do that.
+
+    Attributes:
+        open: The call of each process that is inside the service.
     """
 
-    def __init__(
-        self, service: Service, faults: Iterable[type[Fault]], *, drops_last: bool
-    ) -> None:
+    def __init__(self, service: Service, faults: Iterable[type[Fault]], *, records: bool) -> None:
         self.impairments = Impairments(faults)
+        self.open: dict[object, OpenCall] = {}
+        self.sim = sim = service.sim
         self._service = service
-        self._sim = service.sim
         self._subject = f"{service.kind} {service.name!r}"
-        self._drops_last = drops_last
-        self._calls: dict[object, OpenCall] = {}
-
-    def is_new_caller(self) -> bool:
-        """Return whether a process is running, and is not yet inside the service."""
-        process = self._sim.active_process
-        return isinstance(process, Process) and process not in self._calls
+        self._records = records
+        if records:
+            self._starts = sim.telemetry.emitting(events.custom_service.Started)
+            self._finishes = sim.telemetry.emitting(events.custom_service.Finished)
 
     @contextmanager
-    def inside(self) -> Iterator[OpenCall]:
+    def inside(self) -> Iterator[None]:
         """Count the running process as inside the service, so that `drop_all` reaches it."""
-        process = self._sim.running_process(f"a call to {self._subject}")
-        call = self._calls[process] = OpenCall(process)
+        process = self.sim.running_process(f"a call to {self._subject}")
+        self.open[process] = OpenCall(process)
         try:
-            yield call
+            yield
         finally:
-            del self._calls[process]
+            del self.open[process]
 
-    def round_trip(self, serve: Callable[[], Generator[Any, Any, Any]]) -> Generator[Any, Any, Any]:
-        """Take a call to the service, serve it, and bring back the answer (``yield from``)."""
-        impairments, in_transit = self.impairments, self._service._record_transit
-        if impairments.active:
-            yield from in_transit(impairments.arrive())
-        try:
-            result = yield from serve()
-        except BackendError:  # an error is an answer, too
-            yield from in_transit(impairments.answer())
-            raise
-        if impairments.active:
-            yield from in_transit(impairments.answer())
-        return result
+    def serve(  # noqa: C901, PLR0912  (not split: more generators would double the cost)
+        self,
+        process: Process,
+        operation: str,
+        work: Callable[[], Any],
+        checks_up: bool,  # noqa: FBT001  (faster by position)
+    ) -> Generator[Any, Any, Any]:
+        """Take a call to the service, do its work, and bring back the answer (``yield from``).
 
-    def run(self, work: Callable[[], Any], *, refused: bool = False) -> Generator[Any, Any, Any]:
-        """Do the work of a call, and return its result (``yield from``).
+        A method that records its calls runs even while the service is down, to record the refusal.
 
         Args:
-            work: The user's method, with its arguments.
-            refused: Whether the call must fail at this instant, if the method does not fail it.
+            process: The running process.
+            operation: The name of the user's method.
+            work: The method, with its arguments.
+            checks_up: Whether the method reads `up`. It may then answer while the service is down,
+                as a cache does that passes calls on.
 
         Raises:
             BackendError: An error rate has struck the call.
             ServiceDown: The service is down, or went down.
         """
-        with self.inside() as call:
-            if refused:
-                self._drop([call], "is down")
+        sim, service, impairments = self.sim, self._service, self.impairments
+        began, outcome, error = sim.now, "ok", None
+        try:
+            if self._records:
+                self._starts(service.name, operation)
+            if impairments.active:
+                yield from service._record_transit(impairments.arrive())
             try:
-                if self.impairments.active and not refused:
-                    yield from self._service._record_transit(self.impairments.hang())
-                result = yield from invoke(work)
-            except Dropped as dropped:
-                raise self.failure(dropped) or dropped from None
-            if (failure := self.failure(None)) is not None:
-                raise failure
-            return result
+                if self._records:
+                    service.require_up()
+                call = self.open[process] = OpenCall(process)
+                try:
+                    if impairments.down or not (service.up or checks_up):
+                        self._drop([call], "is down")
+                    elif impairments.active:
+                        yield from service._record_transit(impairments.hang())
+                    result = yield from invoke(work)
+                except Dropped as dropped:
+                    raise self.failure(dropped) or dropped from None
+                else:
+                    may_fail = impairments.active or call.dropped is not None
+                    if may_fail and (failure := self.failure(None)) is not None:
+                        raise failure
+                finally:
+                    del self.open[process]
+            except BackendError:  # an error is an answer, too
+                yield from service._record_transit(impairments.answer())
+                raise
+            if impairments.active:
+                yield from service._record_transit(impairments.answer())
+        except BaseException as raised:
+            outcome, error = sim.outcome_of(raised), error_name(raised)
+            raise
+        finally:
+            if self._records:
+                self._finishes(service.name, operation, outcome, error, sim.now - began)
+        return result
 
     def failure(self, error: BaseException | None) -> Exception | None:
         """Return the error with which a crash or a fault replaces the call's own result, if any.
@@ -127,7 +148,7 @@ class OpenCalls:
         Args:
             error: The exception with which the call's own code has ended.
         """
-        call = self._calls.get(self._sim.active_process)
+        call = self.open.get(self.sim.active_process)
         if call is None or (error is not None and error is not call.dropped):
             return None
         if call.dropped is not None:
@@ -147,10 +168,10 @@ class OpenCalls:
 
     def drop_all(self, why: str) -> None:
         """End all calls at this instant; `why` follows the service's name in their errors."""
-        calls = [call for call in self._calls.values() if call.dropped is None]
+        calls = [call for call in self.open.values() if call.dropped is None]
         faults = [
             each
-            for each in self._sim.faults.active.values()
+            for each in self.sim.faults.active.values()
             if each.target is self._service and isinstance(each.fault, Crash | Outage)
         ]
         for call in calls:
@@ -162,12 +183,13 @@ class OpenCalls:
         for call in reversed(calls):
             call.dropped = Dropped(f"{self._subject} {why}")
             end = partial(self._end, call, call.dropped)
-            Timer(self._sim, self._sim.now, end, last=self._drops_last, first=not self._drops_last)
+            # A service that records its calls may fail them itself, and must come first.
+            Timer(self.sim, self.sim.now, end, last=not self._records, first=self._records)
 
     def _end(self, call: OpenCall, dropped: Dropped) -> None:
         process = call.process
         process.take_result()
-        if self._calls.get(process) is not call:
+        if self.open.get(process) is not call:
             return
         awaited = process._target
         process.deliver(dropped)

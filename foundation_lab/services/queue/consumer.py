@@ -5,15 +5,17 @@ from __future__ import annotations
 import math
 from collections import Counter
 from functools import partial
+from types import GeneratorType
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from foundation_lab.errors import ServiceDown
 from foundation_lab.instants import passed
 from foundation_lab.quantities import Many, converts_arguments
 from foundation_lab.services.policy import Classifier, classifier
+from foundation_lab.services.queue.message import begin_on_behalf, end_on_behalf
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.arguments import a_function
-from foundation_lab.simulation.invocation import error_name, invoke
+from foundation_lab.simulation.invocation import error_name, waiting_for
 from foundation_lab.simulation.kernel.waiting import Changes
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import Span
@@ -209,61 +211,57 @@ class Consumer(Service):
             if delivery is not None and give_back:
                 delivery.give_back()
 
-    def _work(self) -> Generator[Any, Any, None]:
-        worker, slots = self.sim.running_process("a consumer"), self._handler_slots
+    def _work(self) -> Generator[Any, Any, None]:  # noqa: C901, PLR0912  (more generators would be slow)
+        sim, slots, workers = self.sim, self._handler_slots, self._workers
+        worker, telemetry = sim.running_process("a consumer"), sim.telemetry
         try:
-            while worker in self._workers and not self.stopping:
+            while worker in workers and self._winding_down is None:
                 try:
                     delivery = yield from self.queue.receive(self.name)
                 except ServiceDown:
                     yield from self.queue.back()
                     continue
-                if worker not in self._workers:  # stopped by a handler of the delivery's event
+                if worker not in workers:  # stopped by a handler of the delivery's event
                     if delivery.timer is None and self.connection_bound:
                         delivery.give_back()  # no visibility timeout would return it
                     return
                 self._held[worker] = delivery
-                yield from slots.acquire()
-                began = self.sim.now
+                if (waiter := slots.claim()) is not None:
+                    yield from slots.wait(waiter)
+                began, message = sim.now, delivery.message
                 if began != delivery.since:
                     self._usage.add(BUFFERED, delivery.since, began)
+                self._handled[worker] = None
+                before = begin_on_behalf(telemetry, message, delivery.cause)
                 try:
-                    self._handled[worker] = None
-                    with delivery.context():
-                        yield from self._handle(worker, delivery)
+                    steps = self.handler(message)
+                    yield from steps if steps.__class__ is GeneratorType else waiting_for(steps)
+                except sim.endings as error:
+                    if worker in workers:
+                        delivery.nack(requeue=not self._is_final(error), reason=error_name(error))
+                else:
+                    if worker in workers:
+                        delivery.queue.deliveries.acknowledge(delivery)
                 finally:
+                    end_on_behalf(telemetry, before)
                     slots.release()
-                    self._forget_delivery(worker)
-                key = self._loop_key(delivery.message)
-                if key is None or passed(began, self.sim.now):
+                    if worker in workers:
+                        del self._held[worker], self._handled[worker]
+                    self._changes.notify()
+                key = None if message.state == "done" else self._loop_key(message)
+                if key is None or passed(began, sim.now):
                     self._backoff.since = None
-                elif pause := self._backoff.pause(key, self.sim.now):
-                    yield self.sim.at(self.sim.now + pause)
+                elif pause := self._backoff.pause(key, sim.now):
+                    yield sim.at(sim.now + pause)
         except _WorkerStopped:
             return
 
     def _loop_key(self, message: Message) -> Hashable | None:
-        """Return what identifies a handled message if it can return at once, again and again."""
-        is_delayed = message.state == "delayed" and passed(self.sim.now, message.available_at)
-        if message.state == "done" or is_delayed:
+        """Return what identifies a returned message if it can return at once, again and again."""
+        if message.state == "delayed" and passed(self.sim.now, message.available_at):
             return None
         limit = self.queue.max_deliveries
         return message.number if limit is None or limit > MAX_LIMITED_DELIVERIES else None
-
-    def _handle(self, worker: Process, delivery: Delivery) -> Generator[Any, Any, None]:
-        try:
-            yield from invoke(lambda: self.handler(delivery.message))
-        except self.sim.endings as error:
-            if worker in self._workers:
-                delivery.nack(requeue=not self._is_final(error), reason=error_name(error))
-        else:
-            if worker in self._workers:
-                delivery.ack()
-
-    def _forget_delivery(self, worker: Process) -> None:
-        if worker in self._workers:
-            del self._held[worker], self._handled[worker]
-        self._changes.notify()
 
 
 class _LoopBackoff:

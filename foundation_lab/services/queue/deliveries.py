@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
+from types import MethodType
 from typing import TYPE_CHECKING
 
 from foundation_lab.instants import reached
 from foundation_lab.services.queue.message import Delivery
 from foundation_lab.simulation.arguments import length
-from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.kernel.timer import AFTER_ALL, Timer
 from foundation_lab.simulation.kernel.waiting import Wait
 from foundation_lab.telemetry import events
 
@@ -17,10 +19,9 @@ if TYPE_CHECKING:
 
     from foundation_lab.errors import ServiceError
     from foundation_lab.services.queue.dead_letters import DeadLetterPolicy
-    from foundation_lab.services.queue.message import Message, MessageEvents
+    from foundation_lab.services.queue.message import MessageEvents
     from foundation_lab.services.queue.message_store import MessageStore
     from foundation_lab.services.queue.queue import Queue
-    from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
 
 
@@ -32,7 +33,8 @@ class Deliveries:
     ends.
 
     Attributes:
-        receivers: The processes that wait for a message.
+        receivers: The processes that wait for a message, first in, first out.
+        awaited: What they wait for, in deadlock messages.
         acknowledged: Number of messages acknowledged.
     """
 
@@ -45,34 +47,60 @@ class Deliveries:
     def __post_init__(self) -> None:
         self.acknowledged = 0
         self._sim = self.queue.sim
-        self.receivers = Receivers(self._sim, f"a message of queue {self.queue.name}")
+        self.receivers: dict[Process, PendingReceive] = {}
+        self.awaited = f"a message of queue {self.queue.name}"
+        self._acknowledges = self._sim.telemetry.emitting(events.queue.Acknowledged)
+        self._rejects = self._sim.telemetry.emitting(events.queue.Rejected)
 
     def dispatch(self) -> None:
         """Deliver all messages that can be delivered; the caller emits the events."""
-        while self.receivers and self.queue.delivers:
-            message = self.store.take()
+        queue, store, receivers = self.queue, self.store, self.receivers
+        while receivers and store.ready.candidates and queue.delivers:
+            message = store.ready.take()
             if message is None:
                 return
-            if reached(message.expires_at, self._sim.now):
+            now = self._sim.now
+            if message.expiry is not None or store.room is not None:
+                store.stop_waiting(message)
+            if message.expires_at < math.inf and reached(message.expires_at, now):
                 self.policy.expire(message)
-            else:
-                self._deliver(message)
+                continue
+            pending = receivers.pop(next(iter(receivers)))
+            message.state = "in_flight"
+            number = message.deliveries = message.deliveries + 1
+            store.in_flight += 1
+            delivery = message.delivery = Delivery(queue, message, pending.consumer, number, now)
+            if queue.visibility_timeout is not None:
+                delivery.timer = _VisibilityTimeout(delivery, now + queue.visibility_timeout)
+            pending.succeed(delivery)
+            wait, age = now - message.available_at, now - message.published_at
+            fields = queue.name, message.message_id, pending.consumer, number, wait, age
+            self.message_events.delivered(delivery, fields)
+
+    def fail_waiting(self, error: Callable[[], ServiceError]) -> None:
+        """Raise an exception in all waiting receivers."""
+        pending_receives, self.receivers = self.receivers, {}
+        for pending in pending_receives.values():
+            pending.fail(error()).defused = True
 
     # -- end of a delivery ---------------------------------------------------------------------
 
     def acknowledge(self, delivery: Delivery) -> bool:
         """Acknowledge and remove a message; return false if the delivery had already ended."""
-        if not self._in_time(delivery):
-            return False
         message, now = delivery.message, self._sim.now
+        if message.delivery is not delivery:
+            self._emit_late(delivery)
+            return False
         self.end(delivery)
         self.store.remove(message)
         self.acknowledged += 1
         since, age = now - delivery.since, now - message.published_at
-        acknowledged, name = events.queue.Acknowledged, self.queue.name
-        event = acknowledged(name, message.message_id, delivery.consumer, since, age)
-        self.message_events.by_caller(message, event)
-        self._dispatch_and_emit()
+        fields = self.queue.name, message.message_id, delivery.consumer, since, age
+        self.message_events.by_caller(message, self._acknowledges, fields)
+        if self.store.ready.candidates:
+            self.dispatch()
+        if self.message_events.outbox:
+            self.message_events.flush()
         return True
 
     def reject(
@@ -84,15 +112,13 @@ class Deliveries:
         """
         if delay is not None:
             delay = length("delay", delay, zero=True)
-        if not self._in_time(delivery):
+        if not delivery.is_current:
+            self._emit_late(delivery)
             return False
-        message, consumer = delivery.message, delivery.consumer
+        message, since = delivery.message, self._sim.now - delivery.since
         self.end(delivery)
-        rejected, since = events.queue.Rejected, self._sim.now - delivery.since
-        name, number = self.queue.name, message.message_id
-        self.message_events.by_caller(
-            message, rejected(name, number, consumer, reason, requeue, since)
-        )
+        fields = self.queue.name, message.message_id, delivery.consumer, reason, requeue, since
+        self.message_events.by_caller(message, self._rejects, fields)
         if requeue:
             delay = self.policy.delay(message) if delay is None else delay
             self.policy.requeue(message, "rejected", delay)
@@ -109,7 +135,9 @@ class Deliveries:
         seconds = length("seconds", seconds, zero=True)
         if not delivery.is_current:
             return False
-        self._limit(delivery, seconds)
+        if delivery.timer is not None:
+            delivery.timer.cancel()
+        delivery.timer = _VisibilityTimeout(delivery, self._sim.now + seconds)
         return True
 
     def take_back(self, delivery: Delivery, reason: str) -> bool:
@@ -139,100 +167,52 @@ class Deliveries:
 
     # -- private -------------------------------------------------------------------------------
 
-    def _deliver(self, message: Message) -> None:
-        now, queue = self._sim.now, self.queue
-        pending = self.receivers.first()
-        message.state = "in_flight"
-        message.deliveries += 1
-        self.store.in_flight += 1
-        delivery = Delivery(queue, message, pending.consumer, message.deliveries, now)
-        message.delivery = delivery
-        if queue.visibility_timeout is not None:
-            self._limit(delivery, queue.visibility_timeout)
-        pending.succeed(delivery)
-        self.message_events.delivered(
-            delivery,
-            queue.name,
-            message.message_id,
-            pending.consumer,
-            message.deliveries,
-            now - message.available_at,
-            now - message.published_at,
-        )
-
-    def _limit(self, delivery: Delivery, seconds: float) -> None:
-        """Set the visibility timeout; an acknowledgement at the instant it expires still counts."""
-        if delivery.timer is not None:
-            delivery.timer.cancel()
-        until = self._sim.now + seconds
-        delivery.timer = Timer(
-            self._sim, until, lambda: self.take_back(delivery, "visibility_timeout"), last=True
-        )
-
-    def _in_time(self, delivery: Delivery) -> bool:
-        """Return whether a delivery has not ended; if it has, emit the event `Late`."""
-        if delivery.is_current:
-            return True
+    def _emit_late(self, delivery: Delivery) -> None:
         late, since = events.queue.Late, self._sim.now - delivery.since
         message, name = delivery.message, self.queue.name
         self.message_events.without_message(
             late(name, message.message_id, delivery.consumer, since)
         )
         self.message_events.flush()
-        return False
 
     def _dispatch_and_emit(self) -> None:
         self.dispatch()
         self.message_events.flush()
 
 
-# -- Waiting receivers -----------------------------------------------------------------------------
-
-
 class PendingReceive(Wait):
     """The event that a message is delivered to a waiting receiver.
 
     Attributes:
+        deliveries: Those of the queue.
         consumer: The receiver's name in events.
     """
 
-    def __init__(self, sim: Simulation, description: str, consumer: str) -> None:
-        super().__init__(sim, description)
-        self.consumer = consumer
+    __slots__ = ("consumer", "deliveries")
+
+    deliveries: Deliveries
+    consumer: str
+
+    __init__ = object.__init__  # `Queue.receive` sets the attributes
+
+    @property
+    def description(self) -> str:  # type: ignore[override]
+        """What the receiver waits for."""
+        return self.deliveries.awaited
 
 
-class Receivers:
-    """The processes that wait for a message, first in, first out.
+class _VisibilityTimeout(Timer):
+    """Takes a message back at a time; an acknowledgement at that instant still counts."""
 
-    `description` says what they wait for, in deadlock messages.
-    """
+    __slots__ = ()
 
-    def __init__(self, sim: Simulation, description: str) -> None:
-        self._sim = sim
-        self._description = description
-        self._pending: dict[Process, PendingReceive] = {}
+    def __init__(self, delivery: Delivery, time: float) -> None:
+        self.env = sim = delivery.queue.sim
+        self._value = None
+        # Cancelling drops this reference, so the delivery leaves no cycle to the garbage collector.
+        self._waiter = MethodType(_time_out, delivery)
+        sim.schedule_at(self, time, AFTER_ALL)
 
-    def __len__(self) -> int:
-        """Return the number of waiting processes."""
-        return len(self._pending)
 
-    def join(self, consumer: str = "") -> tuple[Process, PendingReceive]:
-        """Add the running process, and return it and the event of its delivery."""
-        process = self._sim.running_process(self._description)
-        pending = PendingReceive(self._sim, self._description, consumer or process.name)
-        self._pending[process] = pending
-        return process, pending
-
-    def leave(self, process: Process) -> None:
-        """Remove a process if it is waiting."""
-        self._pending.pop(process, None)
-
-    def first(self) -> PendingReceive:
-        """Remove the process that has waited longest, and return its event."""
-        return self._pending.pop(next(iter(self._pending)))
-
-    def fail_waiting(self, error: Callable[[], ServiceError]) -> None:
-        """Raise an exception in all waiting processes."""
-        pending_receives, self._pending = self._pending, {}
-        for pending in pending_receives.values():
-            pending.fail(error()).defused = True
+def _time_out(delivery: Delivery, _timer: Timer) -> None:
+    delivery.queue.deliveries.take_back(delivery, "visibility_timeout")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -17,16 +16,20 @@ from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable
     from contextlib import AbstractContextManager
 
     from foundation_lab.services.queue.queue import Queue
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.bus import Telemetry
+    from foundation_lab.telemetry.context import Emitter
     from foundation_lab.telemetry.event import Event
 
 if not TYPE_CHECKING:
     Queue = Service  # `inspect.signature` evaluates types, and the queue's module imports this one
+
+Fields = tuple[Any, ...]
+"""The fields of an event, in the order of its class."""
 
 
 class Message(msgspec.Struct, eq=False):
@@ -158,7 +161,7 @@ class Delivery(msgspec.Struct, eq=False):
 
         Events emitted in it have the publisher's correlation id, and the delivery as their cause.
         """
-        return on_behalf_of(self.queue.sim.telemetry, self.message.correlation_id, self.cause)
+        return _Handling(self.queue.sim.telemetry, self.message, self.cause)
 
 
 @withdraw.register
@@ -167,25 +170,53 @@ def _(delivery: Delivery) -> bool:
     return True
 
 
-@contextmanager
-def on_behalf_of(telemetry: Telemetry, correlation_id: str | None, cause: int) -> Iterator[None]:
-    """Set the correlation id, or none, of events that the running process emits in the block.
+# -- Acting on behalf of a publisher ---------------------------------------------------------------
+
+
+def begin_on_behalf(
+    telemetry: Telemetry, message: Message, cause: int
+) -> tuple[Emitter, Context, int, int]:
+    """Give the next events of the running process the correlation id of a message, or none.
 
     The first event has the given cause, even if the process is handling another event.
+
+    Returns:
+        The earlier state, for `end_on_behalf`.
     """
-    handled = telemetry.handle(NO_CAUSE)
+    handled = telemetry._handling
+    if handled != NO_CAUSE:
+        telemetry.handle(NO_CAUSE)
     emitter = telemetry.running
-    before, before_cause = emitter.context, emitter.cause
-    if before.correlation_id != correlation_id:
-        emitter.context = Context(before.node, correlation_id, owner=before.owner)
+    context = emitter.context
+    before = emitter, context, emitter.cause, handled
+    if context.correlation_id != message.correlation_id:
+        emitter.context = Context(context.node, message.correlation_id, None, context.owner)
     emitter.cause = cause
-    try:
-        yield
-    finally:
-        if emitter.context is not before:
-            emitter.context = before
-        emitter.cause = before_cause
+    return before
+
+
+def end_on_behalf(telemetry: Telemetry, before: tuple[Emitter, Context, int, int]) -> None:
+    """Undo `begin_on_behalf`."""
+    emitter, context, emitter.cause, handled = before
+    if emitter.context is not context:
+        emitter.context = context
+    if telemetry._handling != handled:
         telemetry.handle(handled)
+
+
+class _Handling:
+    """The context manager of `Delivery.context`."""
+
+    __slots__ = ("_before", "_cause", "_message", "_telemetry")
+
+    def __init__(self, telemetry: Telemetry, message: Message, cause: int) -> None:
+        self._telemetry, self._message, self._cause = telemetry, message, cause
+
+    def __enter__(self) -> None:
+        self._before = begin_on_behalf(self._telemetry, self._message, self._cause)
+
+    def __exit__(self, _type: object, _error: object, _traceback: object) -> None:
+        end_on_behalf(self._telemetry, self._before)
 
 
 # -- Events of messages ----------------------------------------------------------------------------
@@ -197,33 +228,50 @@ class MessageEvents:
     The cause of each event is the previous event about the same message. A queue shares the outbox
     of its dead-letter queue, so that the events of a dead letter follow those of the original
     message.
+
+    Events wait only so that handlers find a consistent queue. Without handlers, those that every
+    message has are emitted at once, unless that would overtake others.
+
+    Attributes:
+        outbox: The events that wait.
     """
 
     def __init__(self, sim: Simulation, dead_letters: MessageEvents | None) -> None:
         self._telemetry = sim.telemetry
         self._emit = sim.telemetry.emit
         self._delivers = sim.telemetry.emitting(events.queue.Delivered)
-        self._outbox: Outbox = Outbox() if dead_letters is None else dead_letters._outbox
-        self.flush = self._outbox.flush
+        self.outbox: Outbox = Outbox() if dead_letters is None else dead_letters.outbox
+        self.flush = self.outbox.flush
 
-    def by_caller(self, message: Message, event: Event) -> None:
-        """Add an event about a message, with the correlation id of the running process."""
-        self._outbox.append(partial(self._emit_as_caller, self._caller(), event, message))
+    def by_caller(self, message: Message, emit: Callable[..., int], fields: Fields) -> None:
+        """Add an event about a message, with the correlation id of the running process.
+
+        `emit` is the result of `Telemetry.emitting` for the class of the event.
+        """
+        if self.outbox or self._telemetry._attached:
+            self.outbox.append(partial(self._emit_as_caller, self._caller(), emit, fields, message))
+        else:
+            message.cause = emit(*fields)
 
     def without_message(self, event: Event) -> None:
         """Add an event of the running process that does not become the `cause` of a message."""
-        self._outbox.append(partial(self._emit_as_caller, self._caller(), event))
+        self.outbox.append(partial(self._emit_as_caller, self._caller(), self._emit, (event,)))
 
     def of_queue(self, message: Message, event: Event, successor: Message | None = None) -> None:
         """Add an event about a message, with the correlation id of its publisher.
 
         `successor` is the message that replaces it in another queue, if any.
         """
-        self._outbox.append(partial(self._emit_for_message, message, event, successor))
+        self.outbox.append(partial(self._emit_on_behalf, message, self._emit, (event,), successor))
 
-    def delivered(self, delivery: Delivery, *fields: Any) -> None:
+    def delivered(self, delivery: Delivery, fields: Fields) -> None:
         """Add the event of a delivery, given the event's fields."""
-        self._outbox.append(partial(self._emit_delivery, delivery, fields))
+        message = delivery.message
+        if self.outbox or self._telemetry._attached:
+            emit = partial(self._emit_on_behalf, message, self._delivers, fields, delivery)
+            self.outbox.append(emit)
+        else:
+            self._emit_on_behalf(message, self._delivers, fields, delivery)
 
     # -- private -------------------------------------------------------------------------------
 
@@ -231,37 +279,42 @@ class MessageEvents:
     # the next one about the same message.
 
     def _emit_as_caller(
-        self, caller: Context, event: Event, message: Message | None = None
+        self,
+        caller: Context,
+        emit: Callable[..., int],
+        fields: Fields,
+        message: Message | None = None,
     ) -> None:
+        telemetry = self._telemetry
         if message is not None:
-            message.cause = self._next_sequence()
-        emitter = self._telemetry.running
+            message.cause = telemetry._sequence if telemetry._enabled else NO_CAUSE
+        emitter = telemetry.running
         if emitter.context is caller:
-            self._emit(event)
+            emit(*fields)
             return
         # another context is active while an event about another message is handled
         there, emitter.context = emitter.context, caller
         try:
-            self._emit(event)
+            emit(*fields)
         finally:
             emitter.context = there
 
-    def _emit_for_message(self, message: Message, event: Event, successor: Message | None) -> None:
-        with on_behalf_of(self._telemetry, message.correlation_id, message.cause):
-            message.cause = self._next_sequence()
-            if successor is not None:
-                successor.cause = message.cause
-            self._emit(event)
-
-    def _emit_delivery(self, delivery: Delivery, fields: tuple[Any, ...]) -> None:
-        message = delivery.message
-        with on_behalf_of(self._telemetry, message.correlation_id, message.cause):
-            delivery.cause = message.cause = self._next_sequence()
-            self._delivers(*fields)
+    def _emit_on_behalf(
+        self,
+        message: Message,
+        emit: Callable[..., int],
+        fields: Fields,
+        effect: Message | Delivery | None,
+    ) -> None:
+        telemetry = self._telemetry
+        before = begin_on_behalf(telemetry, message, message.cause)
+        try:
+            message.cause = telemetry._sequence if telemetry._enabled else NO_CAUSE
+            if effect is not None:
+                effect.cause = message.cause
+            emit(*fields)
+        finally:
+            end_on_behalf(telemetry, before)
 
     def _caller(self) -> Context:
         return self._telemetry.running.context
-
-    def _next_sequence(self) -> int:
-        telemetry = self._telemetry
-        return telemetry.sequence if telemetry.enabled else NO_CAUSE

@@ -70,10 +70,15 @@ class MessageStore:
         """Return the oldest message that is not in flight."""
         return next(m for m in self._kept.values() if m.state in {"waiting", "delayed"})
 
-    def add(self, message: Message, delay: float) -> None:
-        """Add a new message, for which the caller has taken a slot."""
+    def add(self, message: Message, delay: float) -> int:
+        """Add a new message, for which the caller has taken a slot; return the number of all."""
         self._kept[message.number] = message
-        self._enqueue(message, delay)
+        if delay or message.expires_at < math.inf:
+            self._enqueue(message, delay)
+        else:
+            message.available_at = message.published_at
+            self.ready.put(message)
+        return len(self._kept)
 
     def requeue(self, message: Message, delay: float) -> None:
         """Requeue a message that was taken out, even if the queue is full."""
@@ -81,27 +86,30 @@ class MessageStore:
             self.room.used += 1  # may exceed the capacity
         self._enqueue(message, delay)
 
-    def take(self) -> Message | None:
-        """Return the next message to deliver, or ``None``.
-
-        The message stays in the store, but is no longer waiting.
-        """
-        message = self.ready.take()
-        if message is not None:
-            self._stop_waiting(message)
-        return message
+    def stop_waiting(self, message: Message) -> None:
+        """Cancel the timers and release the slot of a waiting or delayed message."""
+        if message.expiry is not None:
+            message.expiry.cancel()
+            message.expiry = None
+        if message.timer is not None:
+            message.timer.cancel()
+            message.timer = None
+            self.delayed -= 1
+        if self.room is not None:
+            self.room.release()
 
     def withdraw(self, message: Message) -> None:
         """Take out a message if it is waiting or delayed; it stays in the store."""
         if message.state == "waiting":
             self.usage.add(WITHDRAWN, message.available_at, self.sim.now)
         if message.state in {"waiting", "delayed"}:
-            self._stop_waiting(message)
+            self.stop_waiting(message)
             self.ready.remove(message)
 
     def remove(self, message: Message) -> None:
         """Remove a message in any state from the store."""
-        self.withdraw(message)
+        if message.state != "out":
+            self.withdraw(message)
         self.ready.remove(message)
         del self._kept[message.number]
         self.on_removal()
@@ -154,18 +162,6 @@ class MessageStore:
         message.expiry = None
         self.on_expiry(message)
 
-    def _stop_waiting(self, message: Message) -> None:
-        """Cancel the timers and release the slot of a waiting or delayed message."""
-        if message.expiry is not None:
-            message.expiry.cancel()
-            message.expiry = None
-        if message.timer is not None:
-            message.timer.cancel()
-            message.timer = None
-            self.delayed -= 1
-        if self.room is not None:
-            self.room.release()
-
 
 # -- Order of delivery -----------------------------------------------------------------------------
 
@@ -176,12 +172,15 @@ class ReadyMessages:
     Messages with a larger importance are delivered first, those of an equal one first in, first
     out. Messages with the same key are delivered first in, first out whatever their importance, and
     only one of them at a time. A requeued message returns to its former position.
+
+    Attributes:
+        candidates: Heap of the messages that can be delivered, and of some that no longer wait.
     """
 
     def __init__(self) -> None:
         self._waiting = 0
         self._ranks = count(1)
-        self._next: list[tuple[int, int, Message]] = []
+        self.candidates: list[tuple[int, int, Message]] = []
         self._key_queues: dict[str, KeyQueue] = {}
 
     def __len__(self) -> int:
@@ -190,7 +189,7 @@ class ReadyMessages:
 
     def has_deliverable(self) -> bool:
         """Return whether a message can be delivered."""
-        return any(message.state == "waiting" for _, _, message in self._next)
+        return any(message.state == "waiting" for _, _, message in self.candidates)
 
     def put(self, message: Message) -> None:
         """Add a new message, or return one that was taken out."""
@@ -199,9 +198,11 @@ class ReadyMessages:
         message.state = "waiting"
         self._waiting += 1
         if message.key is None:
-            heappush(self._next, (-message.priority, message.rank, message))
+            heappush(self.candidates, (-message.priority, message.rank, message))
             return
-        key_queue = self._key_queues.setdefault(message.key, KeyQueue())
+        key_queue = self._key_queues.get(message.key)
+        if key_queue is None:
+            key_queue = self._key_queues[message.key] = KeyQueue()
         heappush(key_queue.messages, (message.rank, message))
         if key_queue.in_flight is message:
             key_queue.in_flight = None
@@ -209,8 +210,8 @@ class ReadyMessages:
 
     def take(self) -> Message | None:
         """Remove and return the next message, or ``None`` if none can be delivered."""
-        while self._next:
-            message = heappop(self._next)[2]
+        while self.candidates:
+            message = heappop(self.candidates)[2]
             if message.state != "waiting":
                 continue
             self._waiting -= 1
@@ -250,7 +251,7 @@ class ReadyMessages:
         if messages:
             rank, message = messages[0]
             key_queue.candidate = message
-            heappush(self._next, (-message.priority, rank, message))
+            heappush(self.candidates, (-message.priority, rank, message))
 
 
 class KeyQueue:

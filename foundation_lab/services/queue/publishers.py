@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import math
 from dataclasses import KW_ONLY, dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from foundation_lab.errors import QueueFull, ServiceDown, ServiceError
-from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.invocation import error_name
 from foundation_lab.telemetry import events
 
@@ -16,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
     from foundation_lab.services.queue.dead_letters import DeadLetterPolicy
-    from foundation_lab.services.queue.message import Message, MessageEvents
+    from foundation_lab.services.queue.message import Fields, Message, MessageEvents
     from foundation_lab.services.queue.message_store import MessageStore
     from foundation_lab.services.queue.queue import Queue
     from foundation_lab.telemetry.event import Event
@@ -47,6 +45,7 @@ class PublisherSide:
         self.published = 0
         self._sim = self.queue.sim
         self._room = self.store.room
+        self._publishes = self._sim.telemetry.emitting(events.queue.Published)
 
     @property
     def full(self) -> bool:
@@ -58,11 +57,13 @@ class PublisherSide:
         """Whether a new message has room, or older ones would be removed for it."""
         return self.overflow == "drop_oldest" or not self.full
 
-    def publish(
-        self, message: Message, delay: float, ttl: float | None
-    ) -> Generator[Any, Any, Message]:
-        """Accept a message (``yield from``); with ``overflow="block"``, wait for room first."""
-        delay, ttl = _times(delay, ttl)
+    def has_room(self) -> bool:
+        """Reserve room for a message if nothing stands in the way; return whether it worked."""
+        queue, room = self.queue, self._room
+        return queue.up and queue._winding_down is None and (room is None or room.try_acquire())
+
+    def wait_for_room(self) -> Generator[Any, Any, float]:
+        """Reserve room by the overflow policy (``yield from``), and return the seconds waited."""
         arrival = self._sim.now
         try:
             if not self._reserve_capacity(self.message_events.without_message):
@@ -74,23 +75,33 @@ class PublisherSide:
         except BaseException as error:
             self._refused(error, self._sim.now - arrival)
             raise
-        return self._publish(message, delay, ttl, self._sim.now - arrival)
+        return self._sim.now - arrival
 
-    def offer(self, message: Message, delay: float, ttl: float | None) -> Message:
-        """Accept a message without waiting, or raise `QueueFull`."""
-        delay, ttl = _times(delay, ttl)
+    def make_room(self) -> None:
+        """Reserve room by the overflow policy without waiting, or raise `QueueFull`."""
         try:
             if not self._reserve_capacity(self.message_events.without_message):
                 self._reject_full()
         except ServiceError as error:
             self._refused(error, 0.0)
             raise
-        return self._publish(message, delay, ttl, 0.0)
+
+    def accept(self, message: Message, delay: float, ttl: float | None, waited: float) -> Message:
+        """Accept a message of the running process, for which room is reserved."""
+        message_events = self.message_events
+        message.correlation_id = self._sim.telemetry.running.context.correlation_id
+        message_events.by_caller(message, self._publishes, self._take(message, delay, ttl, waited))
+        self.on_published()
+        if message_events.outbox:
+            message_events.flush()
+        return message
 
     def take_letter(self, letter: Message) -> None:
         """Accept a dead letter; the caller emits the events."""
         self._reserve_capacity(partial(self.message_events.of_queue, letter))
-        self._take(letter, 0.0, None, 0.0, self.message_events.of_queue)
+        published = events.queue.Published(*self._take(letter, 0.0, None, 0.0))
+        self.message_events.of_queue(letter, published)
+        self.on_published()
 
     def fail_waiting(self, why: str) -> None:
         """Raise `ServiceDown` in all blocked publishers."""
@@ -128,34 +139,15 @@ class PublisherSide:
         self.message_events.without_message(refused)
         self.message_events.flush()
 
-    def _publish(self, message: Message, delay: float, ttl: float | None, waited: float) -> Message:
-        message.correlation_id = self._sim.telemetry.running.context.correlation_id
-        self._take(message, delay, ttl, waited, self.message_events.by_caller)
-        self.message_events.flush()
-        return message
-
-    def _take(
-        self,
-        message: Message,
-        delay: float,
-        ttl: float | None,
-        waited: float,
-        emit: Callable[[Message, Event], object],
-    ) -> None:
-        """Store a message, for which room is reserved, and deliver it if possible."""
+    def _take(self, message: Message, delay: float, ttl: float | None, waited: float) -> Fields:
+        """Store a message, for which room is reserved, and return the fields of `Published`."""
         queue, now = self.queue, self._sim.now
-        self.published += 1
-        message.number = self.published
-        message.message_id = f"{queue.name}-{self.published}"
-        message.published_at = message.available_at = now
-        lives = min((t for t in (ttl, queue.ttl) if t is not None), default=math.inf)
-        message.expires_at = now + lives
-        self.store.add(message, delay)
-        published, name = events.queue.Published, message.message_id
-        kept = len(self.store)
-        emit(message, published(queue.name, name, message.key, delay, waited, kept))
-        self.on_published()
-
-
-def _times(delay: float, ttl: float | None) -> tuple[float, float | None]:
-    return length("delay", delay, zero=True), None if ttl is None else length("ttl", ttl)
+        message.number = self.published = self.published + 1
+        message.message_id = message_id = f"{queue.name}-{message.number}"
+        message.published_at = now
+        if ttl is None or (queue.ttl is not None and queue.ttl < ttl):
+            ttl = queue.ttl
+        if ttl is not None:
+            message.expires_at = now + ttl
+        depth = self.store.add(message, delay)
+        return queue.name, message_id, message.key, delay, waited, depth

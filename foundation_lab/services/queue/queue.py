@@ -10,16 +10,19 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
+from simpy.events import PENDING
+
 from foundation_lab.errors import ServiceDown
 from foundation_lab.instants import reached
 from foundation_lab.quantities import PositiveSeconds, Seconds, Whole, converts_arguments, plain
 from foundation_lab.services.queue.dead_letters import DeadLetterPolicy, Redrive
-from foundation_lab.services.queue.deliveries import Deliveries
+from foundation_lab.services.queue.deliveries import Deliveries, PendingReceive
 from foundation_lab.services.queue.message import Delivery, Message, MessageEvents
 from foundation_lab.services.queue.message_store import MessageStore
 from foundation_lab.services.queue.publishers import PublisherSide
 from foundation_lab.services.service import Health, Service
-from foundation_lab.simulation.arguments import with_method
+from foundation_lab.simulation.arguments import length, with_method
+from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import Changes
 from foundation_lab.simulation.queues.usage_log import Span
 from foundation_lab.telemetry import events
@@ -30,7 +33,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.services.retry.backoff import Backoff
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.kernel.process import Process
 
 
 class Queue(Service):
@@ -232,7 +234,7 @@ class Queue(Service):
     @property
     def delivers(self) -> bool:
         """Whether messages are delivered: the queue is up, and neither paused nor stopping."""
-        return self.up and not self.paused and not self.stopping
+        return self.up and not self.paused and self._winding_down is None
 
     @property
     def status(self) -> str:
@@ -288,8 +290,13 @@ class Queue(Service):
             ServiceDown: The queue is down or stopping, or went down during the wait.
             ValueError: `delay` is negative, or `ttl` is not above 0.
         """
-        message = Message("", 0, body, key, _importance(importance, priority))
-        return (yield from self._publisher_side.publish(message, delay, ttl))
+        if priority is not None or importance.__class__ is not int:
+            importance = _importance(importance, priority)
+        if delay.__class__ is not float or delay or ttl is not None:
+            delay, ttl = _times(delay, ttl)
+        publishers = self._publisher_side
+        waited = 0.0 if publishers.has_room() else (yield from publishers.wait_for_room())
+        return publishers.accept(Message("", 0, body, key, importance), delay, ttl, waited)
 
     def offer(
         self,
@@ -306,9 +313,10 @@ class Queue(Service):
         Arguments and errors are those of `publish`, but a full queue with ``overflow="block"``
         raises `QueueFull`, too.
         """
-        return self._publisher_side.offer(
-            Message("", 0, body, key, _importance(importance, priority)), delay, ttl
-        )
+        message = Message("", 0, body, key, _importance(importance, priority))
+        delay, ttl = _times(delay, ttl)
+        self._publisher_side.make_room()
+        return self._publisher_side.accept(message, delay, ttl, 0.0)
 
     # -- consumers -----------------------------------------------------------------------------
 
@@ -324,10 +332,19 @@ class Queue(Service):
         Raises:
             ServiceDown: The queue is down, or went down during the wait.
         """
-        self.require_up()
-        process, pending = self.deliveries.receivers.join(consumer)
+        if not self.up:
+            self.require_up()
+        deliveries, process = self.deliveries, self.sim._active_proc
+        if process.__class__ is not Process:
+            process = self.sim.running_process(deliveries.awaited)
+        pending = deliveries.receivers[process] = PendingReceive()
+        pending.env, pending._waiter, pending._value = self.sim, None, PENDING
+        pending.deliveries, pending.consumer = deliveries, consumer or process.name
         try:
-            self._dispatch_and_emit()
+            if self._store.ready.candidates:
+                deliveries.dispatch()
+            if self._events.outbox:
+                self._events.flush()
             return (yield pending)  # type: ignore[no-any-return]
         except BaseException:
             if not pending.triggered:
@@ -338,7 +355,7 @@ class Queue(Service):
 
     def leave(self, process: Process) -> None:
         """Remove a process that is about to end from the waiting receivers."""
-        self.deliveries.receivers.leave(process)
+        self.deliveries.receivers.pop(process, None)
 
     # -- operators -----------------------------------------------------------------------------
 
@@ -426,7 +443,7 @@ class Queue(Service):
         """
         self.paused = False
         message = f"queue {self.name!r} went down ({reason})"
-        self.deliveries.receivers.fail_waiting(lambda: ServiceDown(message))
+        self.deliveries.fail_waiting(lambda: ServiceDown(message))
         self._publisher_side.fail_waiting(f"went down ({reason})")
         for kept in self._store.messages():
             if kept.delivery is not None:
@@ -472,3 +489,7 @@ def _importance(importance: int, priority: int | None) -> int:
     if priority is not None and importance != 0:
         raise TypeError("priority is the older name of importance; give only importance")
     return plain(importance if priority is None else priority)
+
+
+def _times(delay: float, ttl: float | None) -> tuple[float, float | None]:
+    return length("delay", delay, zero=True), None if ttl is None else length("ttl", ttl)

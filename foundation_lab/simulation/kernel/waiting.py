@@ -31,7 +31,9 @@ class Wait(Event):
     on_abandon: Callable[[], None] | None = None
 
     def __init__(self, env: object, description: str) -> None:
-        super().__init__(env)  # type: ignore[arg-type]
+        self.env = env  # type: ignore[assignment]
+        self._waiter = None
+        self._value = PENDING
         self.description = description
 
 
@@ -160,9 +162,10 @@ class Changes:
 
     def notify(self) -> None:
         """Make all waiting processes check their conditions again."""
-        waiting, self._waiting = self._waiting, []
-        for change in waiting:
-            change.succeed()
+        if self._waiting:
+            waiting, self._waiting = self._waiting, []
+            for change in waiting:
+                change.succeed()
 
 
 # -- Calls of coroutines ---------------------------------------------------------------------------

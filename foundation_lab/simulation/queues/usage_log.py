@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import struct
 import sys
 from array import array
 from typing import TYPE_CHECKING, Final
@@ -27,6 +28,8 @@ Span = tuple[int, float, float]
 
 _UNLIMITED: Final = math.isqrt(sys.maxsize)
 """Services without a limit have `sys.maxsize` slots, of which a fault may take a share."""
+
+_pack_span: Final = struct.Struct("4d").pack
 
 
 class UsageLog:
@@ -72,7 +75,7 @@ class UsageLog:
         if self._keeps_spans:
             if event is None:
                 event = self._sim.telemetry.running.cause
-            self._spans.extend((phase, start, end, event))
+            self._spans.frombytes(_pack_span(phase, start, end, event))
 
     def not_granted(self, wait: float) -> None:
         """Correct the totals for a request that got no slot, but has the event of a served one."""

@@ -16,6 +16,7 @@ from types import FunctionType, MethodType
 from typing import TYPE_CHECKING, Any, Final, cast
 
 import simpy
+from simpy.events import PENDING
 
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.simulation.watching.names import (
@@ -89,7 +90,7 @@ class _ResourceLog:
         # These map a request's number to the start of its wait or hold, and to an event of it.
         self._waiting: dict[int, tuple[float, int]] = {}
         self._holding: dict[int, tuple[float, int]] = {}
-        self._watch = SlotWatch(cast("Any", self), resource, "resource")
+        self._watch = _LoggingWatch(self, resource)
 
     def emit_before_name(self, _watch: SlotWatch, _name: None, change: str, *fields: Any) -> None:
         """Note a change, given as the fields of `ResourceChanged`."""
@@ -123,6 +124,87 @@ class _ResourceLog:
         )
         is_lost = self._watch.has_lost_a_list or self._watch.has_missed_a_grant
         return facts.without_spans() if is_lost else facts
+
+
+class _LoggingWatch(SlotWatch):
+    """Writes the usual changes directly into a log: a request, its grant and its release.
+
+    All other changes take the way of events, through `_ResourceLog.emit_before_name`.
+    """
+
+    def __init__(self, log: _ResourceLog, resource: simpy.Resource) -> None:
+        self._log, self._usage = log, log._usage
+        super().__init__(cast("Any", log), resource, "resource")
+
+    def _appender(self, action: str, plain_append: Callable[[Any], None]) -> Callable[[Any], None]:
+        waiting, withdrawn, numbers = self._waiting, self._withdrawn, self._numbers
+        sim, sized, usage, logged = self._sim, self._sized, self._usage, self._log._waiting
+
+        def append(request: Any) -> None:
+            plain_append(request)
+            if request in waiting or (withdrawn and self._returns(request, action)):
+                return
+            if sized._capacity != usage._capacity:
+                usage.resize(sized._capacity)
+            number, now = next(numbers), sim._now
+            waiting[request] = number, now, None, action
+            logged[number] = now, sim.telemetry.running.cause
+
+        return append
+
+    def _append_user(self, request: Any) -> None:
+        if request in self._waiting or self._withdrawn:
+            super()._append_user(request)
+            return
+        list.append(self._lists["users"], request)  # it is granted without a wait
+        sim, usage = self._sim, self._usage
+        if self._sized._capacity != usage._capacity:
+            usage.resize(self._sized._capacity)
+        number, now, event = next(self._numbers), sim._now, sim.telemetry.running.cause
+        self._holding[request] = number, now, None, "request", now
+        self._log._holding[number] = now, event
+        usage.add(GRANTED, now, now, event)
+
+    def _grant(self, request: Any) -> None:
+        number, asked, _, action = self._waiting.pop(request)
+        log, usage, now = self._log, self._usage, self._sim._now
+        if self._sized._capacity != usage._capacity:
+            usage.resize(self._sized._capacity)
+        self._holding[request] = number, now, None, action, asked
+        since, event = log._waiting.pop(number)
+        log._holding[number] = now, event
+        usage.add(GRANTED, since, now, event)
+
+    def _granter(self, plain_pop: Callable[[int], Any]) -> Callable[[int], Any]:
+        def pop(index: int = -1) -> Any:
+            request = plain_pop(index)
+            if request._value is not PENDING and request in self._waiting:
+                self._grant(request)
+            else:
+                self._left(request)
+            return request
+
+        return pop
+
+    def _releaser(self, plain_remove: Callable[[Any], None]) -> Callable[[Any], None]:
+        remove_by_events = super()._releaser(plain_remove)
+        if isinstance(self.resource, simpy.PreemptiveResource):  # it looks for its caller
+            return remove_by_events
+        holding, logged = self._holding, self._log._holding
+        sim, sized, usage = self._sim, self._sized, self._usage
+
+        def remove(request: Any) -> None:
+            hold, now = holding.get(request), sim._now
+            if hold is None or hold[1] == now:  # the grant may have come too late for its process
+                remove_by_events(request)
+                return
+            plain_remove(request)
+            del holding[request], logged[hold[0]]
+            if sized._capacity != usage._capacity:
+                usage.resize(sized._capacity)
+            usage.add(HOLDING, hold[1], now)
+
+        return remove
 
 
 def _can_be_watched(resource: Any) -> bool:
