@@ -99,3 +99,18 @@ def test_notebooks_command_rejects_a_file_as_its_target_folder(elsewhere: Path) 
     (elsewhere / "mine").touch()
     message = refused(command_line("notebooks", "mine", folder=elsewhere))
     assert message == "mine is a file; name a folder for the notebooks\n"
+
+
+def test_shipped_model_function_runs_by_name_and_gives_each_paid_order_a_courier() -> None:
+    run = lab.run("food_delivery", until=10, overrides={"dispatchers": 6})
+    assert run.parameters["dispatchers"] == 6
+    assert set(run.requests["service"]) == {"orders", "menus"}
+    jobs, tenders = run.work("messages"), run.sessions
+    assert len(jobs) == len(tenders) > 20
+    assert sorted(jobs["time"]) == sorted(tenders["time"])
+
+
+def test_local_scenario_takes_precedence_over_a_shipped_model_function(elsewhere: Path) -> None:
+    mine = (shipped("scenarios") / "first_run.yaml").read_bytes()
+    (elsewhere / "food_delivery.yaml").write_bytes(mine)
+    assert lab.run("food_delivery", until=1).facts.name == "first_run"

@@ -76,6 +76,12 @@ def known_faults(recording: Recording, gap: float = GRACE) -> list[Incident]:
     return found
 
 
+_UNITS: Final = {
+    **dict.fromkeys(["recall", "precision"], "share"),
+    **dict.fromkeys(["time_to_detect", "time_to_resolve", "duration"], "seconds"),
+}
+
+
 @dataclass(frozen=True)
 class Assessment:
     """Sets of alert rules beside each other.
@@ -108,10 +114,8 @@ class Assessment:
     def _repr_html_(self) -> str:
         from foundation_lab.recording.overview import cells  # noqa: PLC0415  (imports polars)
 
-        kinds = dict.fromkeys(["recall", "precision"], "share")
-        kinds |= dict.fromkeys(["time_to_detect", "time_to_resolve"], "seconds")
         caption = "The incidents that each set of rules found, and how many alerts were useful."
-        return str(cells().frame_cell(self.summary, kinds, caption=caption))
+        return str(cells().frame_cell(self.summary, _UNITS, caption=caption))
 
 
 def assess(
@@ -321,10 +325,12 @@ _ALERTS = ("rules", *_Alert._fields)
 def _frame(rows: Sequence[tuple[Any, ...]], columns: Sequence[str]) -> pl.DataFrame:
     import polars as pl  # noqa: PLC0415  (slow to import, and a running simulation has no need)
 
+    from foundation_lab.analytics.kept_units import with_units  # noqa: PLC0415  (the same)
+
     kinds: dict[str, Any] = dict.fromkeys(
         ("rules", "incident", "rule", "alert_id", "severity"), pl.String
     )
     kinds |= dict.fromkeys(("incidents", "found", "alerts", "flapping", "false_alarms"), pl.Int64)
     kinds["useful"] = pl.Boolean if columns is _ALERTS else pl.Int64
     schema = {name: kinds.get(name, pl.Float64) for name in columns}
-    return pl.DataFrame(list(rows), schema=schema, orient="row")
+    return with_units(pl.DataFrame(list(rows), schema=schema, orient="row"), _UNITS)

@@ -14,6 +14,7 @@ import polars as pl
 
 from foundation_lab._suggestions import refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.analytics.kept_units import with_units
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
 from foundation_lab.experiments import saved
 from foundation_lab.experiments.cautions import cautions_of
@@ -64,6 +65,11 @@ _SUMMARY: Final = {
     "significant": pl.Boolean,
     "missing": pl.Int64,
 }
+_IN_UNIT_OF_METRIC: Final = (
+    *("estimate", "low", "high", "lowest", "highest", "range_low", "range_high"),
+    *("difference", "difference_low", "difference_high"),
+)
+_KIND_OF_UNIT: Final = {"s": "seconds", "%": "share", "": "number"}
 _RANGE: Final = dict.fromkeys(("range_low", "range_high"), pl.Float64)
 _TRUST: Final = {
     "busiest": pl.String,
@@ -661,7 +667,10 @@ class Results:
         marks = holm([row["p_value"] for row in rows], confidence)
         for row, mark in zip(rows, marks, strict=True):
             row["significant"] = mark
-        return self._table(places, rows, _SUMMARY | _RANGE if self.trusts else _SUMMARY)
+        table = self._table(places, rows, _SUMMARY | _RANGE if self.trusts else _SUMMARY)
+        kinds = [_KIND_OF_UNIT[metric.unit] for metric in metrics for _ in self.runs]
+        units = dict.fromkeys(_IN_UNIT_OF_METRIC, kinds) | {"met_low": "share", "met_high": "share"}
+        return with_units(table, units, key="metric")
 
     def _summary_row(
         self, metric: Metric, runs: Runs, base: Runs, confidence: float

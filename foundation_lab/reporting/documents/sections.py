@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
+from foundation_lab.analytics import kept_units
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.display import about_of
 from foundation_lab.errors import warn
@@ -217,6 +218,8 @@ def _is_styler(item: object) -> bool:
 def _table(frame: Any, scope: str) -> str:
     if about_of(frame) is not None:  # a result has a caption and units
         return str(frame._repr_html_(most_rows=MAX_ROWS, is_in_report=True))
+    if kept_units.has_units(frame):
+        return kept_units.as_html(frame, most_rows=MAX_ROWS, is_in_report=True)
     if isinstance(frame, pl.DataFrame):
         return frame_cell(frame, {}, most_rows=MAX_ROWS, is_in_report=True)
     return inert(frame.to_html(max_rows=MAX_ROWS, border=0, show_dimensions="truncate"), scope)
