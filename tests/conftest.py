@@ -11,6 +11,7 @@ from contextlib import suppress
 from functools import cache
 from itertools import count
 from pathlib import Path
+from typing import Any
 from zlib import crc32
 
 import pytest
@@ -71,6 +72,18 @@ def ctrl_c_is_heard() -> Iterator[None]:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     yield
     signal.signal(signal.SIGINT, before)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def no_runs_in_the_checkout() -> None:
+    """Refuse the command line's default folder, which tests that run side by side would share."""
+    runs = Path(__file__).parents[1].absolute() / "runs"
+
+    def refuse(event: str, arguments: tuple[Any, ...]) -> None:
+        if event == "os.mkdir" and Path(os.fsdecode(arguments[0])).absolute().is_relative_to(runs):
+            pytest.fail(f"the test writes to {runs}; give --out, or change to tmp_path")
+
+    sys.addaudithook(refuse)
 
 
 @pytest.fixture(autouse=True)

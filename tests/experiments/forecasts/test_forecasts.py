@@ -16,7 +16,9 @@ RATE = "workloads.web.arrivals.rate"
 
 
 @pytest.fixture
-def model(tmp_path):
+def model(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)  # `compare` saves its runs
+
     def write(api=API, *, learned=LEARNED, caution=None, more="", call="api", about="A test."):
         if caution is not None:
             learned = f"{learned[:-1]}, cautions: [{{text: Beware of <b>., {caution}}}]}}"
