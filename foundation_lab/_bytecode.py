@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dis
 from collections.abc import Iterator, Sequence
-from types import CodeType
+from types import CodeType, FunctionType
 from typing import Final
 
 _PREPARATORY_OPCODES: Final = frozenset({"EXTENDED_ARG", "NOP", "PRECALL", "KW_NAMES", "PUSH_NULL"})
@@ -20,6 +20,11 @@ def with_inner_code(code: CodeType) -> Iterator[CodeType]:
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
             yield from with_inner_code(constant)
+
+
+def names_in(function: FunctionType) -> set[str]:
+    """Return the names of the globals, attributes and imported modules that a function uses."""
+    return {name for code in with_inner_code(function.__code__) for name in code.co_names}
 
 
 def steps_of(code: CodeType) -> list[dis.Instruction]:

@@ -145,9 +145,9 @@ class Experiment:
             model.basis = None
         run: Callable[..., Outcome] = run_once if model.basis is None else run_with_ends
         found = self._fingerprint((model.values, self._warm_up))
-        # The user's code may crash its process, so by default it never runs in this one.
-        volume = math.inf if self._runs_users_code else model.volume
-        job = Job(partial(run, model, self.measure, warm_up=self._warm_up), volume, found)
+        job = Job(partial(run, model, self.measure, warm_up=self._warm_up), found)
+        if self._runs_users_code:
+            job.users_values = self.measure, isinstance(model, FunctionModel) and model.users_values
         origin = None
         if self.out is not None:
             origin = store.Origin(product_digest(), self._packages, found.digest)

@@ -95,13 +95,11 @@ class Model(Protocol):
 
     Attributes:
         first_seed: The seed of the first run, if only a number of seeds is given.
-        volume: The estimated number of requests in a run; infinite if it is unknown.
         layout: Its services.
         basis: What it rests on, if it was learned from traces.
     """
 
     first_seed: int
-    volume: float
     layout: Layout
     basis: Basis | None
 

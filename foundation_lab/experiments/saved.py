@@ -7,7 +7,6 @@ of version 0.4.0 or earlier lacks it; its results are rebuilt from its table and
 from __future__ import annotations
 
 import json
-import math
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -97,7 +96,6 @@ class SavedModel:
     json: str | None = None
     function: Callable[..., Any] | None = None
     first_seed: int = 0
-    volume: float = math.inf
     layout: Layout = field(default_factory=Layout)
     basis: Basis | None = None
     values: object = None
@@ -124,7 +122,7 @@ class SavedModel:
                 "these saved results hold neither events nor their model; call lab.sweep again "
                 "with out=folder, which reuses the runs that it can"
             )
-        return ScenarioModel(self.json, "events", 0, self.volume, [], self.layout, None)
+        return ScenarioModel(self.json, "events", 0, [], self.layout, None)
 
 
 def encoded(results: Results) -> bytes:

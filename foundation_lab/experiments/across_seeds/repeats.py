@@ -6,7 +6,6 @@ leaves the process that made it, so each worker holds one at a time.
 
 from __future__ import annotations
 
-import math
 import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, nullcontext
@@ -124,7 +123,7 @@ def _answers(
         expected = {seed: _identity(runs.outcomes[seed]) for seed in _complete_seeds(runs)}
         state = code | fingerprint(model.values, package) if is_sent else code
         run = partial(_examined, model, expected, runs.warm_up, examine)
-        job = Job(run, _volume(model, runs), state)
+        job = Job(run, state, model.users_values if isinstance(model, FunctionModel) else None)
         places |= {Task(job, seed): place for seed in expected}
     with (
         closing(Pool(workers.count, workers.executor, package)) as pool,
@@ -147,14 +146,6 @@ def _with_events(model: Model) -> Model:
     """Return a model whose runs keep their events, unless a function decides otherwise."""
     model = model.restored() if isinstance(model, SavedModel) else model
     return replace(model, keep="events") if isinstance(model, ScenarioModel) else model
-
-
-def _volume(model: Model, runs: Runs) -> float:
-    """Return the requests in a run. A saved scenario has no estimate, but its runs counted them."""
-    if isinstance(model, ScenarioModel) and math.isinf(model.volume):
-        counted = (outcome.total.started for outcome in runs.finished if outcome.total)
-        return max(counted, default=math.inf)
-    return model.volume
 
 
 def _identity(outcome: Outcome) -> Outcome:

@@ -7,7 +7,6 @@ return a plain SimPy environment, or run its model itself and return the result.
 from __future__ import annotations
 
 import inspect
-import math
 from contextlib import contextmanager, nullcontext, suppress
 from copy import copy, deepcopy
 from dataclasses import dataclass, field, replace
@@ -439,7 +438,6 @@ class FunctionModel:
 
     source: FunctionSource
     first_seed: int
-    volume: float = math.inf
     layout: Layout = field(default_factory=Layout)
     basis: Basis | None = None
 
@@ -457,6 +455,11 @@ class FunctionModel:
     def values(self) -> object:
         """All that decides a run, beside the seed and the code."""
         return dict(self.source.arguments), self.source.until, self.source.passing
+
+    @property
+    def users_values(self) -> object:
+        """The function and its arguments, through which a run reaches the user's variables."""
+        return self.source.function, self.source.arguments
 
     def run(self, seed: int, *, events: bool = False) -> Any:
         """Return the recording, aggregates or numbers of a run; with `events`, of its repeat."""

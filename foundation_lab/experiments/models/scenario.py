@@ -18,7 +18,7 @@ from foundation_lab.experiments.settings import (
     override_texts,
     require_few_enough,
 )
-from foundation_lab.scenario.checks.volume import refuse_excessive_load, volumes
+from foundation_lab.scenario.checks.volume import refuse_excessive_load
 from foundation_lab.scenario.documents.diagnostics import Place
 from foundation_lab.scenario.documents.document import Document, read_yaml
 from foundation_lab.scenario.load import complete_scenario, with_variant
@@ -53,7 +53,6 @@ class ScenarioModel:
     json: str
     keep: Keep
     first_seed: int
-    volume: float
     clients: list[str]
     layout: Layout
     basis: Basis | None
@@ -161,7 +160,6 @@ class ScenarioSource:
             json=_as_json(scenario),
             keep=self.keep or ("events" if needs_events else _least_to_keep(scenario)),
             first_seed=scenario.seed,
-            volume=sum(volume.number for volume in volumes(scenario)),
             clients=list(scenario.workloads),
             layout=Layout.of(scenario),
             basis=basis_of(scenario),

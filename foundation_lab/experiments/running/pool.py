@@ -3,6 +3,8 @@
 If one of these places breaks down or does not have the caller's code, the remaining runs move to
 the next one, with a warning. This process always has the caller's code.
 
+By default, each run is a `trial` in this process, until their `timing` shows that workers pay.
+
 Each local worker is an executor of its own with one run at a time. When a worker dies, the run
 that caused it is therefore known, and the other workers continue.
 """
@@ -11,14 +13,13 @@ from __future__ import annotations
 
 import os
 import pickle
-import time
 import warnings
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import BrokenExecutor, CancelledError, Executor, Future
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from queue import Empty, SimpleQueue
 from typing import Any, Final, NamedTuple
 
@@ -34,6 +35,8 @@ from foundation_lab.experiments.running.shipment import (
     pickled_values,
     watched_run,
 )
+from foundation_lab.experiments.running.timing import Timing
+from foundation_lab.experiments.running.trial import Trial
 from foundation_lab.experiments.settings import printable
 
 TRIES: Final = 3
@@ -46,12 +49,6 @@ DIED: Final = "its worker process died in every attempt; the run may crash or ex
 
 MOST_SUBMITTED: Final = 1024
 """The default number of unfinished runs in an executor of the user."""
-
-SMALL_VOLUME: Final = 20_000
-"""By default, runs with fewer requests in total use this process: workers take longer to start."""
-
-START_SECONDS: Final = 2.0
-"""The CPU time after which workers are started even so, because the estimate was too low."""
 
 POLL_SECONDS: Final = 0.5
 """The longest wait for a result. Ctrl-C on Windows and a closed Dask client do not end a wait."""
@@ -89,13 +86,13 @@ class Job:
 
     Attributes:
         run: Makes a run, given its seed.
-        volume: The estimated number of requests in a run.
         fingerprint: The state of the code and variables that `run` uses.
+        users_values: The user's functions that `run` calls, with their arguments, if it calls any.
     """
 
     run: Callable[[int], Outcome]
-    volume: float
     fingerprint: Fingerprint
+    users_values: object = None
 
     @cached_property
     def pickled(self) -> bytes:
@@ -161,7 +158,8 @@ class Pool:
         self._done: SimpleQueue[Future[bytes]] = SimpleQueue()
         self._idle_workers: list[Any] = []
         self._pipe: tuple[Any, ...] = ()
-        self._seconds_here = 0.0
+        self._timing = Timing()
+        self._needs_workers = False
         self._variables_to_send: frozenset[Variable] = frozenset()
         self._values: bytes | None = None
         self._compared_inputs: set[Input] = set()
@@ -169,11 +167,9 @@ class Pool:
     def run(self, tasks: Sequence[Task]) -> Iterator[tuple[Task, Finished]]:
         """Yield each task with its result as soon as it has finished."""
         self._waiting = deque(tasks)
-        is_small = sum(task.job.volume for task in tasks) < SMALL_VOLUME
         while self._waiting or self._running:
-            if self._waiting and self._stays_here(is_small=is_small):
-                task = self._waiting.popleft()
-                yield task, self._run_here(task)
+            if self._waiting and (finished := self._made_here(self._waiting[0])):
+                yield self._waiting.popleft(), finished
             elif self._waiting and self._has_room(self._waiting[0]):
                 self._submit(self._waiting.popleft())
             else:
@@ -195,20 +191,26 @@ class Pool:
 
     # -- Starting runs -------------------------------------------------------------------------
 
-    def _stays_here(self, *, is_small: bool) -> bool:
-        if self._executor is not None:
-            return False
-        if self._workers is not None:
-            return self._workers == 0
-        has_workers = bool(self._pipe)
-        return is_small and not has_workers and self._seconds_here < START_SECONDS
-
-    def _run_here(self, task: Task) -> Finished:
-        worker.collect_garbage()
-        began = time.process_time()
-        finished = watched_run(task.job.run, task.seed, self._watch)
-        self._seconds_here += time.process_time() - began
+    def _made_here(self, task: Task) -> Finished | None:
+        """Return the result of a task, unless it belongs in another process."""
+        make_run = partial(watched_run, task.job.run, task.seed, self._watch)
+        if self._executor is None and self._workers == 0:
+            worker.collect_garbage()
+            return make_run()
+        if self._users_executor is not None or self._workers is not None or self._needs_workers:
+            return None
+        finished = None
+        if not self._timing.favours_workers(len(self._waiting), self._cores):
+            _ = task.job.pickled  # a model that cannot be sent is refused, however short it is
+            worker.collect_garbage()
+            with self._timing.run():
+                trial = Trial(task.job.users_values, self._package, self._is_too_long)
+                finished = trial.run(make_run)
+        self._needs_workers = finished is None
         return finished
+
+    def _is_too_long(self) -> bool:
+        return self._timing.favours_workers(len(self._waiting), self._cores, is_running=True)
 
     def _has_room(self, task: Task) -> bool:
         if self._executor is None:

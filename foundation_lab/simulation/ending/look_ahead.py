@@ -23,7 +23,8 @@ from simpy.resources.resource import PriorityRequest, Request
 from foundation_lab.instants import passed
 from foundation_lab.output.reservation import at_first_interrupt, whole_or_interrupted
 from foundation_lab.recording.work.later import Cause, Follower, suspects_in
-from foundation_lab.simulation.ending.confinement import Confinement, OutsideEffect
+from foundation_lab.simulation.ending.confinement import Confinement
+from foundation_lab.simulation.ending.outside import OutsideEffect
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.queues.disciplines import Fifo
 from foundation_lab.simulation.queues.slots import Waiter

@@ -271,27 +271,6 @@ def test_workers_limits_the_unfinished_runs_of_an_executor():
     assert ahead == [1, 1, 1, 0]
 
 
-def test_only_small_sweeps_of_scenarios_stay_in_this_process(tmp_path, monkeypatch):
-    started = []
-
-    class Worker(AtOnce):
-        def shutdown(self, **_):
-            started.remove(self)
-
-    def workers_of(model, **options):
-        counts = []
-        lab.sweep(model, seeds=2, progress=lambda *_: counts.append(len(started)), **options)
-        assert not started
-        return max(counts)
-
-    monkeypatch.setattr(worker, "new_process", lambda _: started.append(Worker()) or started[-1])
-    assert workers_of(shop(tmp_path)) == 0
-    assert workers_of(shop(tmp_path), workers=1) == 1
-    assert workers_of(abs) >= 1
-    monkeypatch.setattr(pool, "SMALL_VOLUME", 100)  # two runs have about 120 requests
-    assert workers_of(shop(tmp_path)) >= 1
-
-
 @pytest.mark.parametrize("error", [asyncio.CancelledError, GeneratorExit])
 @with_failing_runs
 def test_cancelled_run_is_a_failed_row(error):
@@ -370,7 +349,8 @@ def test_run_whose_process_dies_three_times_is_a_stored_failure(
 
     dying = Dying()
     monkeypatch.setattr(worker, "new_process", lambda _: dying)
-    results = lab.sweep(abs, seeds=1, executor=None if is_local else dying, out=tmp_path)
+    place = {"workers": 1} if is_local else {"executor": dying}
+    results = lab.sweep(abs, seeds=1, out=tmp_path, **place)
     assert (results.frame["error"].to_list(), dying.given) == ([DIED], 3)
     assert sweep_here(abs, seeds=1, out=tmp_path).resumed == 1
 

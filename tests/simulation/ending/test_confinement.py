@@ -19,7 +19,7 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import alerting, lab
-from foundation_lab.simulation.ending import confinement
+from foundation_lab.simulation.ending import outside
 
 END = 100
 TICKS = 0
@@ -212,8 +212,8 @@ def test_notifier_hears_nothing_of_later_alerts():
 
 
 def test_audit_hook_is_quiet_after_python_has_cleared_its_module_at_exit(monkeypatch):
-    confinement._add_audit_hook()
+    outside._add_audit_hook()
     with monkeypatch.context() as patch:
-        patch.setattr(confinement, "_OUTSIDE_EVENTS", None)
-        patch.setattr(confinement, "_THREAD", None)
+        patch.setattr(outside, "_OUTSIDE_EVENTS", None)
+        patch.setattr(outside, "_THREAD", None)
         assert sys.audit("os.remove", "a temporary file", -1) is None

@@ -1,0 +1,133 @@
+"""A run of the user's code in this process, with the result that a worker would give.
+
+A worker gets a copy of the user's variables, and its crash costs only its run. So the variables
+are put back after each run. A run is given up, and left to a worker, before it has any effect
+outside the process, and if it fails: it may fail only here, as `asyncio.run` does in a notebook.
+"""
+
+from __future__ import annotations
+
+import gc
+import threading
+import warnings
+from contextlib import ExitStack, contextmanager, suppress
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab._bytecode import names_in
+from foundation_lab.experiments.running import forwarding
+from foundation_lab.simulation.ending.model_call import reporting_progress
+from foundation_lab.simulation.ending.outside import (
+    OutsideEffect,
+    has_unannounced_effects,
+    without_outside_effects,
+)
+from foundation_lab.simulation.ending.user_code import UserCode
+from foundation_lab.simulation.ending.variables import Variables
+from foundation_lab.simulation.kernel.garbage import RareCollections
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from foundation_lab.experiments.running.shipment import Finished
+
+_NAMES_THAT_RISK_THE_PROCESS: Final = frozenset(
+    {"_exit", "cffi", "ctypes", "faulthandler", "raise_signal", "setrecursionlimit", "setrlimit"}
+)
+"""Code with these names can end or change its process without an audit event."""
+
+_IGNORED_BY_PYTHON: Final = (
+    DeprecationWarning,
+    PendingDeprecationWarning,
+    ImportWarning,
+    ResourceWarning,
+)
+
+
+class _TooLong(BaseException):
+    """Stops a run that is worth a worker. It is no `Exception`, so that no model handles it."""
+
+
+class Trial:
+    """One attempt at a run in this process.
+
+    Args:
+        users_values: The user's functions, and the arguments that they get.
+        package: A package that counts as the user's own, even if it is installed.
+        is_too_long: Is asked regularly while a `Simulation` runs.
+    """
+
+    def __init__(
+        self, users_values: object, package: str | None, is_too_long: Callable[[], bool]
+    ) -> None:
+        self._variables = Variables(users_values, package)
+        self._code = UserCode(users_values, package)
+        self._is_too_long = is_too_long
+        self._is_given_up = False
+
+    def run(self, make_run: Callable[[], Finished]) -> Finished | None:
+        """Return the result of a run, or ``None`` if a worker must make it."""
+        if not self._is_safe():
+            return None
+        with suppress(OutsideEffect, _TooLong), self._like_a_worker() as given_warnings:
+            finished = make_run()
+            has_users_code_failed = bool(self._code.functions and finished.outcome.error)
+            if not (self._is_given_up or has_users_code_failed):
+                return finished._replace(warnings=tuple(given_warnings))
+        return None
+
+    def _is_safe(self) -> bool:
+        # A run replaces the clocks and the random generators of the process, for all its threads.
+        if threading.current_thread() is not threading.main_thread():
+            return False
+        variables, functions = self._variables, self._code.functions
+        if variables.has_hidden_state or not variables.can_be_restored:
+            return False
+        if has_unannounced_effects(variables.objects, functions):
+            return False
+        return not any(_risks_the_process(names_in(function)) for function in functions)
+
+    @contextmanager
+    def _like_a_worker(self) -> Iterator[list[forwarding.Forwarded]]:
+        with ExitStack() as stack:
+            given_warnings = stack.enter_context(forwarding.collected())
+            warnings.resetwarnings()  # the caller's filters act when the warnings are passed on
+            for category in _IGNORED_BY_PYTHON:
+                warnings.simplefilter("ignore", category)
+            stack.callback(self._variables.restore)
+            self._variables.replace_counters()
+            stack.enter_context(_freed_at_once())
+            stack.enter_context(without_outside_effects(self._give_up))
+            stack.enter_context(reporting_progress(self._check_time))
+            yield given_warnings
+
+    def _give_up(self) -> None:
+        self._is_given_up = True
+
+    def _check_time(self, _now: float) -> None:
+        if self._is_given_up or self._is_too_long():
+            self._give_up()
+            raise _TooLong
+
+
+def _risks_the_process(names: set[str]) -> bool:
+    # The word "abort" alone is common in models of transactions.
+    return bool(names & _NAMES_THAT_RISK_THE_PROCESS) or {"os", "abort"} <= names
+
+
+@contextmanager
+def _freed_at_once() -> Iterator[None]:
+    """Free what the block leaves, whose ``finally`` clauses would change variables at a later time.
+
+    A full collection takes longer than a small run. It is needed only if objects of the block have
+    reached the oldest generation, which they do by surviving a collection of an older one.
+    """
+
+    def older_collections() -> list[int]:
+        return [generation["collections"] for generation in gc.get_stats()[1:]]
+
+    with RareCollections():
+        before = older_collections()
+        try:
+            yield
+        finally:
+            gc.collect(1 if older_collections() == before else 2)
