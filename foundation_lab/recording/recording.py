@@ -42,7 +42,7 @@ from foundation_lab.recording.storage.parquet_folder import (
 from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts_of
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors
-from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, work_named
+from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, stream_named
 from foundation_lab.telemetry.event import catalogue, fields_of, is_dotted
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import dotted, matcher, resolve
@@ -427,7 +427,8 @@ class Recording:
         - ``agent_messages``, from sending until the receiver has handled them
 
         Args:
-            kind: One of these names; the main kind by default.
+            kind: One of these names; the main kind by default. The words of sentences work, too:
+                ``tenders``, ``requests of web``, or the name of a client, a queue or a protocol.
 
         Returns:
             Every kind has `sequence`, `start`, `time` (its end), `duration`, `outcome`, `error`,
@@ -444,8 +445,15 @@ class Recording:
             >>> {"from", "to", "duration"} <= set(recording.work("agent_messages").columns)
             True
         """
-        work = main_work(self) if kind is None else work_named(self, kind)
-        if work is None or (work.kind == REQUESTS and not are_sessions(self._requests)):
+        work, group = (main_work(self), None) if kind is None else stream_named(self, kind)
+        if work is None:
+            return self.requests
+        is_of_clients = work.kind == REQUESTS and not are_sessions(self._requests)
+        if group is not None:
+            rows = self.requests if is_of_clients else work.ended
+            own = dataframes.with_facts_of(self, rows.filter(work.groups_of(rows) == group))
+            return dataframes.beside_overdue(own, work.overdue_text_of(group))
+        if is_of_clients:
             return self.requests
         return dataframes.beside_overdue(work.ended, work.overdue_text)
 

@@ -33,6 +33,7 @@ _HEADINGS: Final = {
     "down": "Down",
     "busy": "Not available",
     "silent": "Reached, but sent no answer in time",
+    "unannounced": "Lost after the end",
 }
 _REASONS: Final = {"loss": "", "receiver_failed": " (the receiver was down)"}
 
@@ -41,7 +42,8 @@ class Obstacle(NamedTuple):
     """An event that stood in the way of a session.
 
     Attributes:
-        kind: ``lost``, ``late``, ``down``, ``busy`` or ``silent``.
+        kind: ``lost``, ``late``, ``down``, ``busy``, ``silent``, or ``unannounced`` for a message
+            that was lost after the end, such as the award of a tender.
         agent: The agent whose contribution it concerns.
         sequence: The event.
         text: The message or the agent, in words.
@@ -118,7 +120,7 @@ def explain(recording: Recording, session: Row) -> Explanation:
     failures = _lost_and_late(recording, session, messages)
     expects_answers = _expects_answers(every, session)
     awaited = set(invited) - answered if expects_answers else set()
-    obstacles = [each for each in failures if each.kind == "lost" or each.agent in awaited]
+    obstacles = [each for each in failures if each.kind != "late" or each.agent in awaited]
     obstacles += _absences(recording, session, [*invited, leader])
     down = {each.agent for each in obstacles if each.kind == "down"}
     obstacles += _silent(recording, session, messages, awaited - down)
@@ -145,6 +147,32 @@ def absences(recording: Recording) -> pl.DataFrame:
         end=pl.col("time").shift(-1).over("agent_id"),
     )
     return periods.filter(pl.col("state").is_in(ABSENT))
+
+
+def lost_results(recording: Recording) -> pl.DataFrame:
+    """Return `number`, `to` and `type` of the messages with a result that never got through.
+
+    Such a message is sent at the moment at which its session completes. It is not lost if a copy or
+    a repetition reached its receiver.
+    """
+    every = sessions_of(recording)
+    # A rumour has no result to announce; it only spreads on.
+    completed = every.ended.filter(pl.col("outcome") == "ok", pl.col("protocol") != "gossip")
+    messages = every.messages.join(
+        completed.select("number", end="time", leader="service"), on="number", maintain_order="left"
+    )
+    keys = ["number", "to", "type"]
+    reasons = recording.frame(events.coordination.MessageDropped, ["message_id", "reason"])
+    unhandled = reasons.filter(pl.col("reason").cast(pl.String).str.starts_with("receiver"))
+    is_lost = (pl.col("lost") > 0) & (
+        pl.col("arrived").is_null() | pl.col("message_id").is_in(unhandled["message_id"].implode())
+    )
+    announcements = messages.filter(
+        pl.col("time") == pl.col("end"), pl.col("to").ne_missing(pl.col("leader"))
+    )
+    delivered = messages.filter(~is_lost)
+    lost = announcements.join(delivered, on=keys, how="anti", maintain_order="left")
+    return lost.select(keys).unique(maintain_order=True)
 
 
 def listed(texts: list[str]) -> str:
@@ -217,14 +245,11 @@ def _other_losses(every: Sessions, session: Row, agents: list[str]) -> int:
 
 
 def _lost_and_late(recording: Recording, session: Row, messages: pl.DataFrame) -> list[Obstacle]:
-    """Return the messages that were sent before the end, and had not arrived by then."""
+    """Return the lost messages, and those that were sent before the end but arrived after it."""
     drops = recording.frame(events.coordination.MessageDropped).select(
         "message_id", "reason", dropped="time", drop="sequence"
     )
-    # An answer counts even if it was sent after the end; what announces the result does not.
-    is_answer = pl.col("to").is_in([session["service"]])
-    counted = messages.filter((pl.col("sequence") <= session["sequence"]) | is_answer)
-    fates = counted.join(
+    fates = messages.join(
         drops.unique("message_id", keep="first"), on="message_id", how="left", maintain_order="left"
     )
     obstacles = []
@@ -232,9 +257,14 @@ def _lost_and_late(recording: Recording, session: Row, messages: pl.DataFrame) -
         agent = each["from"] if each["to"] == session["service"] else each["to"]
         name = f"{each['type']} {_route(each, session['service'])}"
         arrival = each["dropped"] if each["arrived"] is None else each["arrived"]
+        # An answer can be late even if it was sent after the end; what announces the result cannot.
+        follows_end = each["sequence"] > session["sequence"] and each["to"] != session["service"]
         if each["lost"] and (each["arrived"] is None or each["reason"].startswith("receiver")):
             reason = _REASONS.get(each["reason"], f" ({each['reason'].replace('_', ' ')})")
-            obstacles.append(Obstacle("lost", agent, each["drop"], name + reason))
+            kind = "unannounced" if follows_end else "lost"
+            obstacles.append(Obstacle(kind, agent, each["drop"], name + reason))
+        elif follows_end:
+            continue
         elif session["error"] == NO_RESULT or session["outcome"] is None:
             continue  # without the time of the end, no message can be called late
         elif arrival is None:

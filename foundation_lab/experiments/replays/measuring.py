@@ -67,7 +67,7 @@ def impact(
             "give lab.impact(lab.run(...))"
         )
     if work is not None:
-        work_named(run, work)  # refuses an unknown name
+        work = work_named(run, work).kind.name  # refuses an unknown name
     model_for_counterfactuals(run)  # refuses a run that cannot be repeated
     measured = FaultEffects(run, work)
     if not measured.faults:

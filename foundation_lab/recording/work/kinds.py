@@ -148,6 +148,11 @@ class Work:
         is_named = len(groups) == 1 and groups[0] not in {self.kind.name, self.kind.plural}
         return self.kind.counted(len(self.overdue)) + f" of {groups[0]}" * is_named
 
+    def overdue_text_of(self, group: str) -> str | None:
+        """Return the same for one client, queue or protocol."""
+        count = int((self.groups_of(self.overdue) == group).sum())
+        return f"{self.kind.counted(count)} of {group}" if count else None
+
     @property
     def open_work(self) -> dict[str, OpenWork]:
         """The verdict on each group that has unfinished work, such as each client."""
@@ -172,6 +177,11 @@ class Work:
         else:
             ended = self.ended
         return pl.DataFrame([self.groups_of(ended), *(ended[name] for name in columns)])
+
+    @property
+    def groups(self) -> list[str]:
+        """The names of its clients, queues or protocols, in alphabetical order."""
+        return sorted({*self.timings["group"].unique(), *self.groups_of(self.unfinished).unique()})
 
     def groups_of(self, some: pl.DataFrame) -> pl.Series:
         """Return the group of each row; work without one has the name of its kind."""
@@ -221,7 +231,7 @@ def main_work(recording: Recording) -> Work | None:
 
 
 def work_named(recording: Recording, name: str) -> Work:
-    """Return one kind of work; a kind of this package that did not occur has no rows.
+    """Return one kind of work by its name or its plural; one that did not occur has no rows.
 
     Raises:
         UnknownName: There is no such kind.
@@ -231,6 +241,9 @@ def work_named(recording: Recording, name: str) -> Work:
         return found[name]
     if name in KINDS:
         return Work(KINDS[name], recording)
+    for work in found.values():
+        if name == work.kind.plural:
+            return work
     if name in recording.counts or f"{NAMESPACE}.{name}" in recording.counts:
         raise UnknownName(
             f"{name!r} is an event, but no kind of work: only spans and your own events with a "
@@ -238,6 +251,32 @@ def work_named(recording: Recording, name: str) -> Work:
             "analyses take together with the name of a column"
         )
     raise UnknownName.among("kind of work", name, list(found or KINDS))
+
+
+def stream_named(recording: Recording, name: str) -> tuple[Work, str | None]:
+    """Return the work that a sentence calls by a name, and its group unless it is a whole kind.
+
+    Raises:
+        UnknownName: Nothing has that name, or streams of several kinds have it.
+    """
+    every = work_of(recording)
+    if name in KINDS or any(name in {work.kind.name, work.kind.plural} for work in every):
+        return work_named(recording, name), None
+    streams = [(work, group) for work in every for group in work.groups]
+    found = [(work, group) for work, group in streams if name in _names_of_stream(work.kind, group)]
+    # An agent may be named after the queue that it reads; its mailbox is rarely what is meant.
+    found = [stream for stream in found if stream[0].kind != AGENT_MESSAGES] or found
+    if len(found) > 1:
+        choices = " or ".join(repr(words_for(work.kind, group)) for work, group in found)
+        raise UnknownName(f"{name!r} has work of several kinds; ask for {choices}")
+    if found:
+        return found[0]
+    is_event = name in recording.counts or f"{NAMESPACE}.{name}" in recording.counts
+    if is_event or not every:
+        return work_named(recording, name), None  # it raises, with the remedy
+    groups = [group for work, group in streams if work.kind != AGENT_MESSAGES]
+    known = dict.fromkeys([*(work.kind.name for work in every), *groups])
+    raise UnknownName.among("kind of work", name, list(known))
 
 
 def words_for(kind: Kind, group: str | None) -> str:
@@ -329,6 +368,12 @@ class _Account(NamedTuple):
 _KINDS_FOUND: Final[WeakKeyDictionary[Recording, list[Kind]]] = WeakKeyDictionary()
 _ROWS_FOUND: Final[WeakKeyDictionary[Recording, dict[str, _Rows]]] = WeakKeyDictionary()
 _ACCOUNTS: Final[WeakKeyDictionary[Recording, dict[str, _Account]]] = WeakKeyDictionary()
+
+
+def _names_of_stream(kind: Kind, group: str) -> set[str]:
+    own_kind = _sessions_of([group]) if kind.name == SESSIONS.name else kind
+    of_group = {f"{own_kind.plural} of {group}", f"{group} ({own_kind.plural})"}
+    return {group, words_for(kind, group), *of_group}
 
 
 def _account_of(work: Work) -> _Account:

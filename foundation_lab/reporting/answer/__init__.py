@@ -6,7 +6,7 @@ telemetry states no faults, so `of_imports` reports what a search for incidents 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from foundation_lab.reporting.answer import of_imports, of_simulations
 from foundation_lab.reporting.answer.wording import LISTED, Answer, Line, listed
@@ -17,6 +17,12 @@ if TYPE_CHECKING:
     from foundation_lab.summary.summary import Summary
 
 __all__ = ["Answer", "answer", "reasons"]
+
+_NOTABLE_SHARE_OF_RUN: Final = 0.01
+"""If all workers are busy for less of a run, too few requests wait to move even the p99."""
+
+_NOTABLE_SECONDS: Final = 10
+"""In a long run, this much time without a free worker is an incident all the same."""
 
 
 def answer(evidence: Evidence, summary: Summary) -> Answer:
@@ -33,7 +39,9 @@ def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
         lines = of_imports.reasons(evidence)
     else:
         lines = of_simulations.reasons(evidence, summary)
-    if full := [each.finding for each in summary.servers if each.all_busy and each.finding]:
+    notable = min(_NOTABLE_SHARE_OF_RUN * (summary.run.end - summary.run.begin), _NOTABLE_SECONDS)
+    busy = [server for server in summary.servers if (server.all_busy or 0) > notable]
+    if full := [server.finding for server in busy if server.finding]:
         lines.append(("Workers", "\n".join(full[:LISTED])))
     lines += of_agents.reasons(recording, summary)
     if alerts := [f"{each.rule} at {recording.clock.text(each.start)}" for each in summary.alerts]:

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.analytics.series.latency_drift import drift_of
 from foundation_lab.formatting import share_text
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, OF_SIMPY_MODELS
-from foundation_lab.reporting.answer.wording import Line, drift_text
+from foundation_lab.reporting.answer.streams import Subject
+from foundation_lab.reporting.answer.wording import LISTED, Line, drift_text
 from foundation_lab.reporting.answer.work import has_failures
 from foundation_lab.reporting.impact import sentences
 from foundation_lab.reporting.impact.faults import capitalised, joined, named_with_times
@@ -53,17 +54,25 @@ def other_episodes(faults: Faults, clock: Clock) -> tuple[tuple[str, ...], ...]:
 def trouble_without_faults(counterfactual: Ledger) -> tuple[list[str], bool]:
     """Return a sentence on what went badly even without faults, and whether work was lost."""
     losses, rises = [], []
+    is_only_kind = len(counterfactual.pieces) == 1
     for name, pieces in counterfactual.pieces.items():
         kind, ended = counterfactual.kinds[name], pieces.ended_rows()
         if kind in {AGENT_MESSAGES, *OF_SIMPY_MODELS}:  # models lose or withdraw these by design
             continue
-        if has_failures(ended):
-            share = share_text(pieces.is_failed.sum() / pieces.judged)
-            losses.append(f"{share} of the {kind.plural} failed")
-        if overdue := int(pieces.is_overdue.sum()):
-            losses.append(f"{kind.counted(overdue)} never ended")
-        elif len(ended) and (drift := drift_of(ended)) and drift.rises:
-            rises.append(f"the latency of {kind.plural} {drift_text(drift)}")
+        is_named = len(pieces.groups) == 1 and not is_only_kind
+        whole = Subject(kind, pieces.groups[0] if is_named else None)
+        streams = {whole: pieces}
+        if 1 < len(pieces.groups) <= LISTED:
+            streams = {Subject(kind, group): pieces.of_group(group) for group in pieces.groups}
+        for subject, own in streams.items():
+            if has_failures(ended) and has_failures(own.ended_rows()):
+                share = share_text(own.is_failed.sum() / own.judged)
+                losses.append(f"{share} of the {subject.words} failed")
+            if overdue := int(own.is_overdue.sum()):
+                losses.append(f"{subject.counted(overdue)} never ended")
+        is_timed = len(ended) and not pieces.is_overdue.any()
+        if is_timed and (drift := drift_of(ended)) and drift.rises:
+            rises.append(f"the latency of {whole.words} {drift_text(drift)}")
     clauses = joined([*losses, *rises], ", and ")
     return [f"Even without faults, {clauses}."] if clauses else [], bool(losses)
 

@@ -18,18 +18,26 @@ from foundation_lab.recording.work.kinds import (
 )
 from foundation_lab.reporting.answer import of_faults
 from foundation_lab.reporting.answer.slowest_period import slowest_period
-from foundation_lab.reporting.answer.trouble import grave_trouble, other_trouble, overdue_work
+from foundation_lab.reporting.answer.streams import whole_of
+from foundation_lab.reporting.answer.trouble import (
+    backlogs,
+    grave_trouble,
+    other_trouble,
+    overdue_work,
+)
 from foundation_lab.reporting.answer.wording import Answer, Line, as_sentence
 from foundation_lab.reporting.answer.work import (
     USUAL_FAILURES,
     described,
     errors,
+    failures_by_stream,
     has_failures,
     latencies,
     overall,
     rise,
 )
 from foundation_lab.reporting.impact.faults import joined
+from foundation_lab.reporting.of_agents.findings import unannounced
 from foundation_lab.reporting.of_agents.idle_agents import silence
 from foundation_lab.summary import bottleneck
 
@@ -79,7 +87,7 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
         is_slight = not faults.harms or (bool(anyway) and faults.harms[0].severity < USUAL_FAILURES)
         comes_second = is_slight and bool(anyway or trouble)
         lines.insert(comes_second, of_faults.worst_episode(faults, clock))
-    if faults.obstacle:
+    if faults.obstacle and evidence.may_call_function:  # a cell is not expected to repeat a run
         lines.append(f"These figures come from this run alone, because {faults.obstacle}.")
     text = "\n".join(filter(None, [*opening, *lines]))
     return Answer(text, is_trouble, of_faults.other_episodes(faults, clock))
@@ -123,10 +131,15 @@ def _unexplained_trouble(evidence: Evidence, summary: Summary) -> list[str]:
         name for name, each in counterfactual.items() if has_failures(each.ended_rows())
     }
     hanging |= {name for name, each in counterfactual.items() if each.is_overdue.any()}
+    measured = faults.harms if faults.counterfactual else []
     is_explained = evidence.work is not None and evidence.work[0].name in failing_anyway
+    waiting = overdue_work(evidence, hanging)
+    # A backlog is the same work again, if that has been called overdue or has not recovered.
+    if not (waiting or hanging or any(each.is_collapse for each in measured)):
+        waiting = backlogs(summary)
     return [
         *([] if is_explained else _failures_beside_faults(evidence, summary)),
-        *overdue_work(evidence, hanging),
+        *waiting,
         *other_trouble(evidence, summary, failing | failing_anyway | hanging),
     ]
 
@@ -157,9 +170,8 @@ def _failures_beside_faults(evidence: Evidence, summary: Summary) -> list[str]:
     if spans := evidence.faults.spans:
         starts = rows["time"] - rows["duration"].fill_null(0)
         rows = rows.filter(~overlaps_any(starts.to_numpy(), rows["time"].to_numpy(), spans))
-    if not has_failures(rows):
-        return []
-    return [("at other times, " if spans else "") + overall(evidence, kind, rows)]
+    clauses = failures_by_stream(evidence, kind, rows)
+    return [f"at other times, {clause}" for clause in clauses] if spans else clauses
 
 
 def _without_faults(evidence: Evidence, trouble: list[str], *, is_broken: bool) -> list[str]:
@@ -170,7 +182,7 @@ def _without_faults(evidence: Evidence, trouble: list[str], *, is_broken: bool) 
     if not sentences:
         return [as_sentence(silence(evidence.recording) or _nothing_ended(evidence))]
     slowest = [] if trouble or is_broken else _slowest_period(evidence)
-    return [*sentences, "No fault was injected.", *slowest]
+    return [*sentences, *unannounced(evidence.recording), "No fault was injected.", *slowest]
 
 
 def _figures(evidence: Evidence) -> list[str]:
@@ -187,7 +199,7 @@ def _figures(evidence: Evidence) -> list[str]:
     waiting = len(work.unfinished)  # these may be the slowest, and no figure includes them
     if waiting <= USUAL_FAILURES * len(rows):
         return [overall(evidence, kind, rows), *rises]
-    began = kind.counted(len(rows) + waiting)
+    began = whole_of(evidence, kind).counted(len(rows) + waiting)
     succeeded = len(rows.filter(outcome="ok"))
     return [
         f"of {began}, {waiting:,} had not ended and {succeeded:,} succeeded{latencies(rows)}",

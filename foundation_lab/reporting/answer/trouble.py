@@ -6,8 +6,10 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, SESSIONS, work_of
+from foundation_lab.reporting.answer.streams import subjects_of, whole_of
 from foundation_lab.reporting.answer.wording import listed
 from foundation_lab.reporting.of_agents import findings as of_agents
+from foundation_lab.summary.bottleneck import is_backlog
 from foundation_lab.summary.judge import NOTABLE_SHARE, TOO_LONG
 
 if TYPE_CHECKING:
@@ -34,7 +36,8 @@ def grave_trouble(evidence: Evidence, summary: Summary) -> list[str]:
             if each.standstill is not None
         }
         if work.standstill is not None:
-            found.append(f"{plural} stood still from {run.clock.text(work.standstill)}")
+            words = whole_of(evidence, work.kind).words
+            found.append(f"{words} stood still from {run.clock.text(work.standstill)}")
         elif stopped:
             since = run.clock.text(max(stopped.values()))
             found.append(f"the {plural} of {listed(list(stopped), ', ')} stood still from {since}")
@@ -43,13 +46,11 @@ def grave_trouble(evidence: Evidence, summary: Summary) -> list[str]:
 
 def overdue_work(evidence: Evidence, stated: Collection[str] = ()) -> list[str]:
     """Return a clause on each kind of work that should long have ended, unless it is `stated`."""
-    clauses, (_, until) = [], evidence.recording.horizon
+    clauses = []
     for work in timed_work(evidence):
         # `other_trouble` describes open sessions, with their progress.
-        if work.kind.name not in {*stated, SESSIONS.name} and len(overdue := work.overdue):
-            judged = work.kind.counted(len(overdue) + len(work.timings))
-            age = duration_text(until - overdue["start"][0])
-            clauses.append(f"{len(overdue):,} of {judged} never ended (the oldest waited {age})")
+        if work.kind.name not in {*stated, SESSIONS.name} and len(work.overdue):
+            clauses += _never_ended(evidence, work)
         if len(too_long := work.too_long) >= _FEWEST_HELD_UP:
             groups = listed(too_long["group"].unique(maintain_order=True).to_list(), ", ")
             clauses.append(f"{work.kind.counted(len(too_long))} of {groups} {TOO_LONG}")
@@ -57,12 +58,28 @@ def overdue_work(evidence: Evidence, stated: Collection[str] = ()) -> list[str]:
             continue
         total = len(work.late) + len(work.timings)
         if len(work.late) > NOTABLE_SHARE * total:
+            counted = whole_of(evidence, work.kind).counted(total)
             longest = duration_text(max(work.late["duration"]))
             clauses.append(
-                f"{len(work.late):,} of {work.kind.counted(total)} were held up beyond the end "
+                f"{len(work.late):,} of {counted} were held up beyond the end "
                 f"of the run (the slowest took {longest})"
             )
     return clauses
+
+
+def backlogs(summary: Summary) -> list[str]:
+    """Return a clause on the service at which most work still waited at the end, if many did."""
+    crowded = [
+        (usage.still_waiting, usage)
+        for usage in summary.usage
+        if usage.still_waiting and is_backlog(usage.still_waiting, usage.requests)
+    ]
+    if not crowded:
+        return []
+    waiting, usage = max(crowded, key=lambda pair: pair[0])
+    is_queue = any(queue.name == usage.resource for queue in summary.queues)
+    work = f"messages of {usage.resource}" if is_queue else f"calls to {usage.resource}"
+    return [f"the run ended with a backlog: {waiting:,} of {usage.requests:,} {work} still waited"]
 
 
 def other_trouble(evidence: Evidence, summary: Summary, stated: Collection[str] = ()) -> list[str]:
@@ -83,9 +100,14 @@ def other_trouble(evidence: Evidence, summary: Summary, stated: Collection[str] 
     }
     if down := [s.name for s in summary.services if s.status == "down" and s.name in faulted]:
         found.append(f"the run ended with {listed(down, ', ')} down")
-    lost = sum(each.dead_lettered + each.dropped - each.redriven for each in summary.queues)
-    if lost and MESSAGES.name not in stated:
-        found.append(f"queues gave up on {count_text(lost, 'message')}")
+    given_up = {
+        queue.name: count
+        for queue in summary.queues
+        if (count := queue.dead_lettered + queue.dropped - queue.redriven) > 0
+    }
+    if given_up and MESSAGES.name not in stated:
+        queues = f"the queue{'s' * (len(given_up) > 1)} {listed(list(given_up), ', ')}"
+        found.append(f"{queues} gave up on {count_text(sum(given_up.values()), 'message')}")
     if missed := [each.objective for each in summary.objectives if each.verdict == "missed"]:
         found.append(
             f"the run missed {count_text(len(missed), 'objective')} ({listed(missed, ', ')})"
@@ -101,3 +123,20 @@ def timed_work(evidence: Evidence) -> list[Work]:
     """Return the work in seconds; `of_agents` describes the messages that agents left unread."""
     every = work_of(evidence.recording)
     return [each for each in every if each.in_seconds and each.kind != AGENT_MESSAGES]
+
+
+def _never_ended(evidence: Evidence, work: Work) -> list[str]:
+    """Return a clause on the overdue work of each stream."""
+    overdue = work.overdue.select("start", group=work.groups_of(work.overdue))
+    clauses = []
+    for subject in subjects_of(
+        evidence, work, overdue["group"].unique(maintain_order=True).to_list()
+    ):
+        own, ended = (
+            rows if subject.group is None else rows.filter(group=subject.group)
+            for rows in (overdue, work.timings)
+        )
+        age = duration_text(evidence.recording.horizon[1] - own["start"][0])
+        judged = subject.counted(len(own) + len(ended))
+        clauses.append(f"{len(own):,} of {judged} never ended (the oldest waited {age})")
+    return clauses

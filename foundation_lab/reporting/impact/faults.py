@@ -10,6 +10,8 @@ from foundation_lab.analytics.replays.episodes import Occurrence, overlapping
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    import polars as pl
+
     from foundation_lab.clock import Clock
 
 _PHRASES: Final = {
@@ -104,6 +106,13 @@ def named_with_times(faults: Sequence[Occurrence], clock: Clock) -> str:
         return f"{named(faults)} (the first at {clock.text(faults[0].start)})"
     of_kinds = ([each for each in faults if each.kind == kind] for kind in kinds)
     return joined([named_with_times(each, clock) for each in of_kinds])
+
+
+def when(times: pl.Series, clock: Clock) -> str:
+    """Return the span of some times, as "from 20 s to 30 s" or "at 20 s"."""
+    first, last = times.sort()[[0, -1]]
+    is_moment = clock.text(first) == clock.text(last)
+    return f"at {clock.text(first)}" if is_moment else f"from {clock.period(first, last)}"
 
 
 def joined(texts: Sequence[str], last: str = " and ") -> str:

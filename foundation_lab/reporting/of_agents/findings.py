@@ -12,20 +12,30 @@ from foundation_lab.analytics.calls.session_causes import (
     Explanation,
     absences,
     explain,
+    lost_results,
 )
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.sessions.table import later_ends, open_sessions, sessions_of
+from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, open_sessions, sessions_of
 from foundation_lab.recording.sessions.words import ending_text, noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.work.kinds import SESSIONS, Work
+from foundation_lab.reporting.impact.faults import when
 from foundation_lab.reporting.of_agents import idle_agents
 from foundation_lab.reporting.of_agents.models import failed_calls
 from foundation_lab.summary.summary import Summary
-from foundation_lab.telemetry.events import agent, fault
+from foundation_lab.telemetry.events import agent, coordination, fault
 
 _NAMED: Final = 2
 """The number of reasons for failures that the answer describes."""
+
+_WHY_LOST: Final = {
+    "loss": "in the network",
+    "partition": "in a partition",
+    "no_link": "for lack of a link",
+    "request_over": "as replies that came too late",
+}
+"""How messages were lost, by the reason of their drop. All others are states of receivers."""
 
 
 class KeyFigure(NamedTuple):
@@ -49,6 +59,8 @@ def key_figures(recording: Recording, summary: Summary) -> list[KeyFigure]:
         others = {"overdue": overdue, "still open": running - overdue}
         detail = f"{failed:,} failed"
         detail += "".join(f", {count:,} {state}" for state, count in others.items() if count > 0)
+        if unannounced := lost_results(recording)["number"].n_unique():
+            detail += f"; {unannounced:,} lost a message with the result"
         value = f"{len(completed):,} of {len(sessions) + overdue:,}"
         is_bad = failed + overdue > 0
         figures.append(KeyFigure(f"{noun.capitalize()}s completed", value, detail, is_bad))
@@ -62,7 +74,7 @@ def key_figures(recording: Recording, summary: Summary) -> list[KeyFigure]:
         lost = sum(each.lost for each in summary.protocols)
         late = sum(each.late for each in summary.protocols)
         detail = f"of {sent:,} sent" + (f"; {late:,} more came too late" if late else "")
-        figures.append(KeyFigure("Messages lost", f"{lost:,}", detail))
+        figures.append(KeyFigure("Agent messages lost", f"{lost:,}", detail))
     return figures
 
 
@@ -77,7 +89,7 @@ def trouble(recording: Recording, summary: Summary, stated: Collection[str] = ()
     # Without sessions, no outcome shows the effect of lost messages.
     if lost and recording.sessions.is_empty() and "agent_messages" not in stated:
         sent = sum(each.sent for each in summary.protocols)
-        clauses.append(f"agents lost {lost:,} of {count_text(sent, 'message')}")
+        clauses.append(f"agents lost {lost:,} of {count_text(sent, 'message')} ({_how(recording)})")
     if agent.StateChange.event_name in recording.counts:
         states = recording.frame(agent.StateChange).unique("agent_id", keep="last")
         if down := states.filter(to="failed").height:
@@ -95,12 +107,23 @@ def reasons(recording: Recording, summary: Summary) -> list[tuple[str, str]]:
         return []
     noun = noun_for(sessions_of(recording).all["protocol"].unique())
     role = role_of(recording, example)
+    lines = [("Lost results", sentence) for sentence in unannounced(recording)]
     if role == "The slowest":
-        return [] if summary.requests.started else [(f"Slowest {noun}", example.text)]
-    lines = [(f"{role} {noun}", example.text)]
+        return lines if summary.requests.started else [*lines, (f"Slowest {noun}", example.text)]
     if recording.sessions["error"].count():
         lines.insert(0, (f"Failed {noun}s", _failures(recording)))
-    return lines
+    return [*lines, (f"{role} {noun}", example.text)]
+
+
+def unannounced(recording: Recording) -> list[str]:
+    """Return a sentence on the completed sessions whose result did not reach an agent, if any."""
+    if recording.sessions.is_empty() or (lost := lost_results(recording)).is_empty():
+        return []
+    completed = recording.sessions.filter(outcome="ok")
+    noun = f"completed {noun_for(completed['protocol'].unique())}"
+    part = f"{lost['number'].n_unique():,} of {count_text(len(completed), noun)}"
+    types = ", ".join(f"{count:,} {name}" for name, count in Counter(lost["type"]).most_common())
+    return [without_secrets(f"In {part}, a message with the result was lost ({types}).")]
 
 
 def role_of(recording: Recording, example: Explanation) -> str:
@@ -147,8 +170,20 @@ def _failed(recording: Recording) -> list[str]:
     ]
     share = f"{len(failed):,} of {count_text(len(sessions), 'session')}"
     # After the sentences on faults, the count would otherwise read as further failures.
-    scope = " in the whole run" * (fault.Injected.event_name in recording.counts)
+    has_faults = fault.Injected.event_name in recording.counts
+    scope = " in the whole run" if has_faults else f" {when(failed['time'], recording.clock)}"
     return [without_secrets(f"{share} of agents failed{scope} ({', '.join(texts)})")]
+
+
+def _how(recording: Recording) -> str:
+    """Count the lost messages by the way in which they were lost."""
+    reasons = recording.frame(coordination.MessageDropped, ["reason"])["reason"]
+    ways = Counter(
+        _WHY_LOST.get(reason, "at receivers that could not take them")
+        for reason in reasons
+        if reason != TOO_LATE
+    )
+    return ", ".join(f"{count:,} {way}" for way, count in ways.most_common())
 
 
 def _counted(count: int, protocol: str) -> str:
@@ -193,7 +228,7 @@ def _failures(recording: Recording) -> str:
     sentences = [", ".join(f"{count:,} {ending_text(error)}" for error, count in errors)]
     failed, completed = ended.filter("is_failed"), ended.filter(~pl.col("is_failed"))
     for column, text in (
-        ("lost_messages", "Messages were lost"),
+        ("lost_messages", "Agent messages were lost"),
         ("lacked_agents", "An agent was down"),
     ):
         if count := int(failed[column].sum()):

@@ -75,7 +75,7 @@ class Evidence:
 
     def __init__(self, recording: Recording, *, may_call_function: bool = True) -> None:
         self.recording = recording
-        self._may_call_function = may_call_function
+        self.may_call_function = may_call_function
         self.weight = 1
         self._is_large_import = is_large(recording)
         if self._is_large_import:
@@ -105,7 +105,7 @@ class Evidence:
     @cached_property
     def faults(self) -> Faults:
         """What the injected faults did; this may repeat the run."""
-        return faults_of(self.recording, may_call_function=self._may_call_function)
+        return faults_of(self.recording, may_call_function=self.may_call_function)
 
     @cached_property
     def work(self) -> tuple[Kind, pl.DataFrame] | None:
