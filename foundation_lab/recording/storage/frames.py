@@ -110,6 +110,19 @@ class Rows:
         series = {**self._stamps(table.places[rows], wanted), **self._fields(name, wanted, rows)}
         return pl.DataFrame({column: series[column] for column in wanted if column in series})
 
+    def numbers(self, name: str, column: str) -> Numbers:
+        """Return a column of an event's table without making a frame; equal texts have one code.
+
+        Beside the fields, there are the columns ``sequence``, ``time`` and ``emitter``.
+        """
+        table = self._tables.get(name)
+        if table is None:
+            return np.empty(0, np.uint32)  # joining it to another column keeps that one's type
+        if column == "sequence":
+            return table.places + self._first
+        stamps = {"time": self._time, "emitter": self._origin}.get(column)
+        return table.columns[column][2] if stamps is None else stamps[table.places]
+
     def events_of(self, correlation_ids: pl.Series, name: str) -> pl.DataFrame:
         """Return the rows of the spine that have one of these ids, or this event name."""
         require_threads()

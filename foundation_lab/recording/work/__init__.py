@@ -4,5 +4,6 @@ Start with `kinds`, which says what work a recording has, and which is the main 
 the kinds of this package as frames, `traced_messages` the messages in imported traces, `stores` the
 work at SimPy's stores, and `own_events` the user's own. `counted` finds the work in aggregates, and
 `overdue` guesses whether open work hangs. `later` replaces that guess with what a look beyond the
-end of the run shows, and `fates` finds the rows that this is about.
+end of the run shows, and `fates` finds the rows that this is about. `pieces` gives `later`
+the times of requests and messages without any frame.
 """

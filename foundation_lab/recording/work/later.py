@@ -24,7 +24,7 @@ from foundation_lab.instants import reached
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.tally import OTHER
 from foundation_lab.recording.schema import LaterWork
-from foundation_lab.recording.work import counted, kinds, overdue, rows
+from foundation_lab.recording.work import counted, kinds, overdue, pieces, rows
 from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:
@@ -66,11 +66,7 @@ def suspects_in(run: Recording | Aggregates) -> list[Suspect]:
     """Return the groups that have unusually old work, by the guess or by their totals."""
     length = run.facts.until - run.facts.since
     groups = _of_aggregates(run) if isinstance(run, Aggregates) else _of_recording(run)
-    return [
-        group
-        for group in groups
-        if group.guess.overdue or group.guess.doubtful or _is_old_in_total(group.totals, length)
-    ]
+    return [group for group in groups if _is_suspect(group.guess, group.totals, length)]
 
 
 class Cause(Enum):
@@ -193,6 +189,22 @@ class _Fate(Enum):
     OVERDUE = auto()
 
 
+def _is_suspect(guess: OpenWork, totals: Counted, length: float) -> bool:
+    return bool(guess.overdue or guess.doubtful) or _is_old_in_total(totals, length)
+
+
+def _may_be_suspect(group: pieces.Pieces, horizon: tuple[float, float]) -> bool:
+    """Return false only for a group that `_of_recording` would not find suspect either."""
+    since, until = horizon
+    if group.due.max() > until:
+        return False
+    if not group.ended.durations.sum() > 0:  # it is compared with the other groups
+        return True
+    # A group that is judged alone has the largest allowance of false alarms.
+    guess = overdue.judge(np.sort(group.due), group.ended, horizon)
+    return _is_suspect(guess, _totals(group.starts, *group.ended, until), until - since)
+
+
 def _is_old_in_total(work: Counted, length: float) -> bool:
     """Return whether the ages of the open work are more than the usual durations explain.
 
@@ -214,6 +226,9 @@ def _of_aggregates(run: Aggregates) -> Iterator[Suspect]:
 def _of_recording(run: Recording) -> Iterator[Suspect]:
     for trail in counted.trails_with_open_work(run.counts):
         if trail.kind not in kinds.KINDS and not kinds.has_spans(run, trail.kind):
+            continue
+        groups, horizon = pieces.groups_with_open_work(run, trail), run.horizon
+        if groups is not None and not any(_may_be_suspect(group, horizon) for group in groups):
             continue
         work = kinds.Work(kinds.kind_named(trail.kind), run)
         unfinished, ended = work.unfinished, work.timings.drop_nulls("duration")

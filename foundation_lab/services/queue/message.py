@@ -234,21 +234,27 @@ class MessageEvents:
 
     Attributes:
         outbox: The events that wait.
+        displaces: Whether a new message may remove an older one, here or among the dead letters.
     """
 
-    def __init__(self, sim: Simulation, dead_letters: MessageEvents | None) -> None:
+    def __init__(
+        self, sim: Simulation, dead_letters: MessageEvents | None, *, drops_oldest: bool
+    ) -> None:
         self._telemetry = sim.telemetry
         self._emit = sim.telemetry.emit
         self._delivers = sim.telemetry.emitting(events.queue.Delivered)
         self.outbox: Outbox = Outbox() if dead_letters is None else dead_letters.outbox
         self.flush = self.outbox.flush
+        # The log of a displaced dead letter names the caller's last event before the operation.
+        self._always_waits = dead_letters is not None and dead_letters.displaces
+        self.displaces: bool = drops_oldest or self._always_waits
 
     def by_caller(self, message: Message, emit: Callable[..., int], fields: Fields) -> None:
         """Add an event about a message, with the correlation id of the running process.
 
         `emit` is the result of `Telemetry.emitting` for the class of the event.
         """
-        if self.outbox or self._telemetry._attached:
+        if self.outbox or self._telemetry._attached or self._always_waits:
             self.outbox.append(partial(self._emit_as_caller, self._caller(), emit, fields, message))
         else:
             message.cause = emit(*fields)

@@ -149,7 +149,9 @@ class Queue(Service):
         self.paused = False
         self._changes = Changes(sim)
         self._events: MessageEvents = MessageEvents(
-            sim, None if dead_letters is None else dead_letters._events
+            sim,
+            None if dead_letters is None else dead_letters._events,
+            drops_oldest=overflow == "drop_oldest",
         )
         self._store = MessageStore(
             sim,
