@@ -8,6 +8,7 @@ Without arguments, all notebooks run.
 """
 
 import hashlib
+import html
 import json
 import os
 import re
@@ -25,6 +26,7 @@ from nbformat import NotebookNode
 NOTEBOOKS = Path(__file__).parents[1] / "notebooks"
 PAGES = NOTEBOOKS / "with_outputs"
 SVG, HTML = "image/svg+xml", "text/html"
+FIGURE = "application/vnd.plotly.v1+json"
 WIDGET = "application/vnd.jupyter.widget-view+json"
 VARIABLES = {
     "FOUNDATION_LAB_PICTURES": "1",
@@ -85,19 +87,24 @@ def files(name: str, notebook: NotebookNode) -> dict[str, str]:
     parts, pictures = [stamp(notebook)], {}
     for cell in notebook.cells:
         if cell.cell_type != "code":
-            parts.append(cell.source)
+            parts.append(cell.source.replace(f"\n\n{link_to_page(name)}", ""))
             continue
         parts.append(_fenced(cell.source, "python"))
-        for kind, content in _outputs(cell):
+        for kind, content, title in _outputs(cell):
             if kind == SVG:
                 number = len(pictures) + 1
                 pictures[f"{name}/{number}.svg"] = content
-                parts.append(f"![Figure {number}]({name}/{number}.svg)")
+                parts.append(f"![{title}]({name}/{number}.svg)")
             elif kind == HTML:
                 parts.append(_without_styles(content))
             else:
                 parts.append(_fenced(content, "text"))
     return {f"{name}.md": "\n\n".join(parts) + "\n", **pictures}
+
+
+def link_to_page(name: str) -> str:
+    """Return the paragraph with which a notebook points to its page."""
+    return f"*You can also [read this notebook with its outputs](with_outputs/{name}.md).*"
 
 
 def stamp(notebook: NotebookNode) -> str:
@@ -121,29 +128,39 @@ def index() -> str:
     return "\n".join(lines) + "\n"
 
 
-def _outputs(cell: NotebookNode) -> Iterator[tuple[str, str]]:
-    """Yield the type and the content of each picture and text that a cell shows."""
+def _outputs(cell: NotebookNode) -> Iterator[tuple[str, str, str]]:
+    """Yield the type and the content of each output of a cell, and the title of a picture."""
     for output in cell.outputs:
         data = output.get("data", {})
         text = _COLOURS.sub("", output.get("text") or data.get("text/plain", "")).rstrip()
         if SVG in data:
-            yield SVG, data[SVG]
+            yield SVG, data[SVG], _alternative_text(data)
         elif not text or WIDGET in data or _NO_TEXT.fullmatch(text):
             continue
         elif HTML in data and not _is_better_as_text(data[HTML]):
-            yield HTML, data[HTML]
+            yield HTML, data[HTML], ""
         else:
-            yield "text/plain", _LOCAL_FOLDERS.sub("…", text)
+            yield "text/plain", _LOCAL_FOLDERS.sub("…", text), ""
 
 
-def _is_better_as_text(html: str) -> bool:
+def _alternative_text(data: NotebookNode) -> str:
+    """Return the title of a figure or a view, as one line of Markdown."""
+    if FIGURE in data:
+        markup = data[FIGURE]["layout"]["title"]["text"]
+        title = html.unescape(re.sub("<.*?>", " ", markup))
+    else:
+        title = data["text/plain"]
+    return re.sub(r"[][\\]", r"\\\g<0>", " ".join(title.split()))
+
+
+def _is_better_as_text(markup: str) -> bool:
     """Return whether an output is a plain frame, or has text that is aligned by spaces."""
-    return 'class="dataframe"' in html or "<pre" in html
+    return 'class="dataframe"' in markup or "<pre" in markup
 
 
-def _without_styles(html: str) -> str:
+def _without_styles(markup: str) -> str:
     """Return the text and the tables of an output as a quotation; code hosts remove all styles."""
-    output = BeautifulSoup(html, "html.parser")
+    output = BeautifulSoup(markup, "html.parser")
     for unwanted in output.select("details, iframe, img, script, style, svg"):
         unwanted.extract()
     for tile in output.select('[style*="inline-block"]'):

@@ -95,6 +95,13 @@ def test_notebooks_command_copies_the_data_of_the_notebooks(elsewhere: Path) -> 
     assert {path.name: path.read_bytes() for path in elsewhere.glob("*/data/*")} == originals
 
 
+def test_notebooks_command_copies_the_pages_to_which_the_notebooks_link(elsewhere: Path) -> None:
+    command_line("notebooks", folder=elsewhere)
+    pages = [path for path in ROOT.glob("notebooks/with_outputs/**/*") if path.is_file()]
+    assert len(pages) > len(NOTEBOOKS)
+    assert all((elsewhere / page.relative_to(ROOT)).is_file() for page in pages)
+
+
 def test_notebooks_command_rejects_a_file_as_its_target_folder(elsewhere: Path) -> None:
     (elsewhere / "mine").touch()
     message = refused(command_line("notebooks", "mine", folder=elsewhere))

@@ -76,7 +76,7 @@ def as_html(frame: pl.DataFrame, **options: Any) -> str:
     """Return a frame that `has_units` as a table; the options are those of `frame_cell`."""
     units: Units = vars(frame)["_units"]
     found = {name: _kinds_of_cells(frame, name, units) for name in frame.columns}
-    known = {name: kinds for name, kinds in found.items() if kinds and set(kinds) != {"number"}}
+    known = {name: kinds for name, kinds in found.items() if kinds}
     if not known and not options:
         return type(frame)._repr_html_(frame)
     uniform = {name: kinds[0] for name, kinds in known.items() if len(set(kinds)) == 1}

@@ -216,16 +216,17 @@ def notebooks(
         Path, typer.Argument(metavar="DIR", help="The target folder; created if necessary.")
     ] = Path("notebooks"),
 ) -> None:
-    """Copy the bundled notebooks and their data into a folder; existing files are kept."""
+    """Copy the bundled notebooks, their data and outputs into a folder; existing files are kept."""
     from foundation_lab._installation import missing
     from foundation_lab.scenario.shipped import shipped
 
     bundled = shipped("notebooks")
     if folder.exists() and not folder.is_dir():
         refuse(f"{folder} is a file; name a folder for the notebooks")
-    (folder / "data").mkdir(parents=True, exist_ok=True)
-    for original in sorted(bundled.glob("data/*.*")):
-        created(folder / "data" / original.name, original.read_bytes())
+    for original in sorted([*bundled.glob("data/*.*"), *bundled.glob("with_outputs/**/*.*")]):
+        copy = folder / original.relative_to(bundled)
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        created(copy, original.read_bytes())
     for original in sorted(bundled.glob("*.ipynb")):
         copy = folder / original.name
         if created(copy, original.read_bytes()):

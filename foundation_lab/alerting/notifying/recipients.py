@@ -36,13 +36,13 @@ class Recipients:
             the simulation or recording, or the beginning of 1970 if that has no start date.
 
     Examples:
-        >>> from foundation_lab import Simulation
-        >>> from foundation_lab.alerting import AlertRule, Recipients, Route, backtest
+        >>> from foundation_lab import Simulation, lab
+        >>> from foundation_lab.alerting import AlertRule, Recipients, Route
         >>> rules = [AlertRule(name, "vector(1)") for name in ("DiskFull", "HostDown")]
         >>> to = Recipients(notifiers=["ops"], routes=[Route(notifiers=["ops"], group_wait=30)])
         >>> sim = Simulation(seed=1)
         >>> sim.run(until=60)
-        >>> history = backtest(sim.recording, rules, recipients=to)
+        >>> history = lab.backtest(sim.recording, rules, recipients=to)
         >>> history.deliveries.select("time", "notifier", "alerts").rows()
         [(30.0, 'ops', 2)]
     """
