@@ -138,7 +138,7 @@ def sweep(
         10
         >>> results.summary("mean")["significant"].to_list()  # differs from the baseline?
         [None, True]
-        >>> figure = results.plot("p99")
+        >>> figure = lab.plot(results, "p99")
         >>> recording = results.recording(0)  # repeats the run of a row with all events
     """
     experiment = Experiment(
