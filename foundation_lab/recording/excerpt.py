@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, cast
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakSet
 
 import msgspec
 import polars as pl
 
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.schema import SAMPLE, Facts
+from foundation_lab.recording.sessions.table import starts_of_sessions
 from foundation_lab.recording.storage.parts import stamped
 
 if TYPE_CHECKING:
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 
 _REPLICA: Final = "foundation.replica.started"
 _REQUEST: Final = "foundation.request.finished"
+_STATE_OF_BREAKER: Final = "foundation.circuit_breaker.state_change"
 
 LONGEST_TRACE: Final = 300
 """The seconds after a period in which the remaining calls of its requests are looked for."""
@@ -27,6 +29,7 @@ _GOLDEN: Final = 0.6180339887498949
 """Its multiples spread evenly, so a sample is in step with no periodic pattern of requests."""
 
 _WHOLE_RUNS: Final[WeakKeyDictionary[Recording, Recording]] = WeakKeyDictionary()
+_PERIODS: Final[WeakSet[Recording]] = WeakSet()
 
 
 def excerpt(
@@ -63,15 +66,27 @@ def is_in_sample(number: pl.Expr, share: float) -> pl.Expr:
 def between(recording: Recording, start: float, end: float, share: float = 1) -> Recording:
     """Return the events of a period, with a share of its requests; see `Recording.between`."""
     time, trace, event = pl.col("time"), pl.col("correlation_id"), pl.col("event")
+    sequence = pl.col("sequence")
     near = recording.lazy().filter(time.is_between(start, end + LONGEST_TRACE))
     begins_inside = (time - pl.col("duration").fill_null(0)).is_between(start, end, closed="left")
-    is_chosen = begins_inside & is_in_sample(pl.col("sequence"), share)
+    is_chosen = begins_inside & is_in_sample(sequence, share)
     requests = near.filter(event == _REQUEST, trace.is_not_null())
     chosen = requests.filter(is_chosen).select(trace).collect(engine="streaming").to_series()
     wanted = pl.when(trace.is_null()).then(is_chosen).otherwise(trace.is_in(chosen.implode()))
     if share == 1:  # events such as log records may have the id of a trace that is not recorded
         others = requests.filter(~is_chosen).select(trace).collect(engine="streaming").to_series()
         wanted |= begins_inside & ~trace.is_in(others.implode())
+        # A session may begin long after its request, as behind a queue. Its own start counts.
+        is_of_request = trace.is_in(pl.concat([chosen, others]).implode())
+        of_sessions = starts_of_sessions(recording)
+        of_own = of_sessions.filter(pl.col("start").is_between(start, end, closed="left"))
+        wanted = (
+            pl.when(event == _STATE_OF_BREAKER)  # it concerns all calls, whichever caused it
+            .then(begins_inside)
+            .when(is_of_request & sequence.is_in(of_sessions["sequence"].implode()))
+            .then(sequence.is_in(of_own["sequence"].implode()))
+            .otherwise(wanted)
+        )
     rows = near.filter(wanted | ((event == SAMPLE) & begins_inside))
     if _REPLICA in recording.counts:
         rows = pl.concat([recording.lazy().filter(time < start, event == _REPLICA), rows])
@@ -91,9 +106,15 @@ def between(recording: Recording, start: float, end: float, share: float = 1) ->
         facts, notes=(*facts.doubts, only + sample, *facts.unknown_outcomes)
     )
     part = type(recording)([_Excerpt(recording, spine)] if len(spine) else [], facts)
-    if recording.facts.resources:
+    _PERIODS.add(part)
+    if recording.facts.resources or _STATE_OF_BREAKER in recording.counts:
         _WHOLE_RUNS[part] = whole_run(recording)
     return part
+
+
+def is_period(recording: Recording) -> bool:
+    """Return whether a recording is a result of `between`."""
+    return recording in _PERIODS
 
 
 def whole_run(recording: Recording) -> Recording:

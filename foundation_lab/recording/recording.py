@@ -141,7 +141,9 @@ class Recording:
 
         Args:
             event: The event's class or name. A pattern with ``*`` or ``**``, such as
-                ``"circuit_breaker.*"``, gives the frame of `wide`.
+                ``"circuit_breaker.*"``, gives the frame of `wide`. A word without a dot, such as
+                ``"caches"``, ``"servers"`` or ``"objectives"``, gives that table of the
+                `reporting.Summary` instead, like `retries`.
             columns: The columns to return; all by default. A few of them need much less memory.
 
         Returns:
@@ -153,6 +155,9 @@ class Recording:
         """
         if "*" in dotted(event):
             return self._matching(dotted(event), columns)
+        if self._is_table(event):
+            table: pl.DataFrame = overview.cells().frame_named(self, event)
+            return table if columns is None else table.select(columns)
         name = self._name_of(event)
         parts = [part for part in self._parts if name in part.tables]
         if not parts and name not in catalogue:
@@ -414,7 +419,8 @@ class Recording:
 
         - ``requests`` and ``sessions``: the frames of these names
         - ``model_calls``: the calls of language models, with their `model` and their tokens
-        - ``messages`` of queues, from publication to acknowledgement, with their `deliveries`. A
+        - ``messages`` of queues, from publication to acknowledgement, with their `deliveries`.
+          Their `wait` is the time in the queue before these, and null without a delivery. A
           message that a queue refused or gave up has failed. In imported traces, a message lasts
           from the end of the span that sent it to that of its consumer, which is its `service`.
           Its `wait` is the part before the consumer began.
@@ -467,8 +473,9 @@ class Recording:
     def between(self, start: Moment | None = None, end: Moment | None = None) -> Recording:
         """Return a period as a recording; only that period is loaded.
 
-        It has the requests that began in the period, with their events of up to five minutes after
-        it, and the other events of the period. Times stay as they are, and events get new numbers.
+        It has the requests and the sessions that began in the period, with their events of up to
+        five minutes after it, and the other events of the period. The messages of a queue go with
+        the requests that published them. Times stay as they are, and events get new numbers.
 
         Args:
             start: Seconds, ``"5m"``, or with a wall clock ``"12:05"`` or a `datetime`.
@@ -613,6 +620,64 @@ class Recording:
             return indexed(with_attributes(self, calls), self)
         return (self.events if event is None else self.frame(event)).to_pandas()
 
+    # -- Tables of the summary -----------------------------------------------------------------
+
+    @property
+    def periods(self) -> pl.DataFrame:
+        """The work of each client, queue and protocol before, during and after each fault.
+
+        Work counts in the period in which it ended, as in the report. More than four faults form
+        one period, and so do the occurrences of one that repeats. Columns:
+
+        - `stream`: the name of the client, queue or protocol
+        - `period`: ``before``, ``during``, ``between`` or ``after``; ``all`` in a run without faults
+        - `fault`: what was active, such as ``outage db``; `start` and `end` are in seconds
+        - `finished`, `failed`, `overdue`, `success` (0 to 1), and the finished work `per_second`
+        - `mean`, `p50`, `p95`, `p99`: the duration of successful work in seconds
+
+        Examples:
+            >>> from foundation_lab import lab
+            >>> lab.run("first_run", until=1).periods.select("stream", "period", "finished").rows()
+            [('shop', 'all', 54)]
+        """
+        return self.frame("periods")
+
+    @property
+    def errors(self) -> pl.DataFrame:
+        """The failed work of each stream, counted by its error and by where that began.
+
+        Columns: `stream`, `outcome`, `error`, `root_error` and `root_service` as in `requests`,
+        `count`, its `share` of the stream's ended work, and the `first` and `last` time in seconds.
+        """
+        return self.frame("errors")
+
+    @property
+    def faults(self) -> pl.DataFrame:
+        """One row for each injected fault, with its `service`, `start` and `end` in seconds."""
+        return self.frame("faults")
+
+    @property
+    def retries(self) -> pl.DataFrame:
+        """One row for each retry, with its `attempts_per_call` and its `backoff` in seconds.
+
+        ``between(start, end).retries`` has the figures of a period.
+        """
+        return self.frame("retries")
+
+    @property
+    def breakers(self) -> pl.DataFrame:
+        """One row for each circuit breaker: how often it `opened`, and the seconds `open_for`."""
+        return self.frame("breakers")
+
+    @property
+    def queues(self) -> pl.DataFrame:
+        """One row for each message queue: its `peak_depth`, the time `peak_at`, and its waits.
+
+        A wait lasts until a delivery, and an age until the acknowledgement; both are in seconds.
+        `analytics.resource_usage` has the calls that wait for workers or connections.
+        """
+        return self.frame("queues")
+
     # -- Facts ---------------------------------------------------------------------------------
 
     @cached_property
@@ -706,6 +771,10 @@ class Recording:
                 "a recording", name, dir(self), packages="lab analytics", subject="run"
             )
 
+    def __dir__(self) -> list[str]:
+        """Leave out of completion what users would take for something else."""
+        return sorted(set(super().__dir__()) - {"of", "tables"})
+
     def __str__(self) -> str:
         return self.describe()
 
@@ -760,8 +829,14 @@ class Recording:
         if any(text in part.tables for part in self._parts):
             return text
         if not is_dotted(text):
-            raise UnknownName.among("event", text, [*self.counts, *catalogue])
+            tables = overview.cells().table_names()
+            raise UnknownName.among("event", text, [*self.counts, *catalogue, *tables])
         return resolve(text)
+
+    def _is_table(self, name: EventName) -> bool:
+        """Return whether a name is that of a table of the summary, and of no event."""
+        is_word = isinstance(name, str) and "." not in name and name not in self.counts
+        return is_word and name in overview.cells().table_names()
 
     def _matching(self, pattern: str, columns: Sequence[str] | None) -> pl.DataFrame:
         """Return the `frame` of a pattern."""

@@ -25,6 +25,7 @@ from foundation_lab.formatting import (
 )
 from foundation_lab.recording import overview
 from foundation_lab.reporting.answer import Answer, answer
+from foundation_lab.reporting.frames import frame_named, table_named, table_names
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
 from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.palette import GREEN, GREY, RED
@@ -33,7 +34,7 @@ from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
 from foundation_lab.summary.description import Column, cell_text
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL, total
-from foundation_lab.summary.summary import summarise
+from foundation_lab.summary.summary import service_kinds, summarise
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
@@ -44,6 +45,18 @@ if TYPE_CHECKING:
     from foundation_lab.summary.description import Kind
     from foundation_lab.summary.requests import Client
     from foundation_lab.summary.summary import Summary
+
+__all__ = [
+    "alerts_cell",
+    "frame_cell",
+    "frame_named",
+    "recording_cell",
+    "sentence_cell",
+    "summary_cell",
+    "table_names",
+    "without_advice",
+]
+"""What lower layers reach through `recording.overview.cells`, and what reports use."""
 
 MOST_EVENTS: Final = 1_000_000
 """The answer for more events takes too long for showing a variable."""
@@ -213,7 +226,7 @@ def _findings(recording: Recording) -> list[str]:
         _figures_of_agents(recording, summary),
         *_main_tables(summary),
     ]
-    return [_answer(found, colour), *figures, *_resources(recording, summary)]
+    return [_answer(found, colour), *figures, *_resources(recording, summary), *_folded_tables(recording, summary)]
 
 
 def _resources(recording: Recording, summary: Summary) -> list[str]:
@@ -268,6 +281,23 @@ def _main_tables(summary: Summary) -> list[str]:
         for table in with_known_outcomes(main, summary)
         if len(table.rows) > 1 or table.name == "objectives"
     ]
+
+
+def _folded_tables(recording: Recording, summary: Summary) -> list[str]:
+    """Return the periods, the errors and the tables of the services, each with its frame's name."""
+    names = ["periods"] if summary.faults else []
+    names += ["errors"] if summary.failures.groups or summary.protocols else []
+    own = [table_named(recording, name) for name in names]
+    of_services = chosen_tables(summary, lambda name: name in service_kinds())
+    folded = []
+    for table in (table for table in (*own, *of_services) if table.rows):
+        has_own_name = hasattr(type(recording), table.name)
+        frame = f"run.{table.name}" if has_own_name else f"run.frame({table.name!r})"
+        shown = table._replace(rows=table.rows[:_MOST_ROWS])
+        more = f" The frame has all {len(table.rows):,} rows." if shown != table else ""
+        content = _table(shown, None) + _note(table.note + more)
+        folded.append(_folded(f"{_safe(table.title)} · <code>{_safe(frame)}</code>", content))
+    return folded
 
 
 def _origin(recording: Recording) -> list[str]:

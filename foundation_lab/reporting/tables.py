@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from foundation_lab.recording.dataframes import is_pandas
@@ -69,7 +69,11 @@ def chosen_tables(summary: Summary, is_wanted: Callable[[str], bool]) -> tuple[T
         "notifiers": summary.notifiers,
         "sessions": summary.protocols,
     }
-    found = [_table(name, rows) for name, rows in entries.items() if rows and is_wanted(name)]
+    found = [
+        table_of_entries(name, type(rows[0]), rows)
+        for name, rows in entries.items()
+        if rows and is_wanted(name)
+    ]
     if summary.failures.other_groups:
         others = (f"{summary.failures.other_groups:,} other groups", None, None)
         last = (*others, summary.failures.other_count, None, None)
@@ -97,9 +101,10 @@ def table_of(frame: Any, name: str) -> Table:
     return Table(name, name, tuple(Column(str(each).strip(), "text") for each in labels), rows)
 
 
-def _table(name: str, entries: tuple[Any, ...]) -> Table:
-    about = entries[0].about
-    columns = columns_of(type(entries[0]), about.columns)
+def table_of_entries(name: str, entry_type: Any, entries: Sequence[Any]) -> Table:
+    """Return entries of a summary as the table that the `about` of their type describes."""
+    about = entry_type.about
+    columns = columns_of(entry_type, about.columns)
     rows = tuple(tuple(get(entry) for _, get in columns) for entry in entries)
     return Table(name, about.title, tuple(column for column, _ in columns), rows, about.note)
 

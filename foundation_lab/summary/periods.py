@@ -10,8 +10,9 @@ import polars as pl
 
 from foundation_lab.instants import passed
 from foundation_lab.recording.calls import finished_requests
+from foundation_lab.recording.excerpt import is_period
 from foundation_lab.summary.description import Description, Share, Time
-from foundation_lab.summary.incidents import fault_plans
+from foundation_lab.summary.incidents import fault_plans, faults as fault_occurrences
 from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL, clients
 
@@ -24,6 +25,9 @@ if TYPE_CHECKING:
 
 MOST_SPANS: Final = 4
 """The number of faults and other spans above which they form a single period."""
+
+_MERGED: Final = "during"
+_WITHOUT_FAULTS: Final = ("before", "between", "after")
 
 
 class Period(msgspec.Struct, frozen=True):
@@ -87,6 +91,30 @@ def periods(
     )
 
 
+class Part(NamedTuple):
+    """A part of a run: ``before``, ``during``, ``between`` or ``after`` faults, or ``all`` of it."""
+
+    period: str
+    fault: str | None
+    start: float
+    end: float
+
+
+def parts_by_fault(recording: Recording) -> list[Part]:
+    """Return the parts into which the faults divide a run, as they do for `Period`."""
+    begin, end = recording.horizon
+    end = recording.facts.until if is_period(recording) else end  # its work may end later
+    spans = list(_of_faults(fault_occurrences(recording)))
+    names = ", ".join(dict.fromkeys(span.name for span in spans)) or None
+    parts = [
+        Part(name, None, start, until)
+        if name in _WITHOUT_FAULTS
+        else Part("during", names if name == _MERGED else name, start, until)
+        for name, start, until in _parts(spans, begin, end)
+    ]
+    return parts or [Part("during" if spans else "all", names, begin, end)]
+
+
 class _Span(NamedTuple):
     name: str
     start: float
@@ -115,7 +143,7 @@ def _parts(spans: list[_Span], begin: float, end: float) -> Iterator[_Span]:
         return
     first, last = min(span.start for span in spans), max(span.end for span in spans)
     if len(spans) > MOST_SPANS:
-        spans = [_Span("during", first, last)]
+        spans = [_Span(_MERGED, first, last)]
     edges = [begin]
     for time in sorted(time for span in spans for time in (span.start, span.end)):
         if passed(edges[-1], now=time) and passed(time, now=end):

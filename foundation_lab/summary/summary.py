@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, get_args
+from typing import TYPE_CHECKING, Any, ClassVar, Final, get_args
+from weakref import WeakKeyDictionary
 
 import msgspec
 import polars as pl
@@ -81,6 +82,7 @@ from foundation_lab.summary.usage import ServiceUsage, service_usage
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
+    from foundation_lab.recording.schema import Facts
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.event import Event
@@ -197,7 +199,8 @@ def summarise(recording: Recording | str | Path) -> Summary:
     """Return the summary of a complete, partial or empty recording.
 
     It consists of frozen msgspec structs, which ``msgspec.json.encode`` converts to JSON. Times and
-    durations are in seconds, fractions between 0 and 1, and unknown values ``None``.
+    durations are in seconds, fractions between 0 and 1, and unknown values ``None``. The recording
+    remembers it. `Recording.frame` gives each of its tables as a frame.
 
     Examples:
         >>> from foundation_lab import lab
@@ -208,6 +211,17 @@ def summarise(recording: Recording | str | Path) -> Summary:
     """
     refuse_several(recording)
     recording = opened(recording)
+    facts, summary = _KNOWN.get(recording, (None, None))
+    if summary is None or facts is not recording.facts:  # the end of a run may add facts
+        summary = _summary_of(recording)
+        _KNOWN[recording] = recording.facts, summary
+    return summary
+
+
+_KNOWN: Final[WeakKeyDictionary[Recording, tuple[Facts, Summary]]] = WeakKeyDictionary()
+
+
+def _summary_of(recording: Recording) -> Summary:
     tally = Tally(recording)
     kinds: dict[str, Any] = {
         name: summaries(cls, recording, tally) for name, cls in service_kinds().items()

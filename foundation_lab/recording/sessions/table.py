@@ -43,6 +43,8 @@ NO_PROTOCOL: Final = "(unknown)"
 TOO_LATE: Final = "session_over"
 """The reason for which a message is dropped after the end of its session."""
 
+_PREFIX: Final = "foundation.mabeam.coordination."
+
 _ENDS: Final = (
     coordination.Completed,
     coordination.Failed,
@@ -157,6 +159,20 @@ def later_ends(recording: Recording) -> pl.DataFrame:
     return events.join_asof(
         sessions, on="start", by="session_id", strategy="nearest", check_sortedness=False
     ).sort("sequence")
+
+
+def starts_of_sessions(recording: Recording) -> pl.DataFrame:
+    """Return the `sequence` of each event of a session, and the `start` of that session."""
+    events = [
+        recording.frame(name, ["sequence", "session_id"])
+        for name in recording.counts
+        if name.startswith(_PREFIX) and "session_id" in recording.schema(name)
+    ]
+    if not events:
+        return pl.DataFrame(schema={"sequence": pl.Int64, "start": pl.Float64})
+    sessions = sessions_of(recording).all
+    numbered = _with_numbers(pl.concat(events).sort("sequence"), sessions)
+    return numbered.join(sessions.select("number", "start"), on="number").select("sequence", "start")
 
 
 def are_sessions(rows: pl.DataFrame) -> bool:

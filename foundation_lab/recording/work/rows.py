@@ -131,8 +131,10 @@ def messages(recording: Recording) -> pl.DataFrame:
     published = recording.frame(queue.Published, [*shared, "message_id"]).drop("sequence")
     waiting = published.join(gone, on="message_id", how="anti", maintain_order="left")
 
-    delivered = recording.frame(queue.Delivered, ["service_id", "message_id"])
-    deliveries = delivered.group_by("message_id").agg(deliveries=pl.len().cast(pl.Int64))
+    delivered = recording.frame(queue.Delivered, ["service_id", "message_id", "wait"])
+    deliveries = delivered.group_by("message_id").agg(
+        deliveries=pl.len().cast(pl.Int64), wait=pl.sum("wait")
+    )
     unread = set(dead["to"].unique()) - set(delivered["service_id"].unique())
     return (
         pl.concat([ended, waiting.rename({"time": "start"})], how="diagonal")

@@ -8,7 +8,7 @@ from typing import ClassVar
 import polars as pl
 
 from foundation_lab.recording.recording import Recording
-from foundation_lab.summary.description import Description, Share
+from foundation_lab.summary.description import Description, Share, Time
 from foundation_lab.summary.measures import (
     Latency,
     Others,
@@ -294,12 +294,15 @@ class Queue(ServiceSummary, frozen=True):
         depth: Messages in the queue at the end, if it was empty when the recording began.
         peak_depth: Largest depth right after a message was published.
         age: Time from publication to acknowledgement.
+        peak_at: When the depth first was at its peak.
+        wait: Time that a message spent in the queue before each delivery.
     """
 
     about: ClassVar = Description(
         "Message queues",
         "queue = name, published, full, delivered, redelivered, acknowledged, dead_lettered, "
-        "dropped, redriven, depth, peak_depth, age.mean, age.p95, age.max",
+        "dropped, redriven, depth, peak_depth, age.mean, age.p95, age.max, peak_at, wait.mean, "
+        "wait.p95, wait.max",
         "{published} published, {acknowledged} acknowledged, {redelivered} redelivered, "
         "{dead_lettered} dead letters, {dropped} dropped, [{redriven} redriven], age p99 {age.p99}",
         state="depth {depth}",
@@ -320,3 +323,5 @@ class Queue(ServiceSummary, frozen=True):
     )
     peak_depth: int = of(e.queue.Published, pl.col("depth").max())
     age: Latency = latency(e.queue.Acknowledged, "age")
+    peak_at: Time | None = of(e.queue.Published, pl.col("time").get(pl.col("depth").arg_max()), None)
+    wait: Latency = latency(e.queue.Delivered, "wait")

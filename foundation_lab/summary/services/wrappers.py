@@ -6,6 +6,7 @@ from typing import ClassVar
 
 import polars as pl
 
+from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.description import Description, Seconds, Share
 from foundation_lab.summary.measures import (
@@ -69,7 +70,12 @@ class Breaker(ServiceSummary, frozen=True):
     @classmethod
     def others(cls, recording: Recording, names: list[str]) -> Others:  # noqa: ARG003
         """Return the states of all breakers, also of those without calls."""
-        spans = breaker_spans(recording)
+        spans = breaker_spans(whole_run(recording))
+        if whole_run(recording) is not recording:  # a period does not begin with a closed breaker
+            since, until = recording.facts.since, recording.facts.until
+            spans = spans.filter(pl.col("start") < until).with_columns(
+                duration=pl.col("end").clip(since, until) - pl.col("start").clip(since, until)
+            )
         last = spans.group_by("service", maintain_order=True).agg(pl.last("state"))
         found: Others = {name: {"state": state, "seconds": {}} for name, state in last.iter_rows()}
         lasting = spans.filter(pl.col("duration") > 0)

@@ -1,0 +1,190 @@
+"""The tables of a run as frames: `Recording.periods`, `Recording.retries` and the like.
+
+Most are tables of the summary, and each is computed without the others where that is possible.
+`periods` and `errors` have rows for every named stream, where the summary has only the clients.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import cache
+from typing import TYPE_CHECKING, Any, Final, get_args
+
+import msgspec
+import polars as pl
+
+from foundation_lab.analytics.display import About, described
+from foundation_lab.analytics.named_series.streams import streams_of
+from foundation_lab.recording.dataframes import with_facts_of
+from foundation_lab.recording.excerpt import is_period
+from foundation_lab.recording.texts.shown import shown_errors
+from foundation_lab.recording.work.kinds import Work, work_named
+from foundation_lab.reporting.tables import Table, table_of_entries
+from foundation_lab.summary.description import Column
+from foundation_lab.summary.incidents import FaultPlan, fault_plans, faults
+from foundation_lab.summary.measures import summaries
+from foundation_lab.summary.periods import parts_by_fault
+from foundation_lab.summary.requests import Account
+from foundation_lab.summary.spans import Tally
+from foundation_lab.summary.summary import Summary, service_kinds, summarise
+from foundation_lab.telemetry.events.simpy import is_simpy_model
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.summary.description import Kind
+
+_PERIODS: Final[dict[str, Kind]] = {
+    "stream": "text",
+    "period": "text",
+    "fault": "text",
+    "start": "time",
+    "end": "time",
+    "finished": "count",
+    "failed": "count",
+    "overdue": "count",
+    "success": "share",
+    "per second": "number",
+    "mean": "seconds",
+    "p50": "seconds",
+    "p95": "seconds",
+    "p99": "seconds",
+}
+_ERRORS: Final[dict[str, Kind]] = {
+    "stream": "text",
+    "outcome": "text",
+    "error": "text",
+    "root error": "text",
+    "root service": "text",
+    "count": "count",
+    "share": "share",
+    "first": "time",
+    "last": "time",
+}
+
+_HEADINGS: Final = {"from": "start", "to": "end"}
+"""The headings of reports that other frames of a recording have another name for."""
+
+_TYPES: Final[dict[Kind, Any]] = {"text": pl.String, "count": pl.Int64}
+
+
+@cache
+def table_names() -> tuple[str, ...]:
+    """Return the names that `table_named` takes."""
+    return tuple(dict.fromkeys(("periods", "errors", *_entry_types())))
+
+
+def frame_named(recording: Recording, name: str) -> pl.DataFrame:
+    """Return a table as a frame that a notebook shows with its units."""
+    table = table_named(recording, name)
+    kinds = {
+        _HEADINGS.get(heading, re.sub(r"\W+", "_", heading)): kind for heading, kind in table.columns
+    }
+    schema = {column: _TYPES.get(kind, pl.Float64) for column, kind in kinds.items()}
+    rows = pl.DataFrame(table.rows, schema, orient="row", strict=False)
+    notes = [table.note] if table.note else []
+    if is_period(recording):
+        period = recording.clock.period(recording.facts.since, recording.facts.until)
+        notes.append(f"only the work that began in {period} counts, not what was left from before")
+    about = About(
+        "table",
+        table.title,
+        kinds=kinds,
+        in_model_time=is_simpy_model(recording.counts),
+        notes=tuple(note.removesuffix(".") for note in notes),
+    )
+    return described(with_facts_of(recording, rows), about)
+
+
+def table_named(recording: Recording, name: str) -> Table:
+    """Return one of the `table_names`; it has its columns also if it has no rows."""
+    if name == "periods":
+        return _periods(recording)
+    if name == "errors":
+        return _errors(recording)
+    if name == "faults":
+        return table_of_entries(name, FaultPlan, fault_plans(faults(recording)))
+    if name in service_kinds():
+        entries = summaries(service_kinds()[name], recording, Tally(recording))
+    else:
+        entries = getattr(summarise(recording), name)
+    return table_of_entries(name, _entry_types()[name], entries)
+
+
+def _entry_types() -> dict[str, type]:
+    """Return the fields of `Summary` that are tables, with the type of their rows."""
+    return {
+        field.name: entry
+        for field in msgspec.structs.fields(Summary)
+        for entry in get_args(field.type)[:1]
+        if hasattr(entry, "about")
+    }
+
+
+def _works(recording: Recording) -> list[tuple[Work, dict[str, str]]]:
+    """Return each kind of work that has streams, with the name of the stream of each group."""
+    names: dict[str, dict[str, str]] = {}
+    for stream in streams_of(recording):
+        names.setdefault(stream.kind.name, {})[stream.group] = stream.name
+    return [(work_named(recording, kind), of_groups) for kind, of_groups in names.items()]
+
+
+def _periods(recording: Recording) -> Table:
+    parts, rows = parts_by_fault(recording), []
+    for work, names in _works(recording):
+        # Without faults, no edges are given, so that the figures are those of the summary.
+        edges = [(part.start, part.end) for part in parts] if len(parts) > 1 else [(None, None)]
+        accounts = [{group.name: group for group in Account(work, *ends).groups} for ends in edges]
+        for group, name in names.items():
+            for part, account in zip(parts, accounts, strict=True):
+                if (found := account.get(group)) is None:
+                    rows.append((name, *part, 0, 0, 0, None, 0.0, None, None, None, None))
+                    continue
+                seconds, latency = part.end - part.start, found.latency
+                outcomes = (found.finished - found.ok, found.overdue, found.success)
+                rows.append(
+                    (
+                        name,
+                        *part,
+                        found.finished,
+                        *(outcomes if work.has_outcomes else (None, found.overdue, None)),
+                        found.finished / seconds if seconds else None,
+                        *(latency.mean, latency.p50, latency.p95, latency.p99),
+                    )
+                )
+    note = "Work counts in the period in which it ended. Durations are those of successful work."
+    return Table("periods", "Work by stream and period", _columns(_PERIODS), tuple(rows), note)
+
+
+def _errors(recording: Recording) -> Table:
+    rows: list[tuple[Any, ...]] = []
+    notes = ["The share is that of all ended work of the stream."]
+    for work, names in _works(recording):
+        if overdue := work.overdue_text:
+            notes.append(f"Beside these, {overdue} never ended.")
+        if work.timings["outcome"].eq_missing("ok").all():
+            continue
+        ended = recording.work(work.kind.name)
+        if "root_error" not in ended.columns:  # only requests have calls within them
+            ended = ended.with_columns(root_error="error", root_service="service")
+        failed = ended.with_columns(
+            *(shown_errors(ended[name], recording.facts) for name in ("error", "root_error")),
+            stream=work.groups_of(ended).replace_strict(names),
+        ).with_columns(total=pl.len().over("stream"))
+        rows += (
+            failed.filter(pl.col("outcome") != "ok")
+            .group_by("stream", "outcome", "error", "root_error", "root_service", maintain_order=True)
+            .agg(
+                count=pl.len(),
+                share=pl.len() / pl.first("total"),
+                first=pl.min("time"),
+                last=pl.max("time"),
+            )
+            .sort("count", descending=True, maintain_order=True)
+            .rows()
+        )
+    notes.append("A failed call that its request survived, as by a retry, is only in run.calls.")
+    return Table("errors", "Failures by origin", _columns(_ERRORS), tuple(rows), " ".join(notes))
+
+
+def _columns(kinds: dict[str, Kind]) -> tuple[Column, ...]:
+    return tuple(Column(*column) for column in kinds.items())
