@@ -1,7 +1,28 @@
 """foundation_lab: services and agents in virtual time, with every event recorded.
 
-Public names are listed in `__init__.pyi` and loaded on first use, which keeps the import fast.
+To begin, write a model as a function, run it, and look at the run in a notebook::
+
+    from foundation_lab import Backend, Simulation, Workload, analytics, lab, poisson
+
+    def shop(seed=1, slots=2):
+        sim = Simulation(seed=seed)
+        db = Backend(sim, "db", concurrency=slots, service_time="80ms")
+        Workload(sim, "buyers", poisson(rate=10), db.request)
+        return sim
+
+    run = lab.run(shop, until="5m")
+    run                                        # what happened, with the main tables
+    run.requests                               # a dataframe, like run.periods and run.errors
+    lab.plot(analytics.percentiles(run.requests))
+    lab.sweep(shop, {"slots": [1, 2, 4]}, until="5m")
+    lab.report(run, "report.html")
+
+``help(lab)`` lists the verbs. `services`, `agents`, `workloads` and `faults` have the parts of a
+model, `analytics` the analyses, and `testing` the expectations for pytest. In a terminal,
+``foundation-lab new NAME`` starts a project.
 """
+
+# The public names are listed in `__init__.pyi` and loaded on first use, to keep the import fast.
 
 import sys
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 def lazy_names(
-    package: str, file: str, *, completed: str = "", modules: bool = True, suggested: str = ""
+    package: str, file: str, *, completed: str = "", suggested: str = ""
 ) -> Names:
     """Return ``__getattr__``, ``__dir__`` and ``__all__`` of a package with a stub.
 
@@ -29,7 +29,6 @@ def lazy_names(
         package: Its ``__name__``.
         file: Its ``__file__``.
         completed: The names for ``__dir__``, separated by spaces; by default all names.
-        modules: Whether that default includes the modules of the package.
         suggested: Sub-packages of foundation_lab, separated by spaces. The error for an unknown
             name also suggests their names, such as ``lab.sweep``.
     """
@@ -48,7 +47,7 @@ def lazy_names(
 
     def listed() -> list[str]:
         """Return the names that editors and notebooks complete."""
-        return sorted(completed.split() or {*homes, *(_modules(file) if modules else ())})
+        return sorted(completed.split() or homes)
 
     return load, listed, sorted(homes)
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
+from difflib import SequenceMatcher
 from functools import wraps
 from importlib import import_module
 from inspect import Parameter, signature
-from typing import Any, Final, TypeVar, cast
+from types import ModuleType
+from typing import Any, Final, NoReturn, TypeVar, cast
 
 import msgspec
 
@@ -35,7 +37,7 @@ _CALLS: Final = {
     ),
     "analytics.moving_average(run.work(), 'duration', window='30s')": "rolling smooth",
     "analytics.red_metrics(run.work()), which has the rate, the errors and the latencies": (
-        "throughput rate error_rate errors failure_rate success_rate availability"
+        "throughput rate error_rate failure_rate success_rate availability"
     ),
     "analytics.resource_usage(run), which has utilisation, queues, waits and the bottleneck; "
     "with window='10s', over time": (
@@ -48,10 +50,14 @@ _CALLS: Final = {
     "analytics.causes(run, name), with a request's correlation_id or a session_id": (
         "why explain why_failed"
     ),
-    "run.requests.remove(outcome='ok'); analytics.causes says why one of them failed": (
+    "run.errors, which counts them by origin, or run.requests.remove(outcome='ok')": (
         "failures failed failed_requests"
     ),
-    "run.frame('fault.injected'), or lab.impact(run) for what the faults did": "faults",
+    "run.periods, which has each stream before, during and after each fault": (
+        "phases phase during before_after by_period"
+    ),
+    "analytics.critical_path(run) for the slowest request, or analytics.self_times(run) for the "
+    "time that each call spent outside its inner calls": "breakdown time_spent profile",
     "analytics.investigate(run)": "root_cause blame diagnose",
     "charts.waterfall(run, correlation_id), after: from foundation_lab.reporting import charts": (
         "waterfall trace gantt"
@@ -82,8 +88,11 @@ _SYNONYMS: Final = (
     "column col metric field",
     "by group group_by groupby",
     "q quantile quantiles percentile percentiles p",
-    "window every interval freq",
-    "correlation_id sequence request request_id trace_id session session_id id",
+    "window every interval freq width",
+    "start since from_ begin",
+    "end until to stop",
+    "client stream workload",
+    "request correlation_id sequence request_id trace_id session session_id id",
 )
 """Keywords that users write for each other. A function suggests the one that it has."""
 
@@ -127,6 +136,11 @@ _OTHER_FUNCTIONS: Final = {
 """The keywords that users give to one function, and the function that does what they mean."""
 
 
+_SIMILAR: Final = 0.8
+"""A name is taken for a misspelling of another from this similarity on. ``swep`` and ``sweep`` have
+0.89. ``sequence`` and ``assert_sequence``, which do different things, have 0.70."""
+
+
 def unknown_attribute(
     owner: str, name: str, own: list[str], *, packages: str = "", subject: str = "result"
 ) -> AttributeError:
@@ -145,6 +159,21 @@ def unknown_attribute(
     return AttributeError(_Redirection(owner, name, own, packages, subject))
 
 
+def refuse_calls_of_modules(namespace: Mapping[str, object], packages: str = "") -> None:
+    """Make the inner modules of a public one, such as ``analytics.queues``, say what to call."""
+    owner, public = namespace["__name__"], cast("list[str]", namespace["__all__"])
+
+    def refuse(module: ModuleType, *_arguments: object, **_keywords: object) -> NoReturn:
+        name = module.__name__.rpartition(".")[2]
+        hint = _Redirection(f"module {owner!r}", name, public, packages, "run").hint()
+        raise TypeError(f"{module.__name__} is an internal module, not a function{hint}")
+
+    internal = type("InternalModule", (ModuleType,), {"__call__": refuse})
+    for value in namespace.values():
+        if type(value) is ModuleType and value.__name__.startswith("foundation_lab."):
+            value.__class__ = internal
+
+
 class _Redirection(msgspec.Struct):
     """A message that is only worded when it is shown, so that `hasattr` stays cheap."""
 
@@ -155,23 +184,45 @@ class _Redirection(msgspec.Struct):
     subject: str
 
     def __str__(self) -> str:
-        message = f"{self.owner} has no attribute {self.name!r}"
+        return f"{self.owner} has no attribute {self.name!r}{self.hint()}"
+
+    def hint(self) -> str:
+        """Return what works instead, after a semicolon; nothing if that is not known."""
         if self.name in _ANSWERS:
-            return f"{message}; use {_ANSWERS[self.name].format(subject=self.subject)}"
+            return f"; use {_ANSWERS[self.name].format(subject=self.subject)}"
         if self.owner.startswith("module") and self.name in import_module("foundation_lab").__all__:
-            return f"{message}; write: from foundation_lab import {self.name}"
+            return f"; write: from foundation_lab import {self.name}"
         paths = {
-            name: f"{package}.{name}"
+            name: f"{package.rpartition('.')[2]}.{name}"
             for package in self.packages.split()
             for name in import_module(f"foundation_lab.{package}").__all__
         }
+        if self.packages:
+            paths = _frames_of_a_run() | paths
         paths |= {name: name for name in self.own if not name.startswith("_")}
-        near = [self.name] if self.name in paths else nearest(self.name, paths)
-        hint = " or ".join(paths[name] + "(run.work())" * (name in _OF_ALL_CALLS) for name in near)
-        return f"{message}; did you mean {hint}?" if near else message
+        near = [self.name] if self.name in paths else _misspelt(self.name, paths)
+        meant = dict.fromkeys(
+            paths[name] + "(run.work())" * (name in _OF_ALL_CALLS) for name in near
+        )
+        return f"; did you mean {' or '.join(meant)}?" if near else ""
 
     def __repr__(self) -> str:
         return repr(str(self))
+
+
+def _misspelt(name: str, known: Iterable[str]) -> list[str]:
+    """Return the known names of which a name may be a misspelling."""
+    return [
+        near
+        for near in nearest(name, known)
+        if SequenceMatcher(None, name.lower(), near.lower()).ratio() >= _SIMILAR
+    ]
+
+
+def _frames_of_a_run() -> dict[str, str]:
+    """Return how to get each table of a run, by its name and by the kind of service in it."""
+    frames: dict[str, str] = import_module("foundation_lab.reporting.cells").frames_by_guess()
+    return frames
 
 
 def explains_keywords(

@@ -459,3 +459,12 @@ def too_deep() -> str:
     # From Python 3.12 on, decoders in C have a limit of their own, which Python does not reveal.
     levels = f", {sys.getrecursionlimit():,} levels" if sys.version_info < (3, 12) else ""
     return f"JSON is nested too deeply; the limit is Python's recursion limit{levels}"
+
+
+def __dir__() -> list[str]:
+    """Return the names that completion offers: the classes of errors and warnings."""
+    return [
+        name
+        for name, value in globals().items()
+        if isinstance(value, type) and value.__module__ == __name__ and not name.startswith("_")
+    ]

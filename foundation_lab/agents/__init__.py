@@ -114,3 +114,5 @@ __all__ = [
     "decide",
     "majority",
 ]
+
+__dir__ = __all__.copy  # completion offers only these

@@ -79,3 +79,5 @@ __all__ = [
     "vary",
     "watch",
 ]
+
+__dir__ = __all__.copy  # completion offers only these

@@ -3,6 +3,8 @@
 A series of polars or pandas is its own `column`, and a recording stands for its calls. Timedeltas
 are analysed as seconds; see `frames`.
 
+`client`, `outcome`, `start` and `end` take a part of the rows; see `selection`.
+
 An analysis never changes its input. The frame that it returns can be passed to another analysis.
 The folders follow the data: `samples`, `series` over time, `relations` between series, `queues`,
 and `calls`. `detection` finds anomalies and change points, `changes` compares two sets of requests,
@@ -11,7 +13,7 @@ and `investigation` combines the others. Start with `samples/percentiles`.
 
 from typing import TYPE_CHECKING
 
-from foundation_lab._suggestions import unknown_attribute
+from foundation_lab._suggestions import refuse_calls_of_modules, unknown_attribute
 from foundation_lab.analytics.calls.call_trees import (
     critical_path,
     incoming,
@@ -156,8 +158,13 @@ __all__ = [
     "worker_pools",
 ]
 
+__dir__ = __all__.copy  # completion offers only these
+
+_NEIGHBOURS = "reporting.charts reporting.views lab"
+refuse_calls_of_modules(globals(), _NEIGHBOURS)
+
 if not TYPE_CHECKING:  # a type checker would then accept any name
 
     def __getattr__(name: str) -> object:
         """Refuse an unknown name, with the call that works."""
-        raise unknown_attribute(f"module {__name__!r}", name, __all__, packages="lab")
+        raise unknown_attribute(f"module {__name__!r}", name, __all__, packages=_NEIGHBOURS)

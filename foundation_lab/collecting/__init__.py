@@ -9,3 +9,5 @@ from foundation_lab.collecting.collection import Collected, collect
 from foundation_lab.collecting.receiver import Receiver
 
 __all__ = ["Collected", "Receiver", "collect"]
+
+__dir__ = __all__.copy  # completion offers only these

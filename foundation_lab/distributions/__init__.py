@@ -41,3 +41,5 @@ __all__ = [
     "uniform",
     "weibull",
 ]
+
+__dir__ = __all__.copy  # completion offers only these

@@ -74,3 +74,5 @@ __all__ = [
     "crash",
     "inject",
 ]
+
+__dir__ = __all__.copy  # completion offers only these

@@ -19,3 +19,5 @@ __all__ = [
     "write_chrome",
     "write_otlp",
 ]
+
+__dir__ = __all__.copy  # completion offers only these

@@ -15,5 +15,5 @@ The names are listed in `__init__.pyi` and loaded on first use. Start reading at
 from foundation_lab._lazy_names import lazy_names
 
 __getattr__, __dir__, __all__ = lazy_names(
-    __name__, __file__, modules=False, suggested="analytics testing"
+    __name__, __file__, suggested="reporting.charts reporting.views analytics testing"
 )

@@ -21,3 +21,5 @@ A threshold is a convention unless its docstring gives a source, a calculation o
 from foundation_lab.learning.model import Model
 
 __all__ = ["Model"]
+
+__dir__ = __all__.copy  # completion offers only these

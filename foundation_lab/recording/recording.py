@@ -768,7 +768,11 @@ class Recording:
             if hasattr(type(self), name):  # the error came from within a property
                 return object.__getattribute__(self, name)
             raise unknown_attribute(
-                "a recording", name, dir(self), packages="lab analytics", subject="run"
+                "a recording",
+                name,
+                dir(self),
+                packages="reporting.charts reporting.views lab analytics",
+                subject="run",
             )
 
     def __dir__(self) -> list[str]:

@@ -33,3 +33,8 @@ __all__ = [
     "tables",
     "write_report",
 ]
+
+
+def __dir__() -> list[str]:
+    """Return the names that completion offers."""
+    return [*__all__, "charts", "views"]

@@ -25,7 +25,7 @@ from foundation_lab.formatting import (
 )
 from foundation_lab.recording import overview
 from foundation_lab.reporting.answer import Answer, answer
-from foundation_lab.reporting.frames import frame_named, table_named, table_names
+from foundation_lab.reporting.frames import expression_of, frame_named, frames_by_guess, table_named, table_names
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
 from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.palette import GREEN, GREY, RED
@@ -50,6 +50,7 @@ __all__ = [
     "alerts_cell",
     "frame_cell",
     "frame_named",
+    "frames_by_guess",
     "recording_cell",
     "sentence_cell",
     "summary_cell",
@@ -291,8 +292,7 @@ def _folded_tables(recording: Recording, summary: Summary) -> list[str]:
     of_services = chosen_tables(summary, lambda name: name in service_kinds())
     folded = []
     for table in (table for table in (*own, *of_services) if table.rows):
-        has_own_name = hasattr(type(recording), table.name)
-        frame = f"run.{table.name}" if has_own_name else f"run.frame({table.name!r})"
+        frame = expression_of(table.name)
         shown = table._replace(rows=table.rows[:_MOST_ROWS])
         more = f" The frame has all {len(table.rows):,} rows." if shown != table else ""
         content = _table(shown, None) + _note(table.note + more)

@@ -17,6 +17,7 @@ from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.named_series.streams import streams_of
 from foundation_lab.recording.dataframes import with_facts_of
 from foundation_lab.recording.excerpt import is_period
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.recording.work.kinds import Work, work_named
 from foundation_lab.reporting.tables import Table, table_of_entries
@@ -30,7 +31,6 @@ from foundation_lab.summary.summary import Summary, service_kinds, summarise
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
     from foundation_lab.summary.description import Kind
 
 _PERIODS: Final[dict[str, Kind]] = {
@@ -71,6 +71,18 @@ _TYPES: Final[dict[Kind, Any]] = {"text": pl.String, "count": pl.Int64}
 def table_names() -> tuple[str, ...]:
     """Return the names that `table_named` takes."""
     return tuple(dict.fromkeys(("periods", "errors", *_entry_types())))
+
+
+def expression_of(name: str) -> str:
+    """Return how a user gets a table as a frame, such as ``run.retries``."""
+    return f"run.{name}" if hasattr(Recording, name) else f"run.frame({name!r})"
+
+
+def frames_by_guess() -> dict[str, str]:
+    """Return `expression_of` each table, by its name and by the kind of service in it."""
+    by_kind = {entry.about.kind: name for name, entry in service_kinds().items()}
+    names = by_kind | {name: name for name in table_names()}
+    return {guess: expression_of(name) for guess, name in names.items()}
 
 
 def frame_named(recording: Recording, name: str) -> pl.DataFrame:

@@ -183,3 +183,5 @@ __all__ = [
     "pool_presets",
     "retry_after_or",
 ]
+
+__dir__ = __all__.copy  # completion offers only these

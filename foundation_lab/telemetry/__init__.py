@@ -65,3 +65,5 @@ __all__ = [
     "matcher",
     "resolve",
 ]
+
+__dir__ = __all__.copy  # completion offers only these

@@ -40,3 +40,5 @@ __all__ = [
     "switching",
     "timestamps",
 ]
+
+__dir__ = __all__.copy  # completion offers only these

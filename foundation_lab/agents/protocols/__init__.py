@@ -59,3 +59,5 @@ __all__ = [
     "decide",
     "majority",
 ]
+
+__dir__ = __all__.copy  # completion offers only these

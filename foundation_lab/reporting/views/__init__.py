@@ -15,3 +15,5 @@ from foundation_lab.reporting.views.services import playback
 from foundation_lab.reporting.views.view import View
 
 __all__ = ["View", "explore", "playback"]
+
+__dir__ = __all__.copy  # completion offers only these

@@ -31,8 +31,9 @@ class ObjectiveSpec(Section):
     client: Name
     """Name of the workload."""
     metric: Literal["success", "throughput", "goodput", "mean", "p50", "p95", "p99", "max"]
-    """`success` is the share of finished requests with the outcome `ok`, from 0 to 1. `throughput`
-    is the number of finished requests per second, whatever their outcome. `goodput` counts only the
+    """`success` is the share of requests with the outcome `ok`, from 0 to 1, among those that
+    finished or are overdue. A request is overdue if it should have ended long ago. `throughput` is
+    the number of finished requests per second, whatever their outcome. `goodput` counts only the
     successful ones. All other metrics are latencies of successful requests."""
     at_least: Limit | None = None
     """Minimum of the metric. A latency is in seconds or has a unit, as in `200ms`. Write `success`

@@ -19,3 +19,5 @@ __all__ = [
     "TelemetryService",
     "default_metrics",
 ]
+
+__dir__ = __all__.copy  # completion offers only these
