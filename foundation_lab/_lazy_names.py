@@ -20,9 +20,7 @@ if TYPE_CHECKING:
     Names: TypeAlias = tuple[Callable[[str], Any], Callable[[], list[str]], list[str]]
 
 
-def lazy_names(
-    package: str, file: str, *, completed: str = "", suggested: str = ""
-) -> Names:
+def lazy_names(package: str, file: str, *, completed: str = "", suggested: str = "") -> Names:
     """Return ``__getattr__``, ``__dir__`` and ``__all__`` of a package with a stub.
 
     Args:

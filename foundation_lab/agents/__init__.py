@@ -115,4 +115,7 @@ __all__ = [
     "majority",
 ]
 
-__dir__ = __all__.copy  # completion offers only these
+
+def __dir__() -> list[str]:
+    """Return the names that completion offers."""
+    return [*__all__, "protocols"]

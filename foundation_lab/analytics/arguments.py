@@ -15,6 +15,7 @@ import polars as pl
 from foundation_lab.errors import warn
 from foundation_lab.quantities import as_number, as_whole_number, seconds
 from foundation_lab.recording.dataframes import column_name, index_columns, is_pandas, series_name
+from foundation_lab.recording.traces.failures import ROOT_COLUMNS
 
 _ATTRIBUTES = ("route", "node")
 """The columns that `Recording.with_attributes` adds to all calls."""
@@ -55,6 +56,10 @@ def require_columns(frame: pl.DataFrame, argument: str, names: Iterable[str]) ->
             hint = _other_columns(frame, argument, name)
             if name in _ATTRIBUTES and {"sequence", "operation"} <= set(frame.columns):
                 hint = "recording.with_attributes() has the requests with this column"
+            if name in {"period", "phase", "fault"} and "sequence" in frame.columns:
+                hint = "run.periods has the figures before, during and after each fault"
+            if name in ROOT_COLUMNS and "parent" in frame.columns:
+                hint = "run.requests has it"
             if name in {"agent", "agent_id"} and "sequence" in frame.columns:
                 hint = _of_agents(frame.columns) or hint
             raise ValueError(f"{argument}={name!r} is not a column of the frame; {hint}")
@@ -161,18 +166,16 @@ def require_unused_names(frame: pl.DataFrame, names: Iterable[str], given: objec
             )
 
 
-def window_length(window: float | str | None, width: float | str | None) -> float:
-    """Return the length of a window in seconds, given as `window` or by its older name, `width`.
+def window_length(window: float | str | None) -> float:
+    """Return the length of a window in seconds.
 
     Raises:
-        TypeError: Neither or both are given.
+        TypeError: It is not given.
         ValueError: It is not a length of time above 0.
     """
-    if (window is None) == (width is None):
-        raise TypeError("give the length of a window once, such as window='1m'")
-    argument, given = ("width", width) if window is None else ("window", window)
-    assert given is not None  # noqa: S101 - for the type checker
-    return positive_seconds(argument, given)
+    if window is None:
+        raise TypeError("give the length of a window, such as window='1m'")
+    return positive_seconds("window", window)
 
 
 def positive_seconds(argument: str, value: float | str) -> float:

@@ -10,7 +10,7 @@ An analysis declares the keywords for type checkers as ``**_: Unpack[Selection]`
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import wraps
 from inspect import Parameter, signature
@@ -20,7 +20,6 @@ import polars as pl
 
 from foundation_lab._keywords import Function, keyword, with_parameters
 from foundation_lab._suggestions import explains_keywords, refuse_unknown_keywords
-from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.display import about_of, described
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.runs import Sweep
@@ -179,4 +178,6 @@ def _documented(docstring: str, names: list[str]) -> str:
         return docstring
     end = lines.index("", lines.index(heading))
     indent = heading.removesuffix("Args:") + "    "
-    return "\n".join([*lines[:end], *(f"{indent}{name}: {_HELP[name]}" for name in names), *lines[end:]])
+    return "\n".join(
+        [*lines[:end], *(f"{indent}{name}: {_HELP[name]}" for name in names), *lines[end:]]
+    )

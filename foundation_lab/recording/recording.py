@@ -158,7 +158,9 @@ class Recording:
         if self._is_table(event):
             table: pl.DataFrame = overview.cells().frame_named(self, event)
             return table if columns is None else table.select(columns)
-        name = self._name_of(event)
+        return self._frame_of_event(self._name_of(event), columns)
+
+    def _frame_of_event(self, name: str, columns: Sequence[str] | None) -> pl.DataFrame:
         parts = [part for part in self._parts if name in part.tables]
         if not parts and name not in catalogue:
             return NoRows(schema=self._columns(name, columns))
@@ -630,7 +632,7 @@ class Recording:
         one period, and so do the occurrences of one that repeats. Columns:
 
         - `stream`: the name of the client, queue or protocol
-        - `period`: ``before``, ``during``, ``between`` or ``after``; ``all`` in a run without faults
+        - `period`: ``before``, ``during``, ``between`` or ``after``; ``all`` without faults
         - `fault`: what was active, such as ``outage db``; `start` and `end` are in seconds
         - `finished`, `failed`, `overdue`, `success` (0 to 1), and the finished work `per_second`
         - `mean`, `p50`, `p95`, `p99`: the duration of successful work in seconds

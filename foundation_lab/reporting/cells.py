@@ -25,7 +25,13 @@ from foundation_lab.formatting import (
 )
 from foundation_lab.recording import overview
 from foundation_lab.reporting.answer import Answer, answer
-from foundation_lab.reporting.frames import expression_of, frame_named, frames_by_guess, table_named, table_names
+from foundation_lab.reporting.frames import (
+    expression_of,
+    frame_named,
+    frames_by_guess,
+    table_named,
+    table_names,
+)
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
 from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.palette import GREEN, GREY, RED
@@ -227,7 +233,12 @@ def _findings(recording: Recording) -> list[str]:
         _figures_of_agents(recording, summary),
         *_main_tables(summary),
     ]
-    return [_answer(found, colour), *figures, *_resources(recording, summary), *_folded_tables(recording, summary)]
+    return [
+        _answer(found, colour),
+        *figures,
+        *_resources(recording, summary),
+        *_folded_tables(recording, summary),
+    ]
 
 
 def _resources(recording: Recording, summary: Summary) -> list[str]:

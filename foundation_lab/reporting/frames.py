@@ -89,7 +89,8 @@ def frame_named(recording: Recording, name: str) -> pl.DataFrame:
     """Return a table as a frame that a notebook shows with its units."""
     table = table_named(recording, name)
     kinds = {
-        _HEADINGS.get(heading, re.sub(r"\W+", "_", heading)): kind for heading, kind in table.columns
+        _HEADINGS.get(heading, re.sub(r"\W+", "_", heading)): kind
+        for heading, kind in table.columns
     }
     schema = {column: _TYPES.get(kind, pl.Float64) for column, kind in kinds.items()}
     rows = pl.DataFrame(table.rows, schema, orient="row", strict=False)
@@ -100,7 +101,7 @@ def frame_named(recording: Recording, name: str) -> pl.DataFrame:
     about = About(
         "table",
         table.title,
-        kinds=kinds,
+        seconds=[column for column, kind in kinds.items() if kind == "seconds"],
         in_model_time=is_simpy_model(recording.counts),
         notes=tuple(note.removesuffix(".") for note in notes),
     )
@@ -184,7 +185,9 @@ def _errors(recording: Recording) -> Table:
         ).with_columns(total=pl.len().over("stream"))
         rows += (
             failed.filter(pl.col("outcome") != "ok")
-            .group_by("stream", "outcome", "error", "root_error", "root_service", maintain_order=True)
+            .group_by(
+                "stream", "outcome", "error", "root_error", "root_service", maintain_order=True
+            )
             .agg(
                 count=pl.len(),
                 share=pl.len() / pl.first("total"),

@@ -92,7 +92,7 @@ def periods(
 
 
 class Part(NamedTuple):
-    """A part of a run: ``before``, ``during``, ``between`` or ``after`` faults, or ``all`` of it."""
+    """A part of a run: ``before``, ``during``, ``between`` or ``after`` faults, or ``all``."""
 
     period: str
     fault: str | None

@@ -82,9 +82,9 @@ from foundation_lab.summary.usage import ServiceUsage, service_usage
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
-    from foundation_lab.recording.schema import Facts
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.schema import Facts
     from foundation_lab.telemetry.event import Event
 
 

@@ -3,20 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import cast
+from typing import Unpack, cast
 
-from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.detection.periods import find_unusual_periods
 from foundation_lab.analytics.detection.sources import holds_calls, needs_series
 from foundation_lab.analytics.detection.values import Rule, unusual_values, unusual_values_of_series
 from foundation_lab.analytics.frames import Frame, Rows
 from foundation_lab.analytics.named_series.table import series_of
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
+from foundation_lab.analytics.selection import Selection, selects_rows
 
 _THRESHOLD, _MIN_POINTS, _MIN_DEVIATION = 3.5, 10, 1e-9
 
 
-@explains_keywords
+@selects_rows
 def anomalies(
     frame: Rows[Frame] | Runs[Frame] | Sweep,
     column: str | None = None,
@@ -28,6 +28,7 @@ def anomalies(
     min_points: int = _MIN_POINTS,
     min_deviation: float = _MIN_DEVIATION,
     time: str = "time",
+    **_: Unpack[Selection],
 ) -> Frame:
     """Return the unusual periods of a recording or its calls, or the unusual values of a series.
 

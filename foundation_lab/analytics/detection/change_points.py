@@ -5,12 +5,11 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Final, NamedTuple, cast
+from typing import Any, Final, NamedTuple, Unpack, cast
 
 import numpy as np
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_count, require_positive
 from foundation_lab.analytics.detection.periods import clearest_period
 from foundation_lab.analytics.detection.sources import (
@@ -29,6 +28,7 @@ from foundation_lab.analytics.named_series import grid
 from foundation_lab.analytics.named_series.table import SeriesTable, holds_series, series_of
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, next_step, undecided
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
+from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.series.levels import WINDOWS, Levels, find_levels
 from foundation_lab.analytics.subjects import messages_instead, unmixed, with_overdue_as_caution
 
@@ -45,7 +45,7 @@ _MOST_STREAMS_NAMED: Final = 2
 """The streams that the sentence on one change describes."""
 
 
-@explains_keywords
+@selects_rows
 def change_points(
     frame: Rows[Frame] | Runs[Frame] | Sweep,
     column: str = "value",
@@ -54,6 +54,7 @@ def change_points(
     strictness: float = 3.0,
     time: str = "time",
     by: str | Sequence[str] = (),
+    **_: Unpack[Selection],
 ) -> Frame:
     """Return when the mean of a series changed, or the course of a series that drifts.
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, Unpack
 
 import numpy as np
 import polars as pl
@@ -35,6 +35,7 @@ from foundation_lab.analytics.frames import (
 from foundation_lab.analytics.outcomes import rests_on_one_run
 from foundation_lab.analytics.ranks import ranked
 from foundation_lab.analytics.samples.intervals import is_too_short, mean_error, mean_interval
+from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.subjects import messages_instead, unmixed
 from foundation_lab.recording.recording import Recording
 
@@ -291,7 +292,7 @@ _SCHEMA = {
 }
 
 
-@explains_keywords
+@selects_rows
 def steady_state(
     frame: Rows[Frame],
     column: str = "duration",
@@ -300,6 +301,7 @@ def steady_state(
     precision: float = 0.05,
     confidence: float = 0.95,
     time: str = "time",
+    **_: Unpack[Selection],
 ) -> Frame:
     """Return the mean of a column after the warm-up, with its interval and the length it needs.
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Unpack, cast
 
 import numpy as np
 import polars as pl
 
+from foundation_lab._keywords import older_keywords
 from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     require_columns,
@@ -21,6 +22,7 @@ from foundation_lab.analytics.floats import Numbers, rescaled, without_mean
 from foundation_lab.analytics.frames import Frame, Rows, Timed, as_polars
 from foundation_lab.analytics.ranks import ranked
 from foundation_lab.analytics.runs import RUN, Runs, for_each_run
+from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.series.windows import tumbled
 from foundation_lab.formatting import duration_text
 from foundation_lab.quantities import seconds
@@ -51,7 +53,8 @@ class BestLag(NamedTuple):
         )
 
 
-@explains_keywords
+@selects_rows
+@older_keywords(width="window")
 def lag_correlation(
     frame: Rows[Frame] | Runs[Frame],
     first: str,
@@ -61,7 +64,7 @@ def lag_correlation(
     max_lag: float | str,
     min_pairs: int = 10,
     time: str = "time",
-    width: float | str | None = None,
+    **_: Unpack[Selection],
 ) -> Frame:
     """Return the correlation of two columns at every lag from -`max_lag` to `max_lag`.
 
@@ -84,7 +87,6 @@ def lag_correlation(
         max_lag: Largest lag, likewise.
         min_pairs: Fewer pairs give a null correlation, since a few points correlate by chance.
         time: Time column: seconds, dates, durations, or dates as text.
-        width: The older name of `window`.
 
     Returns:
         One row per lag in ascending order: `lag` (seconds), `pearson` and `spearman` (-1 to 1, null
@@ -113,10 +115,9 @@ def lag_correlation(
             max_lag=max_lag,
             min_pairs=min_pairs,
             time=time,
-            width=width,
         )
         return cast("Frame", of_runs)
-    length, max_lag = window_length(window, width), seconds(max_lag, "max_lag")
+    length, max_lag = window_length(window), seconds(max_lag, "max_lag")
     first, second = column_name(first), column_name(second)
     timed = Timed.of(frame, time).with_numbers(frame, "first", first)
     rows = timed.with_numbers(frame, "second", second).rows

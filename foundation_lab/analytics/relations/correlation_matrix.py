@@ -5,12 +5,11 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Final, cast
+from typing import Final, Unpack, cast
 
 import numpy as np
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_not_negative
 from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.named_series.table import SeriesTable, series_of
@@ -20,6 +19,7 @@ from foundation_lab.analytics.relations.compared_series import Compared
 from foundation_lab.analytics.relations.correlation_significance import clear_lags, p_values
 from foundation_lab.analytics.relations.pairs import PAIRS, table_of_pairs
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
+from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.subjects import (
     are_named_series,
     lack_of_calls,
@@ -42,7 +42,7 @@ _EXACT: Final = 0.9999
 idle share is from the busy one."""
 
 
-@explains_keywords
+@selects_rows
 def correlations(
     frame: Rows[Frame] | Runs[Frame] | Sweep,
     column: str | Sequence[str] | None = None,
@@ -51,6 +51,7 @@ def correlations(
     *,
     max_lag: float | str | None = None,
     time: str = "time",
+    **_: Unpack[Selection],
 ) -> Frame:
     """Return what goes together with what users see, or how all pairs of some series correlate.
 

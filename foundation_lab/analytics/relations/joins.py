@@ -8,6 +8,7 @@ from typing import Any, Literal, cast, get_args
 
 import polars as pl
 
+from foundation_lab._keywords import older_keywords
 from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.request_causes import Account, explain_call, explain_request
@@ -169,7 +170,8 @@ def journeys(events: Rows[Frame]) -> Frame:
 
 
 @explains_keywords
-def causes(events: Rows[Frame], sequence: int | str) -> Frame:
+@older_keywords(sequence="request")
+def causes(events: Rows[Frame], request: int | str) -> Frame:
     """Return why a request or a session of agents ended as it did, or what led to an event.
 
     For a request, the answer names the call in which the failure began, what a call that timed
@@ -184,7 +186,7 @@ def causes(events: Rows[Frame], sequence: int | str) -> Frame:
     Args:
         events: A recording; for an event also `Recording.events`, or any frame of polars or pandas
             with `sequence` and `cause`.
-        sequence: A `correlation_id` of `Recording.requests`, a `session_id` of
+        request: A `correlation_id` of `Recording.requests`, a `session_id` of
             `Recording.sessions`, or the `sequence` of an event.
 
     Returns:
@@ -203,21 +205,21 @@ def causes(events: Rows[Frame], sequence: int | str) -> Frame:
         >>> causes(events, 3)["sequence"].to_list()
         [0, 2, 3]
     """
-    if isinstance(sequence, str):
-        return cast("Frame", _causes_of_work(events, sequence))
-    if is_frame(sequence) or isinstance(sequence, dict):
+    if isinstance(request, str):
+        return cast("Frame", _causes_of_work(events, request))
+    if is_frame(request) or isinstance(request, dict):
         raise TypeError("give one value, not rows: a session_id, a correlation_id or a sequence")
     rows, back = as_polars(events_of(events))
-    cause_of = _cause_of(rows, sequence)
+    cause_of = _cause_of(rows, request)
     chain: list[int] = []
-    now: int | None = sequence
+    now: int | None = request
     while now in cause_of:
         chain.append(now)
         now = cause_of[now]
     found = rows.filter(pl.col("sequence").is_in(chain)).sort("sequence")
-    about = _about_events(f"Events that led to event {sequence}", found)
+    about = _about_events(f"Events that led to event {request}", found)
     of_session = _notes_on_session(events, found)
-    about = replace(about, lead=_notes_on_request(events, sequence))
+    about = replace(about, lead=_notes_on_request(events, request))
     return described(back(found), replace(about, notes=of_session or about.notes))
 
 

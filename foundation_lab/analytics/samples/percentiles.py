@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Final, NamedTuple, cast
+from typing import Final, NamedTuple, Unpack, cast
 
 import numpy as np
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import group_columns, require_confidence
 from foundation_lab.analytics.autocorrelation import is_correlated
 from foundation_lab.analytics.display import About, described, statistics_of
@@ -41,6 +40,7 @@ from foundation_lab.analytics.quantiles import (
 )
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.samples.intervals import clustered_interval
+from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.subjects import (
     failures,
     messages_instead,
@@ -52,7 +52,7 @@ from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
 
 
-@explains_keywords
+@selects_rows
 def percentiles(
     frame: Rows[Frame] | Runs[Frame] | Sweep,
     column: str = "duration",
@@ -60,6 +60,7 @@ def percentiles(
     q: float | Sequence[float] = (0.5, 0.9, 0.95, 0.99),
     *,
     confidence: float | None = None,
+    **_: Unpack[Selection],
 ) -> Frame:
     """Return the percentiles, mean, minimum and maximum of a column.
 

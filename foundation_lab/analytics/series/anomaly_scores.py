@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Unpack
 
 import numpy as np
 import polars as pl
 from numpy.lib.stride_tricks import sliding_window_view
 
-from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     group_columns,
     require_unused_names,
 )
 from foundation_lab.analytics.frames import Frame, Rows, Timed
+from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.subjects import messages_instead
 
 if TYPE_CHECKING:
@@ -43,13 +43,14 @@ _ROUNDING: Final = 1e-6  # share of the deviation in the past below which a dist
 _PRECISION: Final = 1e-12  # share of a value below which a difference is 0
 
 
-@explains_keywords
+@selects_rows
 def anomaly_scores(
     frame: Rows[Frame],
     column: str = "duration",
     *,
     by: str | Sequence[str] = (),
     time: str = "time",
+    **_: Unpack[Selection],
 ) -> Frame:
     """Return a frame with a score for every value, and the band in which it was to be expected.
 

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, Unpack
 
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     group_columns,
     positive_seconds,
@@ -17,6 +16,7 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.quantiles import VALUE, measured
+from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.subjects import messages_instead, unmixed
 
 _DAY = 86_400
@@ -28,7 +28,7 @@ _POOLED: Final = 4
 """A pool has so many times the windows that a band needs, so each edge rests on several errors."""
 
 
-@explains_keywords
+@selects_rows
 def baseline(
     frame: Rows[Frame],
     column: str = "value",
@@ -38,6 +38,7 @@ def baseline(
     period: float | str = "7d",
     coverage: float = 0.9,
     time: str = "time",
+    **_: Unpack[Selection],
 ) -> Frame:
     """Return the frame with the band in which each value is to be expected at its time of the week.
 

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Literal, cast, get_args
+from typing import Any, Literal, Unpack, cast, get_args
 
 import numpy as np
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     group_columns,
     positive_seconds,
@@ -25,13 +24,14 @@ from foundation_lab.analytics.frames import (
     values_of,
 )
 from foundation_lab.analytics.runs import Runs, for_each_run
+from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.series.windows import every_window, numbered
 from foundation_lab.analytics.subjects import messages_instead
 
 Scale = Literal["linear", "log"]
 
 
-@explains_keywords
+@selects_rows
 def histogram(
     frame: Rows[Frame],
     column: str = "duration",
@@ -39,6 +39,7 @@ def histogram(
     *,
     bins: int | Sequence[float] = 50,
     scale: Scale = "linear",
+    **_: Unpack[Selection],
 ) -> Frame:
     """Count the values of a column in intervals that all groups share.
 
@@ -140,9 +141,12 @@ def with_bins(rows: pl.DataFrame, edges: np.ndarray[Any, Any]) -> pl.DataFrame:
 # -- Cumulative distribution -----------------------------------------------------------------------
 
 
-@explains_keywords
+@selects_rows
 def cdf(
-    frame: Rows[Frame] | Runs[Frame], column: str = "duration", by: str | Sequence[str] = ()
+    frame: Rows[Frame] | Runs[Frame],
+    column: str = "duration",
+    by: str | Sequence[str] = (),
+    **_: Unpack[Selection],
 ) -> Frame:
     """Return the empirical cumulative distribution function (CDF) of a column.
 
@@ -184,7 +188,7 @@ def cdf(
 # -- Heat map --------------------------------------------------------------------------------------
 
 
-@explains_keywords
+@selects_rows
 def heat_map(
     frame: Rows[Frame],
     column: str = "duration",
@@ -194,6 +198,7 @@ def heat_map(
     bins: int | Sequence[float] = 30,
     scale: Scale = "linear",
     time: str = "time",
+    **_: Unpack[Selection],
 ) -> Frame:
     """Count the values of a column in each window of time and interval of values.
 

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import Literal
+from typing import Literal, Unpack
 
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     group_columns,
     positive_seconds,
@@ -17,13 +16,14 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.floats import tick_count, ticks
 from foundation_lab.analytics.frames import Frame, Rows, Timed
+from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.subjects import messages_instead
 from foundation_lab.formatting import count_text
 
 _TICK = "__tick"
 
 
-@explains_keywords
+@selects_rows
 def moving_average(
     frame: Rows[Frame],
     column: str = "duration",
@@ -32,6 +32,7 @@ def moving_average(
     *,
     unit: Literal["seconds", "rows"] = "seconds",
     time: str = "time",
+    **_: Unpack[Selection],
 ) -> Frame:
     """Return the frame with the average of a column over a trailing window.
 
@@ -87,7 +88,7 @@ def moving_average(
     return timed.restored(rows.drop(_TICK, strict=False), "moving_average")
 
 
-@explains_keywords
+@selects_rows
 def ewma(
     frame: Rows[Frame],
     column: str = "duration",
@@ -95,6 +96,7 @@ def ewma(
     by: str | Sequence[str] = (),
     *,
     time: str = "time",
+    **_: Unpack[Selection],
 ) -> Frame:
     """Return the frame with the exponentially weighted moving average (EWMA) of a column.
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from fractions import Fraction
-from typing import Any, Final, cast
+from typing import Any, Final, Unpack, cast
 
 import numpy as np
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._keywords import older_keywords
 from foundation_lab.analytics.arguments import (
     group_columns,
     require_columns,
@@ -24,6 +24,7 @@ from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.quantiles import VALUE, as_quantiles, measured, quantiles
 from foundation_lab.analytics.runs import Runs, for_each_run
+from foundation_lab.analytics.selection import OfClientInPeriod, OfWork, selects_rows
 from foundation_lab.analytics.subjects import messages_instead, unmixed, warn_of_rows
 from foundation_lab.clock import Moment
 from foundation_lab.formatting import duration_text, share_text
@@ -45,7 +46,8 @@ _ROUND_WINDOWS: Final = (15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 10_800, 2
 """The round lengths from 15 s to a day; all others are 1, 2 or 5 times a power of ten."""
 
 
-@explains_keywords
+@selects_rows
+@older_keywords(width="window")
 def tumbling(
     frame: Rows[Frame] | Runs[Frame],
     window: float | str | None = None,
@@ -57,7 +59,7 @@ def tumbling(
     q: float | Sequence[float] = (0.5, 0.9, 0.99),
     fill: bool = True,
     time: str = "time",
-    width: float | str | None = None,
+    **_: Unpack[OfWork],
 ) -> Frame:
     """Count events, and summarise a column, in windows of equal length.
 
@@ -86,7 +88,6 @@ def tumbling(
         fill: Whether windows without events are included. If so, every group of the frame has all
             windows, even if none of its events lies between `start` and `end`.
         time: Time column: seconds, dates, durations, or dates as text.
-        width: The older name of `window`.
 
     Returns:
         One row per group and window, with groups in order of first appearance and windows in time
@@ -119,15 +120,14 @@ def tumbling(
             q=q,
             fill=fill,
             time=time,
-            width=width,
         )
         return cast("Frame", of_runs)
     frame = messages_instead(frame, by, column)
-    chooses = window is None and width is None
+    chooses = window is None
     timed: Timed[Frame] = Timed.of(
         unmixed(frame, by) if chooses else frame, time, _column_or_series(frame, column)
     )
-    length = round_window(timed.rows, by) if chooses else window_length(window, width)
+    length = round_window(timed.rows, by) if chooses else window_length(window)
     timed = timed.on_calendar(length) if start is None else timed
     notes = _of_first_window(timed.start_of_windows(length), length) if start is None else []
     start = timed.start_of_windows(length) if start is None else timed.seconds(start, "start")
@@ -311,7 +311,8 @@ def _last_window(windows: pl.Series, width: float, start: float, end: float | No
 # -- Alignment of series ---------------------------------------------------------------------------
 
 
-@explains_keywords
+@selects_rows
+@older_keywords(width="window")
 def align(
     frame: Rows[Frame],
     window: float | str | None = None,
@@ -321,7 +322,7 @@ def align(
     start: Moment | None = None,
     end: Moment | None = None,
     time: str = "time",
-    width: float | str | None = None,
+    **_: Unpack[OfWork],
 ) -> Frame:
     """Return one column per service, counted or averaged over common windows.
 
@@ -333,7 +334,6 @@ def align(
         start: Start of the first window, as in `tumbling`.
         end: End of the last window; by default the end of the window that holds the last event.
         time: Time column: seconds, dates, durations, or dates as text.
-        width: The older name of `window`.
 
     Returns:
         One row per window: `time` (its start, in seconds), then one column per value of `by`, in
@@ -350,11 +350,11 @@ def align(
         [(0.0, 1, 1), (1.0, 1, 0), (2.0, 1, 0)]
     """
     frame = messages_instead(frame, by, column)
-    chooses = window is None and width is None
+    chooses = window is None
     timed: Timed[Frame] = Timed.of(
         unmixed(frame, by) if chooses else frame, time, _column_or_series(frame, column)
     )
-    length = round_window(timed.rows, by) if chooses else window_length(window, width)
+    length = round_window(timed.rows, by) if chooses else window_length(window)
     timed = timed.on_calendar(length) if start is None else timed
     column, by = timed.column or None, dataframes.column_name(by)
     require_columns(timed.rows, "by", [by])
@@ -397,7 +397,7 @@ _SUCCESS, _LENGTH = "__success", "__length"
 _TEXT: Final = (pl.String, pl.Categorical, pl.Enum)
 
 
-@explains_keywords
+@selects_rows
 def red_metrics(
     frame: Rows[Frame] | Runs[Frame],
     column: str = "duration",
@@ -408,6 +408,7 @@ def red_metrics(
     outcome: str = "outcome",
     success: Any = "ok",
     time: str = "time",
+    **_: Unpack[OfClientInPeriod],
 ) -> Frame:
     """Return rate, error ratio and percentiles of the duration of calls in windows of time (RED).
 
@@ -457,7 +458,7 @@ def red_metrics(
             time=time,
         )
         return cast("Frame", of_runs)
-    length = window_length(window, None)
+    length = window_length(window)
     warn_of_sample(dataframes.sample_rate_of(frame))
     frame = messages_instead(frame, by, column)
     timed = Timed.of(frame, time, column).on_calendar(length)

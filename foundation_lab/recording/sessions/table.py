@@ -172,7 +172,9 @@ def starts_of_sessions(recording: Recording) -> pl.DataFrame:
         return pl.DataFrame(schema={"sequence": pl.Int64, "start": pl.Float64})
     sessions = sessions_of(recording).all
     numbered = _with_numbers(pl.concat(events).sort("sequence"), sessions)
-    return numbered.join(sessions.select("number", "start"), on="number").select("sequence", "start")
+    return numbered.join(sessions.select("number", "start"), on="number").select(
+        "sequence", "start"
+    )
 
 
 def are_sessions(rows: pl.DataFrame) -> bool:

@@ -7,6 +7,7 @@ from typing import Final
 
 import polars as pl
 
+from foundation_lab._keywords import older_keywords
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.formatting import duration_text, nice_width, unit_of
 from foundation_lab.recording.calls import OUTCOMES
@@ -31,8 +32,9 @@ _MOST_WINDOWS: Final = 120
 """The same limit as in the other charts over time; more bars would be too narrow to read."""
 
 
+@older_keywords(width="window")
 def coordination(
-    recording: Recording, *, width: float | str | None = None, wall_clock: bool | None = None
+    recording: Recording, *, window: float | str | None = None, wall_clock: bool | None = None
 ) -> Chart:
     """Return the outcomes and durations of agents' sessions over time, and their messages.
 
@@ -51,10 +53,10 @@ def coordination(
     if sessions.is_empty() and MessageSent.event_name not in recording.counts:
         return empty_chart(title, "No agents coordinated in this recording.")
     timeline = Timeline(recording, wall_clock=wall_clock)
-    if width is None and len(sessions):
+    if window is None and len(sessions):
         count = min(max(len(sessions) // _SESSIONS_PER_WINDOW, _FEWEST_WINDOWS), _MOST_WINDOWS)
-        width = nice_width(timeline.span, count)
-    width = timeline.window(width)
+        window = nice_width(timeline.span, count)
+    window = timeline.window(window)
 
     noun, unit = noun_for(sessions["protocol"].unique()), unit_of(_longest(sessions))
     of_sessions = [f"{noun}s that ended, by outcome", f"duration of each {noun} ({unit.symbol})"]
@@ -64,7 +66,7 @@ def coordination(
         own, colour = sessions.filter(outcome=outcome), OUTCOME_COLOURS[outcome]
         if own.is_empty():
             continue
-        windows = windows_of(own.select("time"), timeline, width)
+        windows = windows_of(own.select("time"), timeline, window)
         middles, lengths = windows["middle"], timeline.length(windows["end"] - windows["start"])
         counts = windows["count"].to_numpy()
         canvas.add(
@@ -84,9 +86,9 @@ def coordination(
                     unit=unit.symbol,
                 )
             )
-    for line in _message_rates(recording, timeline, width, panel=len(headings) - 1):
+    for line in _message_rates(recording, timeline, window, panel=len(headings) - 1):
         canvas.add(line)
-    canvas.notes.append(f"in windows of {duration_text(width)}")
+    canvas.notes.append(f"in windows of {duration_text(window)}")
     return canvas.finish()
 
 

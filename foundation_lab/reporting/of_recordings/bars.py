@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import polars as pl
 
+from foundation_lab._keywords import older_keywords
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.formatting import duration_text
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
@@ -138,11 +139,12 @@ MOST_SERIES = len(SERIES_COLOURS)
 """The largest number of lines in a chart."""
 
 
+@older_keywords(width="window")
 def metric(
     recording: Recording,
     metric: Metric,
     *,
-    width: float | str | None = None,
+    window: float | str | None = None,
     wall_clock: bool | None = None,
 ) -> Chart:
     """Return a metric over time, with one line per series.
@@ -154,18 +156,18 @@ def metric(
     Args:
         recording: The recording.
         metric: The metric; call it to select series: ``requests(outcome="error")``.
-        width: The time between two points in seconds.
+        window: The time between two points in seconds.
         wall_clock: Whether the time axis shows wall-clock time.
 
     Raises:
-        ValueError: `width` gives no points or too many, or the recording has no wall-clock start.
+        ValueError: `window` gives no points or too many, or the recording has no wall-clock start.
     """
     require_recording(recording)
     from foundation_lab.telemetry.metrics import Counter, Histogram, Summary  # noqa: PLC0415  (slow to load)
 
     title = shortened(str(metric))
     timeline = Timeline(recording, wall_clock=wall_clock)
-    width = timeline.window(width)
+    window = timeline.window(window)
     shown = metric
     if isinstance(metric, Histogram):
         shown = Summary(
@@ -176,9 +178,9 @@ def metric(
             where=metric.where,
             selected=metric.selected,
             quantiles=(0.5, 0.99),
-            window=width,
+            window=window,
         )
-    samples = recording.samples(width).frame(shown)
+    samples = recording.samples(window).frame(shown)
     if samples.is_empty():
         return empty_chart(title, "The metric has no samples in this recording.")
     labels = samples.columns[1:-1]
@@ -188,7 +190,7 @@ def metric(
     if isinstance(metric, Counter):
         risen = pl.col("value").diff().fill_null(pl.col("value"))
         increase = risen.over(labels) if labels else risen
-        samples = samples.with_columns(value=increase / width)
+        samples = samples.with_columns(value=increase / window)
     named = samples.with_columns(
         series=pl.concat_str([pl.col(name) for name in labels], separator=", ", ignore_nulls=True)
         if labels
@@ -203,5 +205,5 @@ def metric(
         canvas.add(Line(shortened(name), timeline.at(own["time"]), own["value"].to_numpy(), colour))
     if len(sizes) > len(names):
         canvas.notes.append(f"the {len(names)} largest of {len(sizes)} series")
-    canvas.notes.append(f"{unit}, every {duration_text(width)}")
+    canvas.notes.append(f"{unit}, every {duration_text(window)}")
     return canvas.finish(has_joint_tooltip=True)

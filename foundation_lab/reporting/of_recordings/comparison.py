@@ -7,6 +7,7 @@ from collections.abc import Mapping
 
 import polars as pl
 
+from foundation_lab._keywords import older_keywords
 from foundation_lab.analytics import tumbling
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.errors import UnknownName
@@ -29,11 +30,12 @@ MAX_RUNS = len(SERIES_COLOURS)
 """The largest number of runs in a figure: one per colour."""
 
 
+@older_keywords(width="window")
 def comparison(
     recordings: Mapping[str, Calls],
     *,
     client: str | None = None,
-    width: float | str | None = None,
+    window: float | str | None = None,
     title: str = "Requests in several runs",
 ) -> Chart:
     """Return goodput and latency over time, with one line per run.
@@ -46,13 +48,13 @@ def comparison(
     Args:
         recordings: The runs by their names in the figure.
         client: Only requests of this client; by default those of all clients.
-        width: Length of a window in seconds.
+        window: Length of a window in seconds.
         title: The title of the figure.
 
     Raises:
         TypeError: The runs have no names.
         UnknownName: A run has no such client.
-        ValueError: There are no runs or too many, or `width` gives no windows or too many.
+        ValueError: There are no runs or too many, or `window` gives no windows or too many.
 
     Examples:
         >>> from foundation_lab import lab
@@ -76,9 +78,9 @@ def comparison(
     timelines = {name: Timeline(each) for name, each in recordings.items()}
     timeline.begin = min(each.begin for each in timelines.values())
     timeline.end = max(each.end for each in timelines.values())
-    width = timeline.window(width)
+    window = timeline.window(window)
     runs = {
-        name: windows_of(requests.filter(outcome="ok"), timelines[name], width, "duration")
+        name: windows_of(requests.filter(outcome="ok"), timelines[name], window, "duration")
         for name, requests in finished.items()
     }
     longest = pl.concat(windows["p99"] for windows in runs.values()).max()
@@ -99,7 +101,7 @@ def comparison(
         canvas.notes = [f"{shortened(name)}: {text}" for name, text in samples.items() if text]
     faults, _ = faults_of(timeline)
     whose = "; faults of the first run" if faults else ""
-    canvas.notes.append(f"in windows of {duration_text(width)}{whose}")
+    canvas.notes.append(f"in windows of {duration_text(window)}{whose}")
     return canvas.finish(has_joint_tooltip=True)
 
 

@@ -8,6 +8,7 @@ from typing import Final
 import numpy as np
 import polars as pl
 
+from foundation_lab._keywords import older_keywords
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.errors import UnknownName
@@ -44,12 +45,13 @@ MAX_FAMILIES = 10
 _PERCENTILE_DASHES: Final[dict[str, Dash]] = {"p50": "solid", "p95": "dash", "p99": "dot"}
 
 
+@older_keywords(width="window")
 def latency(
     recording: Calls,
     *,
     client: str | None = None,
     outcome: str | None = "ok",
-    width: float | str | None = None,
+    window: float | str | None = None,
     wall_clock: bool | None = None,
 ) -> Chart:
     """Return p50, p95 and p99 of the latency of finished requests over time.
@@ -60,12 +62,12 @@ def latency(
         outcome: Only requests with this outcome; ``None`` for all. The default excludes failures,
             since requests that are rejected immediately have a latency of 0 and would make an
             outage look fast.
-        width: Length of a window in seconds.
+        window: Length of a window in seconds.
         wall_clock: Whether the time axis shows wall-clock time.
 
     Raises:
         UnknownName: There is no such client or outcome.
-        ValueError: `width` gives no windows or too many, or the recording has no wall-clock start.
+        ValueError: `window` gives no windows or too many, or the recording has no wall-clock start.
 
     Examples:
         >>> from foundation_lab import lab
@@ -86,8 +88,8 @@ def latency(
         if finished.is_empty():
             return empty_chart(title, f"No request finished with the outcome {outcome!r}.")
     timeline = Timeline(recording, wall_clock=wall_clock)
-    width = timeline.window(width)
-    windows = windows_of(finished, timeline, width, "duration")
+    window = timeline.window(window)
+    windows = windows_of(finished, timeline, window, "duration")
     lines = percentile_lines(windows, timeline, _PERCENTILE_DASHES)
     if not lines:
         return empty_chart(title, "The requests were logged without durations.")
@@ -95,15 +97,16 @@ def latency(
     for line in lines:
         canvas.add(line)
     which = {None: "all outcomes", "ok": "successful requests"}.get(outcome, f"outcome {outcome}")
-    canvas.notes.append(f"percentiles of {which}, in windows of {duration_text(width)}")
+    canvas.notes.append(f"percentiles of {which}, in windows of {duration_text(window)}")
     return canvas.finish(has_joint_tooltip=True)
 
 
+@older_keywords(width="window")
 def throughput(
     recording: Calls,
     *,
     client: str | None = None,
-    width: float | str | None = None,
+    window: float | str | None = None,
     wall_clock: bool | None = None,
 ) -> Chart:
     """Return finished requests per second over time, stacked by outcome; see `latency`.
@@ -121,11 +124,11 @@ def throughput(
     if finished.is_empty():
         return empty_chart(title, "No request finished in this recording.")
     timeline = Timeline(recording, wall_clock=wall_clock)
-    width = timeline.window(width)
+    window = timeline.window(window)
     canvas = Canvas(title, timeline, Axis("requests per second", from_zero=True))
-    for bars in outcome_bars(finished, recording.facts, timeline, width):
+    for bars in outcome_bars(finished, recording.facts, timeline, window):
         canvas.add(bars)
-    canvas.notes.append(f"by outcome, in windows of {duration_text(width)}")
+    canvas.notes.append(f"by outcome, in windows of {duration_text(window)}")
     return canvas.finish(has_joint_tooltip=True)
 
 
@@ -176,8 +179,9 @@ def pools(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     return canvas.finish(has_joint_tooltip=True)
 
 
+@older_keywords(width="window")
 def event_rates(
-    recording: Recording, *, width: float | str | None = None, wall_clock: bool | None = None
+    recording: Recording, *, window: float | str | None = None, wall_clock: bool | None = None
 ) -> Chart:
     """Return events per second over time, with one line per family of events.
 
@@ -197,12 +201,12 @@ def event_rates(
         groups, others = groups[: MAX_FAMILIES - 1], groups[MAX_FAMILIES - 1 :]
         groups.append((f"{len(others)} others", [event for _, own in others for event in own]))
     timeline = Timeline(recording, wall_clock=wall_clock)
-    width = timeline.window(width)
+    window = timeline.window(window)
     canvas = Canvas(title, timeline, Axis("events per second", from_zero=True))
     for (name, own), colour in zip(groups, SERIES_COLOURS, strict=False):
         times = pl.concat(recording.frame(event, ["time"]) for event in own)
-        canvas.add(_rates(shortened(name), times, timeline, width, colour))
-    canvas.notes.append(f"in windows of {duration_text(width)}")
+        canvas.add(_rates(shortened(name), times, timeline, window, colour))
+    canvas.notes.append(f"in windows of {duration_text(window)}")
     return canvas.finish(has_joint_tooltip=True)
 
 

@@ -7,6 +7,7 @@ from typing import Final
 
 import numpy as np
 
+from foundation_lab._keywords import older_keywords
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.analytics.usage.history import Array
 from foundation_lab.analytics.usage.reading import Usage
@@ -29,8 +30,9 @@ PANELS: Final = ("utilisation", "mean_queue", "mean_wait")
 PANEL_HEIGHT: Final = 130
 
 
+@older_keywords(width="window")
 def utilisation(
-    recording: Recording, *, width: float | str | None = None, wall_clock: bool | None = None
+    recording: Recording, *, window: float | str | None = None, wall_clock: bool | None = None
 ) -> Chart:
     """Return the utilisation, the queue and the wait of each resource over time.
 
@@ -51,12 +53,12 @@ def utilisation(
         return empty_chart(TITLE, "No service or resource with slots was used in this recording.")
     timeline = Timeline(recording, wall_clock=wall_clock)
     in_model_time = is_simpy_model(recording.counts)
-    width = timeline.window(width)
-    edges = usage.edges(width)
+    window = timeline.window(window)
+    edges = usage.edges(window)
     middles = (edges[:-1] + edges[1:]) / 2
     x = Axis("time (model units)") if in_model_time else timeline
     canvas = Canvas(TITLE, x, headings=[""] * len(PANELS), panel_height=PANEL_HEIGHT)
-    width_text = number_text(width) if in_model_time else duration_text(width)
+    width_text = number_text(window) if in_model_time else duration_text(window)
     canvas.notes.append(f"means in windows of {width_text}")
     chosen = used[most_loaded(canvas, figures["mean_queue"][used], figures["utilisation"][used])]
     windows = usage.in_windows_by_role(edges, chosen)

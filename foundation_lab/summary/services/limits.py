@@ -323,5 +323,7 @@ class Queue(ServiceSummary, frozen=True):
     )
     peak_depth: int = of(e.queue.Published, pl.col("depth").max())
     age: Latency = latency(e.queue.Acknowledged, "age")
-    peak_at: Time | None = of(e.queue.Published, pl.col("time").get(pl.col("depth").arg_max()), None)
+    peak_at: Time | None = of(
+        e.queue.Published, pl.col("time").get(pl.col("depth").arg_max()), None
+    )
     wait: Latency = latency(e.queue.Delivered, "wait")
