@@ -21,7 +21,7 @@ _CALLS: Final = {
     "lab.plot({subject})": "plot chart draw figure show",
     "lab.report({subject}, 'report.html')": "report write_report to_html to_pdf to_excel",
     "reporting.summarise(run)": "summary summarise summarize stats statistics",
-    "analytics.what_changed(run, other_run)": "compare diff difference",
+    "analytics.what_changed(run, other_run)": "compare diff difference changes",
     "lab.load(folder) for a saved run or sweep, or lab.read(path) for logs and traces": (
         "load open load_run load_sweep load_results read_sweep"
     ),
@@ -198,13 +198,15 @@ class _Redirection(msgspec.Struct):
             for name in import_module(f"foundation_lab.{package}").__all__
         }
         if self.packages:
-            paths = _frames_of_a_run() | paths
+            paths |= _frames_of_a_run()
         paths |= {name: name for name in self.own if not name.startswith("_")}
         near = [self.name] if self.name in paths else _misspelt(self.name, paths)
         meant = dict.fromkeys(
             paths[name] + "(run.work())" * (name in _OF_ALL_CALLS) for name in near
         )
-        return f"; did you mean {' or '.join(meant)}?" if near else ""
+        drawing = sorted({path.partition(".")[0] for path in meant} & {"charts", "views"})
+        imports = f" First: from foundation_lab.reporting import {', '.join(drawing)}"
+        return f"; did you mean {' or '.join(meant)}?{imports * bool(drawing)}" if near else ""
 
     def __repr__(self) -> str:
         return repr(str(self))

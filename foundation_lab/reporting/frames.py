@@ -70,7 +70,7 @@ _TYPES: Final[dict[Kind, Any]] = {"text": pl.String, "count": pl.Int64}
 @cache
 def table_names() -> tuple[str, ...]:
     """Return the names that `table_named` takes."""
-    return tuple(dict.fromkeys(("periods", "errors", *_entry_types())))
+    return tuple(dict.fromkeys(("periods", "errors", "faults", *_entry_types())))
 
 
 def expression_of(name: str) -> str:
@@ -82,6 +82,7 @@ def frames_by_guess() -> dict[str, str]:
     """Return `expression_of` each table, by its name and by the kind of service in it."""
     by_kind = {entry.about.kind: name for name, entry in service_kinds().items()}
     names = by_kind | {name: name for name in table_names()}
+    names |= {name: name for name in ("calls", "sessions", "events")}
     return {guess: expression_of(name) for guess, name in names.items()}
 
 
