@@ -628,18 +628,19 @@ class Recording:
     def periods(self) -> pl.DataFrame:
         """The work of each client, queue and protocol before, during and after each fault.
 
-        Work counts in the period in which it ended, as in the report. More than four faults form
+        Work counts in the period in which it began, as for `between`. More than four faults form
         one period, and so do the occurrences of one that repeats. Columns:
 
         - `stream`: the name of the client, queue or protocol
         - `period`: ``before``, ``during``, ``between`` or ``after``; ``all`` without faults
         - `fault`: what was active, such as ``outage db``; `start` and `end` are in seconds
-        - `finished`, `failed`, `overdue`, `success` (0 to 1), and the finished work `per_second`
+        - `count`: the work that ended or is overdue; `per_second` is its rate
+        - `failed`, `overdue`, and `success`, the share of the rest from 0 to 1
         - `mean`, `p50`, `p95`, `p99`: the duration of successful work in seconds
 
         Examples:
             >>> from foundation_lab import lab
-            >>> lab.run("first_run", until=1).periods.select("stream", "period", "finished").rows()
+            >>> lab.run("first_run", until=1).periods.select("stream", "period", "count").rows()
             [('shop', 'all', 54)]
         """
         return self.frame("periods")
@@ -649,7 +650,7 @@ class Recording:
         """The failed work of each stream, counted by its error and by where that began.
 
         Columns: `stream`, `outcome`, `error`, `root_error` and `root_service` as in `requests`,
-        `count`, its `share` of the stream's ended work, and the `first` and `last` time in seconds.
+        `count`, its `share` of the stream's ended work, and the times `first_at` and `last_at`.
         """
         return self.frame("errors")
 

@@ -39,14 +39,15 @@ from foundation_lab.reporting.tables import Table, chosen_tables, tables
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
 from foundation_lab.summary.description import Column, cell_text
-from foundation_lab.summary.requests import ONLY_SUCCESSFUL, total
-from foundation_lab.summary.summary import service_kinds, summarise
+from foundation_lab.summary.requests import ONLY_SUCCESSFUL
+from foundation_lab.summary.summary import lazy_summary, service_kinds
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping, Sequence
 
     from foundation_lab.alerting.history import AlertHistory
+    from foundation_lab.clock import Clock
     from foundation_lab.recording.recording import Recording
     from foundation_lab.summary.description import Kind
     from foundation_lab.summary.requests import Client
@@ -65,11 +66,18 @@ __all__ = [
 ]
 """What lower layers reach through `recording.overview.cells`, and what reports use."""
 
-MOST_EVENTS: Final = 1_000_000
-"""The answer for more events takes too long for showing a variable."""
+MOST_EVENTS: Final = 150_000
+"""The answer and the tables cost 3 to 7 µs for each event of a simulation, which can be as much as
+simulating it. This limit keeps them within a second. A larger run shows the quick figures."""
+
+MOST_REPEATED_EVENTS: Final = 40_000
+"""The same limit for repeating a scenario without its faults, which adds 7 to 17 µs an event."""
+
+MOST_IMPORTED_EVENTS: Final = 1_000_000
+"""The limit for imports, whose investigation is the reason to show them, and may take longer."""
 
 MOST_CHANGES: Final = 3_000_000
-"""The same limit for a SimPy model, which needs no investigation."""
+"""The limit for a SimPy model, which needs no investigation."""
 
 MOST_REQUESTS: Final = 5_000_000
 """The figures of more requests take seconds, and hundreds of megabytes."""
@@ -90,7 +98,17 @@ _MAIN_COLUMNS: Final = {
 }
 """The tables that a recording shows, with their columns; ``None`` for all of them."""
 
-_MOMENTS: Final = ("time", "start", "end", "sent", "arrived", "handled")
+_MOMENTS: Final = (
+    "time",
+    "start",
+    "end",
+    "sent",
+    "arrived",
+    "handled",
+    "first_at",
+    "last_at",
+    "peak_at",
+)
 """Three digits would make neighbouring times look the same."""
 
 _LONGEST_TEXT: Final = 120
@@ -208,21 +226,13 @@ def _headline(recording: Recording) -> str:
 def _findings(recording: Recording) -> list[str]:
     """Return the answer, the figures and the main tables, as far as they are quick to compute."""
     are_known = not recording.facts.unknown_outcomes
-    if len(recording) > (MOST_CHANGES if is_simpy_model(recording.counts) else MOST_EVENTS):
-        is_quick = recording.counts.get("foundation.request.finished", 0) <= MOST_REQUESTS
-        call = "lab.investigate(recording)" if recording.facts.files else "lab.report(run, path)"
-        hint = f"With {len(recording):,} events, the answer takes a while: {call} gives it."
-        defects = [
-            _answer(Answer(each.text, is_trouble=True), RED) for each in recording.facts.defects
-        ]
-        return [
-            *defects,
-            _figures(total(recording), has_outcomes=are_known) if is_quick else "",
-            _note(hint),
-        ]
-    summary = summarise(recording)
+    if len(recording) > _most_events(recording):
+        return _quick_findings(recording)
+    summary = lazy_summary(recording)
     # To show a result must not run the user's code, which may have side effects.
-    evidence = Evidence(recording, may_call_function=False)
+    evidence = Evidence(
+        recording, may_call_function=False, most_repeated_events=MOST_REPEATED_EVENTS
+    )
     found = answer(evidence, summary)
     # Without a repeat, a fault that seems harmless may have done harm that only the report sees.
     colour = (
@@ -239,6 +249,27 @@ def _findings(recording: Recording) -> list[str]:
         *_resources(recording, summary),
         *_folded_tables(recording, summary),
     ]
+
+
+def _most_events(recording: Recording) -> int:
+    if is_simpy_model(recording.counts):
+        return MOST_CHANGES
+    return MOST_IMPORTED_EVENTS if recording.facts.files else MOST_EVENTS
+
+
+def _quick_findings(recording: Recording) -> list[str]:
+    """Return the defects, the figures of the requests, and where the other figures are."""
+    parts = [_answer(Answer(found.text, is_trouble=True), RED) for found in recording.facts.defects]
+    if recording.counts.get("foundation.request.finished", 0) <= MOST_REQUESTS:
+        summary, are_known = lazy_summary(recording), not recording.facts.unknown_outcomes
+        parts.append(_figures(summary.requests, has_outcomes=are_known))
+        if not recording.facts.files:
+            parts += _main_tables(summary, ("objectives", "clients"))
+    hint = f"With {len(recording):,} events, the answer takes a while: "
+    if recording.facts.files:
+        return [*parts, _note(f"{hint}lab.investigate(recording) gives it.")]
+    frames = "run.periods, run.errors, run.retries, run.breakers and run.queues"
+    return [*parts, _note(f"{hint}lab.report(run, path) gives it. The tables are in {frames}.")]
 
 
 def _resources(recording: Recording, summary: Summary) -> list[str]:
@@ -285,9 +316,9 @@ def _tiles(figures: dict[str, str]) -> str:
     return f"<div>{tiles}</div>"
 
 
-def _main_tables(summary: Summary) -> list[str]:
+def _main_tables(summary: Summary, names: Collection[str] = _MAIN_COLUMNS.keys()) -> list[str]:
     """Return the objectives, and the routes and the clients if there are several."""
-    main = chosen_tables(summary, lambda name: name in _MAIN_COLUMNS)
+    main = chosen_tables(summary, lambda name: name in names)
     return [
         _table(table, _MAIN_COLUMNS[table.name])
         for table in with_known_outcomes(main, summary)
@@ -300,15 +331,32 @@ def _folded_tables(recording: Recording, summary: Summary) -> list[str]:
     names = ["periods"] if summary.faults else []
     names += ["errors"] if summary.failures.groups or summary.protocols else []
     own = [table_named(recording, name) for name in names]
-    of_services = chosen_tables(summary, lambda name: name in service_kinds())
+    # Where the workers of servers waited follows from all calls, which costs as much as the rest.
+    of_services = chosen_tables(summary, lambda name: name in service_kinds() and name != "servers")
     folded = []
     for table in (table for table in (*own, *of_services) if table.rows):
         frame = expression_of(table.name)
-        shown = table._replace(rows=table.rows[:_MOST_ROWS])
-        more = f" The frame has all {len(table.rows):,} rows." if shown != table else ""
+        shown = _on_the_clock(table._replace(rows=table.rows[:_MOST_ROWS]), recording.clock)
+        more = (
+            f" The frame has all {len(table.rows):,} rows." if len(table.rows) > _MOST_ROWS else ""
+        )
         content = _table(shown, None) + _note(table.note + more)
         folded.append(_folded(f"{_safe(table.title)} · <code>{_safe(frame)}</code>", content))
     return folded
+
+
+def _on_the_clock(table: Table, clock: Clock) -> Table:
+    """Return a table whose times are written as in the sentences above it."""
+    is_time = [column.kind == "time" for column in table.columns]
+    rows = tuple(
+        tuple(
+            clock.text(value) if is_moment and value is not None else value
+            for value, is_moment in zip(row, is_time, strict=True)
+        )
+        for row in table.rows
+    )
+    columns = (Column(name, "text" if kind == "time" else kind) for name, kind in table.columns)
+    return table._replace(columns=tuple(columns), rows=rows)
 
 
 def _origin(recording: Recording) -> list[str]:

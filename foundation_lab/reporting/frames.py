@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import re
 from functools import cache
+from itertools import product
 from typing import TYPE_CHECKING, Any, Final, get_args
 
 import msgspec
+import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.display import About, described
@@ -22,12 +24,10 @@ from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.recording.work.kinds import Work, work_named
 from foundation_lab.reporting.tables import Table, table_of_entries
 from foundation_lab.summary.description import Column
-from foundation_lab.summary.incidents import FaultPlan, fault_plans, faults
-from foundation_lab.summary.measures import summaries
+from foundation_lab.summary.incidents import FaultPlan, fault_plans
+from foundation_lab.summary.measures import QUANTILES
 from foundation_lab.summary.periods import parts_by_fault
-from foundation_lab.summary.requests import Account
-from foundation_lab.summary.spans import Tally
-from foundation_lab.summary.summary import Summary, service_kinds, summarise
+from foundation_lab.summary.summary import Summary, lazy_summary, service_kinds
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ _PERIODS: Final[dict[str, Kind]] = {
     "fault": "text",
     "start": "time",
     "end": "time",
-    "finished": "count",
+    "count": "count",
     "failed": "count",
     "overdue": "count",
     "success": "share",
@@ -57,9 +57,15 @@ _ERRORS: Final[dict[str, Kind]] = {
     "root service": "text",
     "count": "count",
     "share": "share",
-    "first": "time",
-    "last": "time",
+    "first at": "time",
+    "last at": "time",
 }
+
+_NO_WORK: Final = (0, 0, 0, None, None, None, None)
+"""The count, the failed and the overdue work, the mean and the quantiles of an empty period."""
+
+_DECIMALS: Final = 9
+"""A start is an end minus a duration. Rounding keeps one that is on an edge from slipping."""
 
 _HEADINGS: Final = {"from": "start", "to": "end"}
 """The headings of reports that other frames of a recording have another name for."""
@@ -115,12 +121,9 @@ def table_named(recording: Recording, name: str) -> Table:
         return _periods(recording)
     if name == "errors":
         return _errors(recording)
+    entries = getattr(lazy_summary(recording), name)
     if name == "faults":
-        return table_of_entries(name, FaultPlan, fault_plans(faults(recording)))
-    if name in service_kinds():
-        entries = summaries(service_kinds()[name], recording, Tally(recording))
-    else:
-        entries = getattr(summarise(recording), name)
+        return table_of_entries(name, FaultPlan, fault_plans(entries))
     return table_of_entries(name, _entry_types()[name], entries)
 
 
@@ -145,28 +148,41 @@ def _works(recording: Recording) -> list[tuple[Work, dict[str, str]]]:
 def _periods(recording: Recording) -> Table:
     parts, rows = parts_by_fault(recording), []
     for work, names in _works(recording):
-        # Without faults, no edges are given, so that the figures are those of the summary.
-        edges = [(part.start, part.end) for part in parts] if len(parts) > 1 else [(None, None)]
-        accounts = [{group.name: group for group in Account(work, *ends).groups} for ends in edges]
-        for group, name in names.items():
-            for part, account in zip(parts, accounts, strict=True):
-                if (found := account.get(group)) is None:
-                    rows.append((name, *part, 0, 0, 0, None, 0.0, None, None, None, None))
-                    continue
-                seconds, latency = part.end - part.start, found.latency
-                outcomes = (found.finished - found.ok, found.overdue, found.success)
-                rows.append(
-                    (
-                        name,
-                        *part,
-                        found.finished,
-                        *(outcomes if work.has_outcomes else (None, found.overdue, None)),
-                        found.finished / seconds if seconds else None,
-                        *(latency.mean, latency.p50, latency.p95, latency.p99),
-                    )
-                )
-    note = "Work counts in the period in which it ended. Durations are those of successful work."
+        figures = _figures_by_part(work, [part.start for part in parts[1:]])
+        for (group, name), (number, part) in product(names.items(), enumerate(parts)):
+            count, failed, overdue, *durations = figures.get((group, number), _NO_WORK)
+            success = 1 - (failed + overdue) / count if count else None
+            outcomes = (failed, overdue, success) if work.has_outcomes else (None, overdue, None)
+            rate = count / (part.end - part.start) if part.end > part.start else None
+            rows.append((name, *part, count, *outcomes, rate, *durations))
+    note = "Work counts in the period in which it began. Durations are those of successful work."
     return Table("periods", "Work by stream and period", _columns(_PERIODS), tuple(rows), note)
+
+
+def _figures_by_part(work: Work, edges: list[float]) -> dict[tuple[str, int], tuple[Any, ...]]:
+    """Return figures like `_NO_WORK` by group, and by the number of edges before their start."""
+    outcome, duration = pl.col("outcome"), pl.col("duration")
+    overdue = pl.DataFrame([work.groups_of(work.overdue), work.overdue["start"]])
+    pieces = [
+        work.timings.with_columns(start=pl.col("time") - duration.fill_null(0)),
+        overdue.with_columns(outcome=pl.lit("overdue")),
+        work.late.with_columns(outcome=pl.lit("late")),  # as in the summary, only durations count
+    ]
+    rows = pl.concat(pieces, how="diagonal_relaxed")
+    part = np.searchsorted(edges, rows["start"].to_numpy().round(_DECIMALS), side="right")
+    successful = duration.filter(outcome.is_in(["ok", "late"]))
+    figures = (
+        rows.with_columns(part=part)
+        .group_by("group", "part")
+        .agg(
+            count=outcome.ne_missing("late").sum(),
+            failed=(~outcome.is_in(["ok", "late", "overdue"])).sum(),
+            overdue=outcome.eq_missing("overdue").sum(),
+            mean=successful.mean(),
+            **{f"p{q}": successful.quantile(q, "linear") for q in QUANTILES},
+        )
+    )
+    return {row[:2]: row[2:] for row in figures.iter_rows()}
 
 
 def _errors(recording: Recording) -> Table:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 from foundation_lab.recording.dataframes import is_pandas
@@ -50,31 +51,28 @@ def tables(summary: Summary) -> tuple[Table, ...]:
 
 def chosen_tables(summary: Summary, is_wanted: Callable[[str], bool]) -> tuple[Table, ...]:
     """Return the `tables` whose names are wanted, without the cost of the others."""
-    total = (summary.requests,) if len(summary.clients) > 1 else ()
-    entries: dict[str, tuple[Any, ...]] = {
-        "objectives": summary.objectives,
-        "clients": (*summary.clients, *total),
-        "routes": summary.routes,
-        "model_resources": summary.model_resources,
-        "model_stores": model_stores(summary.model_resources),
-        "model_processes": summary.model_processes,
-        "periods": summary.periods,
-        "usage": summary.usage,
-        "durations": summary.timings,
-        "services": summary.services,
-        **{name: getattr(summary, name) for name in service_kinds()},
-        "errors": summary.failures.groups,
-        "faults": fault_plans(summary.faults),
-        "alerts": summary.alerts,
-        "notifiers": summary.notifiers,
-        "sessions": summary.protocols,
+    # Only the wanted fields are read, because the summary may be a lazy one.
+    fields = {name: attrgetter(name) for name in Summary.__struct_fields__}
+    entries: dict[str, Callable[[Summary], tuple[Any, ...]]] = {
+        "objectives": fields["objectives"],
+        "clients": lambda of: (*of.clients, of.requests) if len(of.clients) > 1 else of.clients,
+        "routes": fields["routes"],
+        "model_resources": fields["model_resources"],
+        "model_stores": lambda of: model_stores(of.model_resources),
+        **{name: fields[name] for name in ("model_processes", "periods", "usage")},
+        "durations": fields["timings"],
+        **{name: fields[name] for name in ("services", *service_kinds())},
+        "errors": attrgetter("failures.groups"),
+        "faults": lambda of: fault_plans(of.faults),
+        **{name: fields[name] for name in ("alerts", "notifiers")},
+        "sessions": fields["protocols"],
     }
     found = [
         table_of_entries(name, type(rows[0]), rows)
-        for name, rows in entries.items()
-        if rows and is_wanted(name)
+        for name, entries_of in entries.items()
+        if is_wanted(name) and (rows := entries_of(summary))
     ]
-    if summary.failures.other_groups:
+    if is_wanted("errors") and summary.failures.other_groups:
         others = (f"{summary.failures.other_groups:,} other groups", None, None)
         last = (*others, summary.failures.other_count, None, None)
         found = [t._replace(rows=(*t.rows, last)) if t.name == "errors" else t for t in found]

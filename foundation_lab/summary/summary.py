@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Final, get_args
+from typing import TYPE_CHECKING, Any, ClassVar, Final, cast, get_args
 from weakref import WeakKeyDictionary
 
 import msgspec
@@ -82,6 +82,8 @@ from foundation_lab.summary.usage import ServiceUsage, service_usage
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
@@ -211,44 +213,65 @@ def summarise(recording: Recording | str | Path) -> Summary:
     """
     refuse_several(recording)
     recording = opened(recording)
-    facts, summary = _KNOWN.get(recording, (None, None))
-    if summary is None or facts is not recording.facts:  # the end of a run may add facts
-        summary = _summary_of(recording)
-        _KNOWN[recording] = recording.facts, summary
-    return summary
+    lazy = lazy_summary(recording)
+    fields = {name: getattr(lazy, name) for name in Summary.__struct_fields__}
+    return Summary(**fields | {"run": msgspec.structs.replace(lazy.run, digest=recording.digest)})
 
 
-_KNOWN: Final[WeakKeyDictionary[Recording, tuple[Facts, Summary]]] = WeakKeyDictionary()
+def lazy_summary(recording: Recording) -> Summary:
+    """Return a stand-in for the summary that computes each field when it is first read.
+
+    The recording remembers these fields. The stand-in lacks the digest, which is costly.
+    """
+    facts, known = _KNOWN.get(recording, (None, {}))
+    if facts is not recording.facts:  # the end of a run may add facts
+        known = {}
+        _KNOWN[recording] = recording.facts, known
+    return cast("Summary", _LazySummary(recording, known))
 
 
-def _summary_of(recording: Recording) -> Summary:
-    tally = Tally(recording)
-    kinds: dict[str, Any] = {
-        name: summaries(cls, recording, tally) for name, cls in service_kinds().items()
-    }
-    injected, verdicts = faults(recording), objectives(recording)
-    return Summary(
-        run=run_of(recording, *recording.horizon),
-        requests=total(recording),
-        clients=clients(recording),
-        services=services(recording, tally),
-        **kinds,
-        timings=_timings(recording),
-        faults=injected,
-        alerts=alerts(recording),
-        notifiers=notifiers(recording),
-        protocols=protocols(recording),
-        objectives=verdicts,
-        periods=periods(recording, injected, verdicts),
-        routes=routes(recording),
-        model_resources=model_resources(recording),
-        model_processes=model_processes(recording),
-        usage=service_usage(recording),
-        bottleneck=overview(recording)[1],
-        failures=failures(recording),
-        events=recording.counts,
-        imported=tuple(understood(recording.facts)),
-    )
+_KNOWN: Final[WeakKeyDictionary[Recording, tuple[Facts, dict[str, Any]]]] = WeakKeyDictionary()
+
+
+class _LazySummary:
+    def __init__(self, recording: Recording, known: dict[str, Any]) -> None:
+        self._recording = recording
+        self._known = known
+
+    def __getattr__(self, name: str) -> Any:
+        if name not in self._known:
+            self._known[name] = self._compute(name)
+        return self._known[name]
+
+    def _compute(self, name: str) -> Any:
+        recording = self._recording
+        if name in service_kinds():
+            return summaries(service_kinds()[name], recording, self.tally)
+        ways: dict[str, Callable[[], Any]] = {
+            "tally": lambda: Tally(recording),
+            "run": lambda: run_of(recording, *recording.horizon, digest=""),
+            "requests": lambda: total(recording),
+            "clients": lambda: clients(recording),
+            "services": lambda: services(recording, self.tally),
+            "timings": lambda: _timings(recording),
+            "faults": lambda: faults(recording),
+            "alerts": lambda: alerts(recording),
+            "notifiers": lambda: notifiers(recording),
+            "protocols": lambda: protocols(recording),
+            "objectives": lambda: objectives(recording),
+            "periods": lambda: periods(recording, self.faults, self.objectives),
+            "routes": lambda: routes(recording),
+            "model_resources": lambda: model_resources(recording),
+            "model_processes": lambda: model_processes(recording),
+            "usage": lambda: service_usage(recording),
+            "bottleneck": lambda: overview(recording)[1],
+            "failures": lambda: failures(recording),
+            "events": lambda: recording.counts,
+            "imported": lambda: tuple(understood(recording.facts)),
+        }
+        if name not in ways:
+            raise AttributeError(name)
+        return ways[name]()
 
 
 @cache
@@ -263,7 +286,9 @@ def service_kinds() -> dict[str, type[ServiceSummary]]:
     }
 
 
-def run_of(source: Recording | Aggregates, begin: float, end: float) -> Run:
+def run_of(
+    source: Recording | Aggregates, begin: float, end: float, digest: str | None = None
+) -> Run:
     """Return the run that a recording or its aggregates come from."""
     facts = source.facts
     return Run(
@@ -275,7 +300,7 @@ def run_of(source: Recording | Aggregates, begin: float, end: float) -> Run:
         begin=begin,
         end=end,
         events=len(source),
-        digest=source.digest,
+        digest=source.digest if digest is None else digest,
         is_imported=bool(facts.files),
         is_simpy_model=events.simpy.is_simpy_model(source.counts),
         warm_up=facts.warm_up,

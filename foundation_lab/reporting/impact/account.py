@@ -46,13 +46,13 @@ class Faults(NamedTuple):
         return [(each.period.start, each.end) for each in harmful]
 
 
-def faults_of(run: Recording, *, may_call_function: bool) -> Faults:
+def faults_of(run: Recording, *, may_call_function: bool, most_events: int | None = None) -> Faults:
     """Return what the faults did; this repeats the run at most once."""
     if fault.Injected.event_name not in run.counts:
         return Faults()
     measured = FaultEffects(run)
     counterfactual: Counterfactual | str
-    if len(run) > MOST_REPEATED_EVENTS:
+    if len(run) > (MOST_REPEATED_EVENTS if most_events is None else most_events):
         counterfactual = "repeating it would take long"
     elif run.facts.function is not None and not may_call_function:
         counterfactual = "only lab.impact and lab.report repeat a model function"

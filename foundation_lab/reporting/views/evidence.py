@@ -67,15 +67,23 @@ class Evidence:
     Args:
         recording: The run or the import.
         may_call_function: Whether a model function may be called to measure its faults.
+        most_repeated_events: The largest run that is repeated for that; by default as in a report.
 
     Attributes:
         weight: The number of requests that each one in the `sample` stands for.
         requests: All requests, with at least time, outcome, error, duration and correlation_id.
     """
 
-    def __init__(self, recording: Recording, *, may_call_function: bool = True) -> None:
+    def __init__(
+        self,
+        recording: Recording,
+        *,
+        may_call_function: bool = True,
+        most_repeated_events: int | None = None,
+    ) -> None:
         self.recording = recording
         self.may_call_function = may_call_function
+        self._most_repeated_events = most_repeated_events
         self.weight = 1
         self._is_large_import = is_large(recording)
         if self._is_large_import:
@@ -105,7 +113,11 @@ class Evidence:
     @cached_property
     def faults(self) -> Faults:
         """What the injected faults did; this may repeat the run."""
-        return faults_of(self.recording, may_call_function=self.may_call_function)
+        return faults_of(
+            self.recording,
+            may_call_function=self.may_call_function,
+            most_events=self._most_repeated_events,
+        )
 
     @cached_property
     def work(self) -> tuple[Kind, pl.DataFrame] | None:
