@@ -5,7 +5,9 @@ by service for the calls that each service received. `start` and `end` keep the 
 a period, as `Recording.between` does, and of other frames the rows whose time lies in it.
 
 An analysis declares the keywords for type checkers as ``**_: Unpack[Selection]``, and
-`selects_rows` applies them before the analysis sees its rows.
+`selects_rows` applies them before the analysis sees its rows. An analysis with a value for each
+window or moment uses `selects_values`, which cuts the period from its result instead. Windows
+at the edges then have all their rows, and a moving average has its history.
 """
 
 from __future__ import annotations
@@ -72,6 +74,10 @@ _HELP: Final = {
     "start": "Only the work that began at this time or later: seconds, ``5m`` or ``12:05``.",
     "end": "Only the work that began before this time.",
 }
+_HELP_ON_VALUES: Final = {
+    "start": "Only the values from this time on: seconds, ``5m`` or ``12:05``.",
+    "end": "Only the values before this time.",
+}
 
 
 def selects_rows(analysis: Function) -> Function:
@@ -79,6 +85,17 @@ def selects_rows(analysis: Function) -> Function:
 
     It then refuses unknown keywords as with `explains_keywords`.
     """
+    return _selecting(analysis, _HELP, of_result=())
+
+
+def selects_values(analysis: Function) -> Function:
+    """Do as `selects_rows`, but take the period from the result, which has values over time."""
+    return _selecting(analysis, _HELP | _HELP_ON_VALUES, of_result=("start", "end"))
+
+
+def _selecting(
+    analysis: Function, texts: Mapping[str, str], of_result: tuple[str, ...]
+) -> Function:
     definition = signature(analysis)
     own = [part for part in definition.parameters.values() if part.kind != Parameter.VAR_KEYWORD]
     added = [name for name in _TYPES if name not in definition.parameters]
@@ -94,21 +111,29 @@ def selects_rows(analysis: Function) -> Function:
         call = definition.bind(*arguments, **keywords)
         given = call.arguments
         rows = own[0].name
-        given[rows] = _selected(given[rows], only, given.get("by") or (), given.get("time", "time"))
-        return _noted(analysis(*call.args, **call.kwargs), only)
+        time = given.get("time", "time")
+        period = {name: only[name] for name in of_result if name in only}
+        _refuse_sweep(given[rows], only)
+        if of_rows := {name: value for name, value in only.items() if name not in period}:
+            given[rows] = _selected(given[rows], of_rows, given.get("by") or (), time)
+        result = analysis(*call.args, **call.kwargs)
+        return _noted(_cut(result, period, time) if period else result, only)
 
-    selecting.__doc__ = _documented(analysis.__doc__ or "", added)
+    selecting.__doc__ = _documented(analysis.__doc__ or "", {name: texts[name] for name in added})
     shown = with_parameters(selecting, [*own, *(keyword(name, _TYPES[name]) for name in added)])
     return cast("Function", explains_keywords(shown))
 
 
-def _selected(source: Any, only: Mapping[str, Any], by: Any, time: str) -> Any:
-    """Return a part of a recording, of a frame, or of each run of a dict."""
+def _refuse_sweep(source: object, only: Mapping[str, Any]) -> None:
     if isinstance(source, Sweep):
         raise TypeError(
             f"{next(iter(only))}= selects the rows of one run; give results.recording(0), or "
             "leave it out for the answer across seeds"
         )
+
+
+def _selected(source: Any, only: Mapping[str, Any], by: Any, time: str) -> Any:
+    """Return a part of a recording, of a frame, or of each run of a dict."""
     if isinstance(source, Mapping):
         return {name: _selected(run, only, by, time) for name, run in source.items()}
     if "outcome" in only and only["outcome"] not in OUTCOMES:
@@ -122,13 +147,29 @@ def _selected(source: Any, only: Mapping[str, Any], by: Any, time: str) -> Any:
         source = source.requests if isinstance(source, Recording) else source
 
     rows = dataframes.to_polars(source)
-    is_kept = _in_period(source, rows, only, time)
+    is_work = {"start", "outcome"} <= set(rows.columns) and time == "time"
+    is_kept = _in_period(source, only, time, by_start=is_work)
     for name in only.keys() & {"client", "outcome"}:
         is_kept &= _has_value(rows, name, only[name])
-    if dataframes.is_pandas(source):
-        return source[is_kept.to_numpy()]
-    kept = dataframes.with_all_facts_of(source, rows.filter(is_kept))
-    return kept.lazy() if isinstance(source, pl.LazyFrame) else kept
+    return _filtered(source, is_kept)
+
+
+def _cut(result: Any, period: Mapping[str, Any], time: str) -> Any:
+    """Return the values of a result whose time, or the start of whose window, is in a period."""
+    time = time if time in dataframes.to_polars(result).columns else "time"
+    kept = _filtered(result, _in_period(result, period, time))
+    if (about := about_of(result)) is None:
+        return kept
+    parts = {name: _cut(part, period, time) for name, part in about.parts.items()}
+    series = None if about.series is None else _cut(about.series, period, "time")
+    return described(kept, replace(about, parts=parts, series=series))
+
+
+def _filtered(frame: Any, is_kept: pl.Series) -> Any:
+    if dataframes.is_pandas(frame):
+        return frame[is_kept.to_numpy()]
+    kept = dataframes.with_all_facts_of(frame, dataframes.to_polars(frame).filter(is_kept))
+    return kept.lazy() if isinstance(frame, pl.LazyFrame) else kept
 
 
 def _has_value(rows: pl.DataFrame, name: str, value: str) -> pl.Series:
@@ -143,14 +184,15 @@ def _has_value(rows: pl.DataFrame, name: str, value: str) -> pl.Series:
     return values.eq_missing(value)
 
 
-def _in_period(source: Any, rows: pl.DataFrame, only: Mapping[str, Any], time: str) -> pl.Series:
+def _in_period(
+    frame: Any, only: Mapping[str, Any], time: str, *, by_start: bool = False
+) -> pl.Series:
     """Return which rows are in the period; all, if none is given."""
-    is_inside = pl.repeat(value=True, n=len(rows), eager=True)
-    if not only.keys() & {"start", "end"} or rows.is_empty():
+    is_inside = pl.repeat(value=True, n=len(dataframes.to_polars(frame)), eager=True)
+    if not only.keys() & {"start", "end"} or is_inside.is_empty():
         return is_inside
-    is_work = {"start", "outcome"} <= set(rows.columns) and time == "time"
-    timed: Timed[Any] = Timed.of(source, time, also=["start"] if is_work else [])
-    times = timed.rows["start"].fill_null(timed.rows["time"]) if is_work else timed.rows["time"]
+    timed: Timed[Any] = Timed.of(frame, time, also=["start"] if by_start else [])
+    times = timed.rows["start"].fill_null(timed.rows["time"]) if by_start else timed.rows["time"]
     start, end = (timed.seconds(only.get(name), name) for name in ("start", "end"))
     if start is not None and end is not None and end <= start:
         raise ValueError(f"end={only['end']!r} must be after start={only['start']!r}")
@@ -170,7 +212,7 @@ def _noted(result: Any, only: Mapping[str, Any]) -> Any:
     return described(result, replace(about, rows=f"{about.rows} ({chosen})".lstrip()))
 
 
-def _documented(docstring: str, names: list[str]) -> str:
+def _documented(docstring: str, texts: Mapping[str, str]) -> str:
     """Return a docstring whose section ``Args`` ends with these keywords."""
     lines = docstring.split("\n")
     heading = next((line for line in lines if line.strip() == "Args:"), None)
@@ -179,5 +221,5 @@ def _documented(docstring: str, names: list[str]) -> str:
     end = lines.index("", lines.index(heading))
     indent = heading.removesuffix("Args:") + "    "
     return "\n".join(
-        [*lines[:end], *(f"{indent}{name}: {_HELP[name]}" for name in names), *lines[end:]]
+        [*lines[:end], *(f"{indent}{name}: {text}" for name, text in texts.items()), *lines[end:]]
     )

@@ -79,6 +79,9 @@ MOST_IMPORTED_EVENTS: Final = 1_000_000
 MOST_CHANGES: Final = 3_000_000
 """The limit for a SimPy model, which needs no investigation."""
 
+MOST_EVENTS_OF_AGENTS: Final = 1_000_000
+"""The figures of sessions cost 1 µs an event, and need all messages in memory."""
+
 MOST_REQUESTS: Final = 5_000_000
 """The figures of more requests take seconds, and hundreds of megabytes."""
 
@@ -264,6 +267,8 @@ def _quick_findings(recording: Recording) -> list[str]:
         summary, are_known = lazy_summary(recording), not recording.facts.unknown_outcomes
         parts.append(_figures(summary.requests, has_outcomes=are_known))
         if not recording.facts.files:
+            has_few_messages = len(recording) <= MOST_EVENTS_OF_AGENTS
+            parts.append(_figures_of_agents(recording, summary) if has_few_messages else "")
             parts += _main_tables(summary, ("objectives", "clients"))
     hint = f"With {len(recording):,} events, the answer takes a while: "
     if recording.facts.files:

@@ -16,7 +16,7 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.quantiles import VALUE, measured
-from foundation_lab.analytics.selection import Selection, selects_rows
+from foundation_lab.analytics.selection import Selection, selects_values
 from foundation_lab.analytics.subjects import messages_instead, unmixed
 
 _DAY = 86_400
@@ -28,7 +28,7 @@ _POOLED: Final = 4
 """A pool has so many times the windows that a band needs, so each edge rests on several errors."""
 
 
-@selects_rows
+@selects_values
 def baseline(
     frame: Rows[Frame],
     column: str = "value",

@@ -24,7 +24,7 @@ from foundation_lab.analytics.frames import (
     values_of,
 )
 from foundation_lab.analytics.runs import Runs, for_each_run
-from foundation_lab.analytics.selection import Selection, selects_rows
+from foundation_lab.analytics.selection import Selection, selects_rows, selects_values
 from foundation_lab.analytics.series.windows import every_window, numbered
 from foundation_lab.analytics.subjects import messages_instead
 
@@ -188,7 +188,7 @@ def cdf(
 # -- Heat map --------------------------------------------------------------------------------------
 
 
-@selects_rows
+@selects_values
 def heat_map(
     frame: Rows[Frame],
     column: str = "duration",

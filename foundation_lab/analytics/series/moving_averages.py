@@ -16,14 +16,14 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.floats import tick_count, ticks
 from foundation_lab.analytics.frames import Frame, Rows, Timed
-from foundation_lab.analytics.selection import Selection, selects_rows
+from foundation_lab.analytics.selection import Selection, selects_values
 from foundation_lab.analytics.subjects import messages_instead
 from foundation_lab.formatting import count_text
 
 _TICK = "__tick"
 
 
-@selects_rows
+@selects_values
 def moving_average(
     frame: Rows[Frame],
     column: str = "duration",
@@ -88,7 +88,7 @@ def moving_average(
     return timed.restored(rows.drop(_TICK, strict=False), "moving_average")
 
 
-@selects_rows
+@selects_values
 def ewma(
     frame: Rows[Frame],
     column: str = "duration",

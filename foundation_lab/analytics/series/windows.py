@@ -24,7 +24,12 @@ from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.quantiles import VALUE, as_quantiles, measured, quantiles
 from foundation_lab.analytics.runs import Runs, for_each_run
-from foundation_lab.analytics.selection import OfClientInPeriod, OfWork, selects_rows
+from foundation_lab.analytics.selection import (
+    OfClientInPeriod,
+    OfWork,
+    selects_rows,
+    selects_values,
+)
 from foundation_lab.analytics.subjects import messages_instead, unmixed, warn_of_rows
 from foundation_lab.clock import Moment
 from foundation_lab.formatting import duration_text, share_text
@@ -397,7 +402,7 @@ _SUCCESS, _LENGTH = "__success", "__length"
 _TEXT: Final = (pl.String, pl.Categorical, pl.Enum)
 
 
-@selects_rows
+@selects_values
 def red_metrics(
     frame: Rows[Frame] | Runs[Frame],
     column: str = "duration",
