@@ -100,7 +100,11 @@ def names():
         ("run.summary", "reporting.summarise(run)"),
         ("run.percentiles", "analytics.percentiles(run.work())"),
         ("run.failures", "run.requests.remove(outcome='ok')"),
-        ("run.faults", "run.frame('fault.injected')"),
+        ("run.phases", "run.periods"),
+        ("run.caches", "run.frame('caches')"),
+        ("analytics.retries", "run.retries"),
+        ("lab.circuit_breakers", "run.breakers"),
+        ("analytics.breakdown", "analytics.critical_path(run)"),
         ("trend.plot", "lab.plot(result)"),
         ("changes.plot", "lab.plot(result)"),
         ("analytics.rolling", "analytics.moving_average(run.work(), 'duration', window='30s')"),
@@ -193,6 +197,6 @@ def test_a_keyword_of_a_verb_may_be_ours_or_the_models(names):
 
 def test_a_name_from_elsewhere_is_answered_with_its_import_and_an_odd_one_with_nothing(names):
     assert refusal(lambda: lab.Workload) == "write: from foundation_lab import Workload"
-    assert refusal(lambda: names["run"].reqests) == "did you mean requests or open_requests?"
+    assert refusal(lambda: names["run"].reqests) == "did you mean requests?"
     assert "import" not in refusal(lambda: names["run"].Workload)
     assert refusal(lambda: lab.qqqq) == ""

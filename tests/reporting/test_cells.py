@@ -63,8 +63,8 @@ def test_text_from_files_stays_text():
 
 
 def test_a_large_recording_is_not_investigated(monkeypatch):
-    monkeypatch.setattr(cells, "MOST_EVENTS", 399)
-    monkeypatch.delattr(cells, "summarise")
+    monkeypatch.setattr(cells, "MOST_IMPORTED_EVENTS", 399)
+    monkeypatch.delattr(cells, "answer")
     text = text_of(log())
     assert "75 % succeeded" in text
     assert "lab.investigate(recording)" in text
