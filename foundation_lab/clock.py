@@ -214,3 +214,28 @@ def elapsed(moment: object, argument: str = "time") -> float:
 
 def _present() -> datetime:
     return datetime.now(UTC)  # noqa: TID251  (the user asks for it)
+
+
+# -- Nanoseconds since 1970 ------------------------------------------------------------------------
+
+LATEST: Final = 2**63 - 1
+"""The latest time in nanoseconds that a recording can hold, in the year 2262."""
+
+_1970 = datetime(1970, 1, 1, tzinfo=UTC)
+
+
+def nanoseconds(start: str) -> int:
+    """Return an ISO 8601 date-time as nanoseconds since 1970; without an offset, it is in UTC.
+
+    >>> nanoseconds("1970-01-01T01:00:02+01:00")
+    2000000000
+    """
+    instant = datetime.fromisoformat(start)
+    if instant.tzinfo is None:
+        instant = instant.replace(tzinfo=UTC)
+    return (instant - _1970) // timedelta(microseconds=1) * 1000
+
+
+def iso(nanoseconds: int) -> str:
+    """Return nanoseconds since 1970 as an ISO 8601 date-time in UTC, to the microsecond."""
+    return (_1970 + timedelta(microseconds=nanoseconds // 1000)).isoformat()

@@ -139,8 +139,10 @@ def backtest(
         [('Disk', 30.0)]
     """
     if isinstance(recording, str) and not expanded(recording).is_dir():
+        from foundation_lab.alerting.on_servers.backtest import backtest_of_rules  # noqa: PLC0415  (an add-on)
+
         to = recipients_of(recipients, notifiers, routes, inhibit, silences)
-        return _on_server(recording, rules, (last, start or None, end), to, prometheus)
+        return backtest_of_rules(recording, (last, start or None, end), rules, to, prometheus)
     recording = opened(recording)
     if last is not None or end is not None:
         raise ValueError("last and end apply to a server; for a recording, use Recording.between")
@@ -250,19 +252,6 @@ def backtest_series(
     return _history(steps, alerts, (start, until), notes, to=to, prometheus=prometheus)
 
 
-def _on_server(
-    url: str,
-    rules: Sequence[Any],
-    period: tuple[Any, Any, Any],
-    to: Recipients,
-    prometheus: int | None,
-) -> AlertHistory:
-    from foundation_lab.alerting.on_servers.backtest import backtest_on_server  # noqa: PLC0415  (numpy)
-    from foundation_lab.formats.servers.period import Period  # noqa: PLC0415
-
-    return backtest_on_server(url, Period.of(*period), {"": rules}, to, prometheus)[""]
-
-
 def _history(
     steps: Sequence[Step],
     rules: Sequence[Any],
@@ -299,7 +288,7 @@ def _changes(
     # Events are sampled at the multiples of `every`, but not at the very end of the recording.
     lacks_last_sample = round(facts.until * 1000) % round(every * 1000) == 0
     if facts.files:
-        from foundation_lab.formats import ImportedSeries  # noqa: PLC0415  (rarely needed)
+        from foundation_lab.recording.metrics.imported import ImportedSeries  # noqa: PLC0415  (rarely needed)
 
         imported = ImportedSeries(recording)
         source, epoch = _Both(imported, source), unix_time(facts.start)
@@ -343,7 +332,7 @@ def _outside_metrics(
     recording: Recording, metrics: SeriesSource, rules: Sequence[AlertRule], found: list[Transition]
 ) -> tuple[str, ...]:
     """Return a note on alerts from times that imported logs cover, but imported metrics do not."""
-    from foundation_lab.formats.schema import SAMPLE  # noqa: PLC0415  (slow to import)
+    from foundation_lab.recording.schema import SAMPLE  # noqa: PLC0415  (slow to import)
 
     times = recording.frame(SAMPLE)["time"]
     first, last, until = times[0], times[-1], recording.facts.until
@@ -375,7 +364,7 @@ def _outside_downloads(
     """
     import polars as pl  # noqa: PLC0415  (slow to import, as is the module below)
 
-    from foundation_lab.formats.schema import SAMPLE  # noqa: PLC0415
+    from foundation_lab.recording.schema import SAMPLE  # noqa: PLC0415
 
     began: dict[str, list[float]] = {}
     for change in found:
@@ -410,7 +399,7 @@ def _outside_downloads(
 def _is_imported(source: SeriesSource | Sequence[Series]) -> bool:
     if isinstance(source, Sequence):
         return False
-    from foundation_lab.formats import ImportedSeries  # noqa: PLC0415  (slow to import)
+    from foundation_lab.recording.metrics.imported import ImportedSeries  # noqa: PLC0415  (slow to import)
 
     return isinstance(source, ImportedSeries)
 

@@ -99,7 +99,7 @@ def export(
 
 
 def _check_start(start: str, form: str) -> None:
-    from foundation_lab.formats.traces.exports import origin_of
+    from foundation_lab.recording.exports.files import origin_of
 
     if form != "otlp":
         refuse("--start applies only to --format otlp")

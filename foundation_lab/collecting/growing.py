@@ -9,11 +9,11 @@ from typing import Final
 import msgspec
 import polars as pl
 
+from foundation_lab.clock import nanoseconds
 from foundation_lab.collecting.spool import JSON, PROTOBUF, whole_bodies
 from foundation_lab.formats.assembly.ordering import joined
 from foundation_lab.formats.assembly.recordings import recording_of
 from foundation_lab.formats.contents import Contents
-from foundation_lab.formats.schema import nanoseconds
 from foundation_lab.formats.traces.otlp import read_otlp
 from foundation_lab.formats.traces.otlp_protobuf import read_otlp_protobuf
 from foundation_lab.recording.recording import Recording

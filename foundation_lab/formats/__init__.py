@@ -6,8 +6,8 @@ and turns them into events.
 """
 
 from foundation_lab.formats.reading import DoesNotFit, NotAllRead, read, read_calls, read_series
-from foundation_lab.formats.series import ImportedSeries
-from foundation_lab.formats.traces.exports import write_chrome, write_otlp
+from foundation_lab.recording.exports.files import write_chrome, write_otlp
+from foundation_lab.recording.metrics.imported import ImportedSeries
 
 __all__ = [
     "DoesNotFit",

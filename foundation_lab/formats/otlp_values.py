@@ -10,9 +10,6 @@ from typing import Any, Final
 
 import msgspec
 
-SPAN_KINDS: Final = ("internal", "server", "client", "producer", "consumer")
-"""The kinds of spans; OpenTelemetry numbers them from 1."""
-
 _ZEROS: Final = re.compile(",0+,")
 
 _SHORT_ARRAY: Final = 1000

@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
+from foundation_lab.recording.exports.otlp import THRESHOLD_DIGITS
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from pathlib import Path
@@ -21,9 +23,6 @@ if TYPE_CHECKING:
 
 OF_SAMPLERS: Final = ("w3c.tracestate", "sampler.type")
 """The attributes by which a span can state a rate."""
-
-_HEX_DIGITS: Final = 14
-"""A threshold is a fraction with so many digits, of which trailing zeros are left out."""
 
 _DIGITS: Final = 4
 """The significant digits of a rate; samplers round their thresholds to about as many."""
@@ -53,16 +52,6 @@ def as_rate(value: Any) -> float | None:
     except (TypeError, ValueError):
         return None
     return rate if 0 < rate <= 1 else None
-
-
-def trace_state_of(rate: float) -> str:
-    """Return the trace state that states a rate.
-
-    >>> trace_state_of(0.25)
-    'ot=th:c'
-    """
-    threshold = 16**_HEX_DIGITS - max(round(rate * 16**_HEX_DIGITS), 1)
-    return "ot=th:" + (f"{threshold:0{_HEX_DIGITS}x}".rstrip("0") or "0")
 
 
 def stated_rates(rows: pl.DataFrame) -> Counter[float]:
@@ -119,7 +108,7 @@ def _rounded(rate: float) -> float:
 def _of_trace_state(state: str) -> float | None:
     own = r"(?:^|,)\s*ot=(?:[^,]*;)?"
     end = r"\s*(?:[;,]|$)"
-    if threshold := re.search(rf"{own}th:([0-9a-f]{{1,{_HEX_DIGITS}}}){end}", state):
+    if threshold := re.search(rf"{own}th:([0-9a-f]{{1,{THRESHOLD_DIGITS}}}){end}", state):
         whole: int = 16 ** len(threshold[1])
         return (whole - int(threshold[1], 16)) / whole
     if power := re.search(rf"{own}p:([0-5]?\d|6[0-2]){end}", state):  # the earlier draft

@@ -11,9 +11,17 @@ from zoneinfo import ZoneInfo
 
 import polars as pl
 
-from foundation_lab.clock import Clock, Moment, clock_time, date_time, elapsed
+from foundation_lab.clock import (
+    LATEST,
+    Clock,
+    Moment,
+    clock_time,
+    date_time,
+    elapsed,
+    iso,
+    nanoseconds,
+)
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.schema import LATEST, iso, nanoseconds
 from foundation_lab.recording.excerpt import LONGEST_TRACE
 
 _MARGIN: Final = LONGEST_TRACE * 10**9

@@ -16,6 +16,7 @@ import msgspec
 import polars as pl
 from msgspec.structs import astuple
 
+from foundation_lab.clock import LATEST
 from foundation_lab.formats.attributes import (
     json_texts,
     json_without_secrets,
@@ -25,7 +26,8 @@ from foundation_lab.formats.attributes import (
 from foundation_lab.formats.otlp_values import identifier, identifiers
 from foundation_lab.formats.outcomes import STATUS_CODES, of_span
 from foundation_lab.formats.sampling import OF_SAMPLERS, rate_of_span
-from foundation_lab.formats.schema import CALL, LATEST, ROWS
+from foundation_lab.formats.schema import CALL, ROWS
+from foundation_lab.recording.exports.otlp import OWN
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Container, Iterable, Mapping
@@ -35,12 +37,6 @@ if TYPE_CHECKING:
     from foundation_lab.formats.selection import Selection
 
 Decoded = TypeVar("Decoded")
-
-OWN: Final = "foundation_lab."
-"""The prefix of the attributes in which exports keep what spans have no field for."""
-
-ORIGIN: Final = "foundation_lab.origin"
-"""The attribute of processes with the nanosecond at which the exported recording begins."""
 
 AT_ONCE = 2_000
 """The number of spans that are kept as Python objects; more would leave the processor's cache."""

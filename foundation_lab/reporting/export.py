@@ -28,6 +28,7 @@ import polars as pl
 from foundation_lab._suggestions import explains_keywords
 from foundation_lab.output.ownership import export_of, mark_unchanged
 from foundation_lab.output.reservation import reserved
+from foundation_lab.recording.exports.files import write_chrome, write_otlp
 from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.recording.storage.batches import written
 from foundation_lab.reporting.tables import Table, tables
@@ -123,14 +124,10 @@ def _write_json(recording: Recording, folder: Path) -> None:
 
 
 def _write_otlp(recording: Recording, folder: Path, start: datetime | str | None = None) -> None:
-    from foundation_lab.formats.traces.exports import write_otlp  # noqa: PLC0415  (imports all readers)
-
     write_otlp(recording, folder / "traces.jsonl", start=start)
 
 
 def _write_chrome(recording: Recording, folder: Path) -> None:
-    from foundation_lab.formats.traces.exports import write_chrome  # noqa: PLC0415  (imports all readers)
-
     write_chrome(recording, folder / "trace.json")
 
 

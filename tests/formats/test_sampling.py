@@ -3,7 +3,7 @@
 import pytest
 
 from foundation_lab import formats, lab
-from foundation_lab.formats.sampling import trace_state_of
+from foundation_lab.recording.exports.otlp import trace_state_of
 from foundation_lab.recording.recording import Recording
 from tests.formats.metrics.answers import notes
 from tests.formats.samples import attributes, of_service, parent, span, write_lines

@@ -63,6 +63,17 @@ def clock_of(period: Period) -> Clock:
     return Clock(_1970 + timedelta(milliseconds=period.start), period.length)
 
 
+def backtest_of_rules(
+    url: str,
+    period: tuple[Any, Any, Any],
+    rules: Sequence[Any],
+    to: Recipients,
+    prometheus: int | None,
+) -> AlertHistory:
+    """Return the alerts of one set of rules, given the arguments of `Period.of`."""
+    return backtest_on_server(url, Period.of(*period), {"": rules}, to, prometheus)[""]
+
+
 def backtest_on_server(
     url: object,
     period: Period,

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from foundation_lab.clock import nanoseconds
 from foundation_lab.formats.agents.conventions import COSTS, METADATA, USAGE
 from foundation_lab.formats.agents.table_rows import rows_of
 from foundation_lab.formats.contents import name_of
 from foundation_lab.formats.documents import documents
-from foundation_lab.formats.schema import nanoseconds
 from foundation_lab.formats.spans import UNREADABLE, Span, Spans
 from foundation_lab.formats.tabular.columns import letters
 from foundation_lab.tables.objects import read_mapping

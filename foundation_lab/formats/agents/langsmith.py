@@ -10,11 +10,11 @@ import re
 from functools import cache, lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.clock import nanoseconds
 from foundation_lab.formats.agents.conventions import RUN_TYPE
 from foundation_lab.formats.agents.table_rows import rows_of
 from foundation_lab.formats.contents import name_of
 from foundation_lab.formats.documents import documents
-from foundation_lab.formats.schema import nanoseconds
 from foundation_lab.formats.spans import UNREADABLE, Span, Spans
 from foundation_lab.formats.tabular.columns import letters
 from foundation_lab.tables.objects import read_object

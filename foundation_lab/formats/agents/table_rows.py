@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
+from foundation_lab.clock import iso, nanoseconds
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.schema import iso, nanoseconds
 from foundation_lab.formats.tabular.call_tables import has_number, instants_of, texts_of
 from foundation_lab.formats.tabular.columns import letters
 from foundation_lab.tables.numbers import read_optional

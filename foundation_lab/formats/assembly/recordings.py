@@ -10,6 +10,7 @@ from typing import Final
 import msgspec
 import polars as pl
 
+from foundation_lab.clock import iso
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.agents.services import with_agents
 from foundation_lab.formats.assembly import ordering
@@ -19,7 +20,7 @@ from foundation_lab.formats.assembly.linking import linked
 from foundation_lab.formats.assembly.named_events import table_of_event
 from foundation_lab.formats.contents import Contents, name_of
 from foundation_lab.formats.sampling import sample_rate, stated_rates
-from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE, iso
+from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE
 from foundation_lab.formats.selection import TimesAreDates
 from foundation_lab.recording.clock_outliers import clock_outliers_of
 from foundation_lab.recording.recording import Recording

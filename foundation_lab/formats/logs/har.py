@@ -13,9 +13,10 @@ from urllib.parse import urlsplit
 import msgspec
 import polars as pl
 
+from foundation_lab.clock import LATEST, nanoseconds
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.outcomes import of_error, of_span
-from foundation_lab.formats.schema import CALL, LATEST, ROWS, nanoseconds
+from foundation_lab.formats.schema import CALL, ROWS
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -12,12 +12,12 @@ from typing import Final
 
 import msgspec
 
+from foundation_lab.clock import iso
 from foundation_lab.errors import InvalidFile, TooLarge, UnknownName
 from foundation_lab.formats.assembly.description import LISTED, totals
 from foundation_lab.formats.assembly.samples import recording_of_samples
 from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.samples.parts import UNNAMED, Pairs, Source, pairs_of
-from foundation_lab.formats.schema import iso
 from foundation_lab.formats.servers.connection import (
     Connection,
     Denied,

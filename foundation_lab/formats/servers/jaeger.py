@@ -17,8 +17,8 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from itertools import chain, pairwise
 from typing import Final, NamedTuple
 
+from foundation_lab.clock import iso
 from foundation_lab.errors import UnknownName
-from foundation_lab.formats.schema import iso
 from foundation_lab.formats.servers.connection import Connection, Refused, RequestFailed, TooMuch
 from foundation_lab.formats.servers.jaeger_apis import Query, api_of
 from foundation_lab.formats.servers.period import Period

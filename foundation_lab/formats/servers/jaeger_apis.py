@@ -11,8 +11,8 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from foundation_lab.clock import iso
 from foundation_lab.formats.otlp_values import Attributes, plain
-from foundation_lab.formats.schema import iso
 from foundation_lab.formats.servers.connection import Connection, Denied, Refused
 from foundation_lab.formats.servers.period import now
 

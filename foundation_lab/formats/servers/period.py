@@ -6,9 +6,8 @@ from datetime import UTC, datetime, timedelta
 from time import time  # noqa: TID251  (a server's data end at the present)
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.clock import date_time, latest
+from foundation_lab.clock import date_time, latest, nanoseconds
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.schema import nanoseconds
 from foundation_lab.formats.selection import AskedPeriod
 from foundation_lab.quantities import seconds
 

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.clock import LATEST
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.attributes import merged_objects
 from foundation_lab.formats.contents import Timing, name_of
 from foundation_lab.formats.options import NO_COLUMN, UNITS
-from foundation_lab.formats.otlp_values import SPAN_KINDS
-from foundation_lab.formats.schema import CALL, LATEST
+from foundation_lab.formats.schema import CALL
 from foundation_lab.formats.tabular import jmeter_samples, phoenix
 from foundation_lab.formats.tabular.columns import HEADINGS, TIMES, choose, find, letters
 from foundation_lab.formats.tabular.dialects import JMETER, TABLE
@@ -27,6 +27,7 @@ from foundation_lab.formats.tabular.row_outcomes import (
     outcomes_of,
 )
 from foundation_lab.formats.tabular.span_tables import OBJECTS, other_columns, read_details
+from foundation_lab.recording.exports.otlp import SPAN_KINDS
 from foundation_lab.recording.schema import NO_STATUSES
 from foundation_lab.tables.agreement import agreed, in_most_rows
 from foundation_lab.tables.headings import named_unit

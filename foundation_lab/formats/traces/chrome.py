@@ -1,54 +1,21 @@
-"""Chrome's trace event format, which Perfetto and ``chrome://tracing`` open.
-
-A track can only show calls that enclose each other. Each client is therefore a process whose tracks
-hold one request at a time; calls that a request made at the same time are on further tracks.
-"""
+"""Reads the Chrome traces that foundation-lab has exported."""
 
 from __future__ import annotations
 
-import heapq
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 import polars as pl
 
+from foundation_lab.clock import nanoseconds
 from foundation_lab.formats.documents import documents
-from foundation_lab.formats.schema import CALL, ROWS, nanoseconds
-from foundation_lab.instants import reached
+from foundation_lab.formats.schema import CALL, ROWS
+from foundation_lab.recording.exports.chrome import KEPT, START
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
-    from foundation_lab.recording.recording import Recording
-
-_MARKED: Final = [
-    f"foundation.{name}"
-    for name in (
-        "alert.firing", "alert.resolved", "circuit_breaker.state_change", "fault.cleared",
-        "fault.injected", "service.restarted", "service.stopped",
-    )
-]  # fmt: skip
-"""The events that are marked in a trace, besides the calls."""
-
-START: Final = "foundation_lab.start"
-"""The key of the wall-clock time at which the recording begins."""
-
-_KEPT: Final = (
-    "sequence", "service", "kind", "client", "operation", "outcome", "error", "attempt",
-    "correlation_id", "parent",
-)  # fmt: skip
-"""The columns of calls that a trace keeps as arguments of its events."""
-
-
-def chrome_lines(recording: Recording) -> Iterator[bytes]:
-    """Yield the lines of a file with the calls of a recording."""
-    head = msgspec.json.encode({START: recording.facts.start})
-    yield b'{"displayTimeUnit":"ms","otherData":%s,"traceEvents":[' % head
-    for number, event in enumerate(_events(recording)):
-        yield (b"," if number else b"") + msgspec.json.encode(event)
-    yield b"]}"
 
 
 def read_chrome(path: Path, text: bytes, contents: Contents) -> None:
@@ -70,48 +37,11 @@ def _read_trace(path: Path, trace: _Trace, contents: Contents) -> None:
             continue
         begin = origin + round(event.ts * 1000)
         end = begin + round(event.dur * 1000)
-        sequence, *kept, parent = (event.args.get(name) for name in _KEPT)
+        sequence, *kept, parent = (event.args.get(name) for name in KEPT)
         rows.append((*kept, str(sequence), None if parent is None else str(parent), begin, end))
-    names = [*_KEPT[1:-1], "span", "parent_span", "start", "end"]
+    names = [*KEPT[1:-1], "span", "parent_span", "start", "end"]
     frame = pl.DataFrame(rows, {name: ROWS[name] for name in names}, orient="row")
     contents.add(frame.with_columns(event=pl.lit(CALL)), dated=start is not None, nested=True)
-
-
-# -- Private ---------------------------------------------------------------------------------------
-
-
-def _events(recording: Recording) -> Iterator[dict[str, Any]]:
-    """Yield the names of the clients, the calls, and what is marked across all tracks."""
-    # A viewer takes the first of several equal events as the outermost one.
-    order = pl.col("start"), pl.col("sequence")
-    calls = recording.calls.sort(order, descending=[False, True])
-    clients = {name: number for number, name in enumerate(calls["client"].unique().sort(), start=1)}
-    for name, number in clients.items():
-        yield {"ph": "M", "name": "process_name", "pid": number, "args": {"name": name or "-"}}
-    tracks = {name: _Tracks() for name in clients}
-    for call in calls.iter_rows(named=True):
-        start, end = round(call["start"] * 1e9), round(call["time"] * 1e9)
-        yield {
-            "ph": "X",
-            "name": call["operation"] or f"{call['kind']} {call['service']}",
-            "cat": f"{call['kind']},{call['outcome']}",
-            "pid": clients[call["client"]],
-            "tid": tracks[call["client"]].place(call) + 1,
-            "ts": start / 1000,
-            "dur": (end - start) / 1000,
-            "args": {name: call[name] for name in _KEPT if call[name] is not None},
-        }
-    marks = recording.lazy().filter(pl.col("event").is_in(_MARKED))
-    for time, event_name, service in marks.select("time", "event", "service").collect().iter_rows():
-        name = f"{event_name.removeprefix('foundation.')} {service}"
-        yield {
-            "ph": "i",
-            "s": "g",
-            "name": name,
-            "pid": 1,
-            "tid": 1,
-            "ts": round(time * 1e9) / 1000,
-        }
 
 
 class _Event(msgspec.Struct):
@@ -124,38 +54,3 @@ class _Event(msgspec.Struct):
 class _Trace(msgspec.Struct, rename="camel"):
     trace_events: list[_Event]
     other_data: dict[str, Any] = {}
-
-
-class _Tracks:
-    """The tracks of a client. Calls on one track enclose each other or do not overlap."""
-
-    def __init__(self) -> None:
-        # By track: the calls that have not ended, with their ends, the outermost first.
-        self._open: list[list[tuple[int, float]]] = []
-        self._busy: list[tuple[float, int]] = []
-        self._free: list[int] = []
-        self._track_of: dict[int, int] = {}
-
-    def place(self, call: dict[str, Any]) -> int:
-        """Return the track of the next call, from 0: that of its parent, or else a free one."""
-        sequence, parent, start, end = (call[n] for n in ("sequence", "parent", "start", "time"))
-        track = None if parent is None else self._track_of.get(parent)
-        if track is not None:
-            around = self._open[track]
-            while around and around[-1][0] != parent and reached(around[-1][1], start):
-                around.pop()
-            if around and around[-1][0] == parent and reached(end, around[-1][1]):
-                around.append((sequence, end))
-                self._track_of[sequence] = track
-                return track
-        while self._busy and reached(self._busy[0][0], start):
-            heapq.heappush(self._free, heapq.heappop(self._busy)[1])
-        if self._free:
-            track = heapq.heappop(self._free)
-        else:
-            track = len(self._open)
-            self._open.append([])
-        self._open[track] = [(sequence, end)]
-        heapq.heappush(self._busy, (end, track))
-        self._track_of[sequence] = track
-        return track

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 import msgspec
 from msgspec.structs import astuple
 
+from foundation_lab.clock import nanoseconds
 from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.otlp_values import identifier
-from foundation_lab.formats.schema import nanoseconds
 from foundation_lab.formats.spans import (
     PROCESSES,
     UNREADABLE,

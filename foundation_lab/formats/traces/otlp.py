@@ -14,26 +14,12 @@ from msgspec.structs import astuple
 
 from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.metrics.otlp_metrics import read_metric
-from foundation_lab.formats.otlp_values import (
-    SPAN_KINDS,
-    Attributes,
-    Value,
-    identifier,
-    plain,
-    value_of,
-)
+from foundation_lab.formats.otlp_values import Attributes, Value, identifier, plain, value_of
 from foundation_lab.formats.outcomes import add_exception
 from foundation_lab.formats.sampling import rate_of_span
-from foundation_lab.formats.spans import (
-    ORIGIN,
-    PROCESSES,
-    UNREADABLE,
-    BlockDecoder,
-    Process,
-    Span,
-    Spans,
-)
+from foundation_lab.formats.spans import PROCESSES, UNREADABLE, BlockDecoder, Process, Span, Spans
 from foundation_lab.formats.traces.otlp_logs import LogRecord, LogRecords
+from foundation_lab.recording.exports.otlp import ORIGIN, SPAN_KINDS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator

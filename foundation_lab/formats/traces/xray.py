@@ -20,8 +20,8 @@ from urllib.parse import urlsplit
 
 import msgspec
 
+from foundation_lab.clock import nanoseconds
 from foundation_lab.formats.documents import documents
-from foundation_lab.formats.schema import nanoseconds
 from foundation_lab.formats.spans import Process, Span, Spans
 
 if TYPE_CHECKING:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 import struct
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 import polars as pl
 
-from foundation_lab.formats.metrics.prometheus_names import Labels
-from foundation_lab.formats.schema import ROWS, SAMPLE
+from foundation_lab.recording.metrics.prometheus_names import Labels
+from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.telemetry.metrics.series import Series
 
 if TYPE_CHECKING:
@@ -20,6 +20,17 @@ if TYPE_CHECKING:
 
 _STALE: float = struct.unpack(">d", bytes.fromhex("7ff0000000000002"))[0]
 """The NaN with which Prometheus marks a series as stale."""
+
+
+SAMPLE_COLUMNS: Final[dict[str, pl.DataType]] = {
+    "metric": pl.String(),
+    "labels": pl.String(),
+    "value": pl.Float64(),
+    "alias": pl.String(),
+    "stale": pl.Boolean(),  # the sample is a stale marker
+    "stale_after": pl.Float64(),  # seconds until the series ends, if it does so without a marker
+}
+"""The columns of an imported sample, beside its time."""
 
 
 class ImportedSeries:
@@ -59,8 +70,7 @@ class ImportedSeries:
     """
 
     def __init__(self, recording: Recording) -> None:
-        columns = ("metric", "labels", "value", "alias", "stale", "stale_after")
-        empty = pl.DataFrame(schema={"time": pl.Float64(), **{n: ROWS[n] for n in columns}})
+        empty = pl.DataFrame(schema={"time": pl.Float64(), **SAMPLE_COLUMNS})
         found = [recording.frame(SAMPLE)] if SAMPLE in recording.counts else []
         samples = pl.concat([empty, *found], how="diagonal")
         markers = samples.drop_nulls("stale_after").with_columns(
