@@ -1,15 +1,19 @@
 import re
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import grimp
 import pytest
 
+from tests.manual.blocks import README, blocks_of
+
 ROOT = Path(__file__).parents[1]
 PACKAGE = "foundation_lab"
 
 LINK = re.compile(r"\w+(?: & \w+)* --> \w+(?: & \w+)*")
+LAYER = re.compile(r'(\w+)\["<b>.*</b><br>(.*)"\]')
 NAMES_WITHOUT_A_NOUN = {"utils", "util", "helpers", "helper", "common", "misc", "manager"}
 HEAVY = {
     "httpx",
@@ -38,10 +42,30 @@ def test_import_contracts_are_satisfied() -> None:
     assert run.returncode == 0, run.stdout + run.stderr
 
 
-def test_architecture_diagram_matches_the_imports() -> None:
-    drawn = arrows_drawn(diagram((ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")))
-    real = arrows_imported()
-    assert drawn == real, "what ARCHITECTURE.md should draw:\n" + "\n".join(links(real))
+def test_diagram_has_each_part_once_and_all_imports_follow_its_arrows() -> None:
+    mermaid = diagram((ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8"))
+    placed = [(part, layer) for layer, parts in LAYER.findall(mermaid) for part in parts.split(", ")]
+    imports, layer_of = arrows_imported(), dict(placed)
+    assert sorted(part for part, _ in placed) == sorted({part for pair in imports for part in pair})
+
+    allowed = arrows_drawn(mermaid) | {(layer, layer) for layer in layer_of.values()}
+    for _ in layer_of:
+        allowed |= {(top, low) for top, middle in allowed for via, low in allowed if via == middle}
+    against = {(high, low) for high, low in imports if (layer_of[high], layer_of[low]) not in allowed}
+    assert against == {("alerting", "formats"), ("scenario", "formats")}  # on the user's request
+
+
+def test_readme_example_runs_without_the_add_ons(tmp_path: Path) -> None:
+    settings = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
+    contracts = {contract["id"]: contract for contract in settings["tool"]["importlinter"]["contracts"]}
+    absent = dict.fromkeys(contracts["centre"]["protected_modules"])
+    example = [block.text for block in blocks_of(README) if block.language == "python"]
+    program = "\n".join([f"import sys; sys.modules.update({absent})", *example])
+    run = subprocess.run(
+        [sys.executable, "-c", program], cwd=tmp_path, capture_output=True, text=True, check=False
+    )
+    assert run.returncode == 0, run.stderr
+    assert (tmp_path / "library.html").exists()
 
 
 def test_only_the_command_line_imports_the_top_level_package() -> None:
@@ -132,12 +156,6 @@ def test_unsupported_arrow_is_rejected() -> None:
         arrows_drawn("flowchart TD\n    a -.-> b\n")
 
 
-def test_links_can_be_parsed_back_into_arrows() -> None:
-    arrows = {("a", "c"), ("a", "d"), ("b", "d")}
-    assert links(arrows) == ["a --> c & d", "b --> d"]
-    assert arrows_drawn("\n".join(links(arrows))) == arrows
-
-
 def diagram(text: str) -> str:
     """Return the first mermaid block of a Markdown page."""
     found = re.search(r"```mermaid\n(.*?)```", text, re.DOTALL)
@@ -169,12 +187,3 @@ def arrows_imported() -> set[Arrow]:
         for part in parts
         for imported in graph.find_modules_directly_imported_by(part) & parts - {part}
     }
-
-
-def links(arrows: set[Arrow]) -> list[str]:
-    """Return flowchart lines that draw these arrows, one line per importer."""
-    tails = sorted({tail for tail, _ in arrows})
-    return [
-        f"{tail} --> {' & '.join(sorted(head for each, head in arrows if each == tail))}"
-        for tail in tails
-    ]
