@@ -44,23 +44,30 @@ def test_import_contracts_are_satisfied() -> None:
 
 def test_diagram_has_each_part_once_and_all_imports_follow_its_arrows() -> None:
     mermaid = diagram((ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8"))
-    placed = [(part, layer) for layer, parts in LAYER.findall(mermaid) for part in parts.split(", ")]
+    placed = [
+        (part, layer) for layer, parts in LAYER.findall(mermaid) for part in parts.split(", ")
+    ]
     imports, layer_of = arrows_imported(), dict(placed)
     assert sorted(part for part, _ in placed) == sorted({part for pair in imports for part in pair})
 
     allowed = arrows_drawn(mermaid) | {(layer, layer) for layer in layer_of.values()}
     for _ in layer_of:
         allowed |= {(top, low) for top, middle in allowed for via, low in allowed if via == middle}
-    against = {(high, low) for high, low in imports if (layer_of[high], layer_of[low]) not in allowed}
+    against = {
+        (high, low) for high, low in imports if (layer_of[high], layer_of[low]) not in allowed
+    }
     assert against == {("alerting", "formats"), ("scenario", "formats")}  # on the user's request
 
 
-def test_readme_example_runs_without_the_add_ons(tmp_path: Path) -> None:
+def test_readme_example_loads_no_add_on(tmp_path: Path) -> None:
     settings = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
-    contracts = {contract["id"]: contract for contract in settings["tool"]["importlinter"]["contracts"]}
-    absent = dict.fromkeys(contracts["centre"]["protected_modules"])
+    contracts = {
+        contract["id"]: contract for contract in settings["tool"]["importlinter"]["contracts"]
+    }
+    add_ons = contracts["centre"]["protected_modules"]
     example = [block.text for block in blocks_of(README) if block.language == "python"]
-    program = "\n".join([f"import sys; sys.modules.update({absent})", *example])
+    check = f"import sys; loaded = sys.modules.keys() & {add_ons}; assert not loaded, loaded"
+    program = "\n".join([*example, check])
     run = subprocess.run(
         [sys.executable, "-c", program], cwd=tmp_path, capture_output=True, text=True, check=False
     )

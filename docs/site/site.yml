@@ -16,11 +16,6 @@ nav:
       - start/test_without_sleep.md
       - start/find_a_race.md
       - start/report.md
-      - start/what_broke.md
-      - start/slower_endpoint.md
-      - start/replicas.md
-      - start/alert_rule.md
-      - start/running_application.md
       - start/simpy_clinic.md
   - Analysis:
       - analytics.md
@@ -31,11 +26,7 @@ nav:
       - analyses/anomalies.md
       - analyses/seeds.md
       - views.md
-      - telemetry_files.md
-      - large_files.md
-      - servers.md
   - Models:
-      - learning.md
       - scenarios.md
       - model_functions.md
       - systems.md
@@ -46,11 +37,9 @@ nav:
   - Agents:
       - agents.md
       - own_protocol.md
-      - agent_frameworks.md
   - Experiments:
       - gallery.md
       - experiments.md
-      - replay.md
       - cluster.md
   - Alerts:
       - alerting.md
@@ -68,6 +57,18 @@ nav:
       - testing/hosts.md
       - testing/sleeps.md
       - objectives.md
+  - Add-ons:
+      - start/what_broke.md
+      - start/slower_endpoint.md
+      - start/replicas.md
+      - start/alert_rule.md
+      - start/running_application.md
+      - telemetry_files.md
+      - large_files.md
+      - servers.md
+      - learning.md
+      - replay.md
+      - agent_frameworks.md
   - Reference:
       - reference/commands.md
       - tables.md

@@ -8,11 +8,12 @@ are in `protocols`; agents without a coordinator state theirs with a `peer_sessi
 Import all protocols, their events and their invariants from here.
 """
 
+from importlib import import_module
+from typing import TYPE_CHECKING
+
 from foundation_lab.agents.agent import Agent
 from foundation_lab.agents.coordinator import Coordinator
 from foundation_lab.agents.life_cycle import TRANSITIONS, AgentState, check_transition
-from foundation_lab.agents.model_server.answers import ModelAnswer, ModelError, ToolCall
-from foundation_lab.agents.model_server.server import ModelServer
 from foundation_lab.agents.network.faults import Direction
 from foundation_lab.agents.network.mailbox import Mailbox
 from foundation_lab.agents.network.message import Endpoint, Message
@@ -55,6 +56,19 @@ from foundation_lab.agents.registry import AgentRegistry
 from foundation_lab.agents.session import Departure, Session, SessionStatus
 from foundation_lab.agents.signal_bus import Signal, SignalBus, Subscription
 from foundation_lab.errors import AgentLost, SessionFailed, SessionTimedOut
+
+if TYPE_CHECKING:
+    from foundation_lab.agents.model_server.answers import ModelAnswer, ModelError, ToolCall
+    from foundation_lab.agents.model_server.server import ModelServer
+else:
+
+    def __getattr__(name: str) -> object:
+        """Load the names of the model server on first use, because it is an add-on."""
+        if name not in __all__:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        module = "server" if name == "ModelServer" else "answers"
+        return getattr(import_module(f"{__name__}.model_server.{module}"), name)
+
 
 __all__ = [
     "ALL_OR_NONE",
