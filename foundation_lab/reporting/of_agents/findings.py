@@ -33,7 +33,7 @@ _WHY_LOST: Final = {
     "loss": "in the network",
     "partition": "in a partition",
     "no_link": "for lack of a link",
-    "request_over": "as replies that came too late",
+    "request_over": "as replies to requests that were over",
 }
 """How messages were lost, by the reason of their drop. All others are states of receivers."""
 

@@ -1,5 +1,7 @@
 """The retries, openings and fallbacks that faults added."""
 
+from functools import partial
+
 import polars as pl
 import pytest
 
@@ -7,9 +9,12 @@ import foundation_lab as fl
 from foundation_lab.analytics.replays.reactions import (
     FALLBACKS,
     OPENINGS,
+    Reaction,
     added_reactions,
     reactions_of,
+    with_effect,
 )
+from foundation_lab.errors import BackendError
 
 
 @pytest.mark.parametrize(
@@ -25,11 +30,14 @@ from foundation_lab.analytics.replays.reactions import (
 def test_a_reaction_counts_if_it_is_clearly_more_frequent_or_a_first_defence(
     word, usual, times, is_added
 ):
-    services = tuple("qwertyuiop"[:times])
-    before = pl.DataFrame({"time": [5] * usual + [99], "service_id": "late"})
-    after = pl.DataFrame({"time": [5] * times + [99], "service_id": [*services, "late"]})
+    before, after = (
+        pl.DataFrame(
+            {"time": [5] * count + [5, 99], "service_id": ["a"] * count + ["calm", "late"]}
+        )
+        for count in (usual, times)
+    )
     found = added_reactions({word: before}, {word: after}, 0, 10)
-    assert found == [(word, services, times, usual)] * is_added
+    assert found == [Reaction(word, ("a",), times, usual)] * is_added
 
 
 def test_each_attempt_after_the_first_and_each_opening_is_a_reaction():
@@ -43,3 +51,77 @@ def test_each_attempt_after_the_first_and_each_opening_is_a_reaction():
     sim.run(until=6)
     found = {word: rows["time"].to_list() for word, rows in reactions_of(sim.recording).items()}
     assert found == {"retries": [2, 4], OPENINGS: [5]}
+
+
+def effective(word, make_call):
+    """Return what came of a reaction of the service "it" in three requests."""
+    sim = fl.Simulation(1)
+    fl.Workload(sim, "web", fl.timestamps([0, 10, 20]), make_call(sim))
+    sim.run(until=30)
+    return with_effect(sim.recording, Reaction(word, ("it",), 0, 0), 0, 30).effective
+
+
+def broken(sim, name="db"):
+    return fl.Backend(sim, name, service_time=0.5, error_rate=1).request
+
+
+def retried(sim, call, **options):
+    retry = fl.Retry(sim, "it", max_attempts=3, backoff=fl.fixed_backoff(1), **options)
+    return partial(retry.call, call)
+
+
+def behind_a_breaker(sim):
+    breaker = fl.CircuitBreaker(sim, "guard", failure_threshold=2, reset_timeout=99)
+    return retried(sim, partial(breaker.call, broken(sim)))
+
+
+def to_a_server_that_never_answers(sim):
+    api = fl.Server(sim, "api", workers=1)
+
+    @api.endpoint
+    def get(call):
+        yield from call.work(99)
+
+    return retried(sim, partial(api.request, "get"), attempt_timeout=1)
+
+
+def fail(*_):
+    raise BackendError
+
+
+@pytest.mark.parametrize(
+    ("make_call", "reached"),
+    [
+        (lambda sim: retried(sim, broken(sim)), 6),
+        (behind_a_breaker, 1),
+        (to_a_server_that_never_answers, 6),
+        (lambda sim: retried(sim, fail), None),
+    ],
+)
+def test_retries_are_load_only_if_they_reached_a_server(make_call, reached):
+    assert effective("retries", make_call) == reached
+
+
+def with_fallback(sim, **substitute):
+    return partial(fl.Fallback(sim, "it", **substitute).call, broken(sim))
+
+
+def with_a_second_fallback(sim):
+    first = with_fallback(sim, call=broken(sim, "spare"))
+    return partial(fl.Fallback(sim, "last", value=0).call, first)
+
+
+@pytest.mark.parametrize(
+    ("make_call", "answered"),
+    [
+        (lambda sim: with_fallback(sim, value=0), 3),
+        (lambda sim: with_fallback(sim, function=str), 3),
+        (lambda sim: with_fallback(sim, call=fl.Backend(sim, "spare", service_time=1).request), 3),
+        (lambda sim: with_fallback(sim, call=broken(sim, "spare")), 0),
+        (lambda sim: with_fallback(sim, function=fail), 0),
+        (with_a_second_fallback, 0),
+    ],
+    ids=["value", "function", "call", "failing call", "failing function", "second fallback"],
+)
+def test_a_fallback_that_failed_did_not_stand_in(make_call, answered):
+    assert effective(FALLBACKS, make_call) == answered

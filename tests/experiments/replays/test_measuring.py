@@ -137,7 +137,7 @@ def test_a_partition_of_a_network_is_measured_on_votes():
 def test_a_stored_scenario_is_repeated_and_its_retries_are_named(tmp_path):
     run = lab.run("retry_storm", until=80)
     (sentence,) = lab.impact(lab.Recording.load(run.save(tmp_path / "run"))).sentences
-    assert "retries by 'client_retry' added to the load" in sentence
+    assert "'client_retry' made 5,741 retries, all of which reached a server" in sentence
     assert "did not recover" in sentence
 
 
@@ -211,7 +211,10 @@ def test_a_slightly_different_latency_is_not_stated_beside_failures(seed):
 
 def test_requests_that_hang_for_ever_are_no_recovery():
     (sentence,) = impact_of(shop(("db", LostResponse(probability=1), WINDOW))).sentences
-    assert "20 of 119 requests never ended. Requests did not recover." in sentence
+    assert sentence.endswith(
+        "20 of 119 requests never ended. "
+        "Some requests were lost for good, but later ones were served as usual from 30 s on."
+    )
 
 
 def test_frame_and_page_have_each_fault():

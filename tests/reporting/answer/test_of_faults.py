@@ -95,15 +95,18 @@ def test_a_fallback_that_hides_a_fault_is_named():
     found = answer_on(run_of(fl.Outage(**WINDOW), has_fallback=True))
     assert not found.is_trouble
     assert found.lines[0] == (
-        "The fallback 'stale' hid the outage of db from 20 s to 30 s: "
-        "it stood in for 20 failed calls."
+        "The outage of db from 20 s to 30 s did not show, "
+        "because the fallback 'stale' stood in for 20 failed calls."
     )
 
 
 def test_lasting_harm_comes_before_a_larger_one_that_ended():
     found = answer_on(run_of(fl.Outage(start=5, duration=20), fl.ErrorRate(rate=1, start=55)))
     assert re.fullmatch(r"Because of the errors .* Requests did not recover\.", found.sentence)
-    assert found.table[1][1] == "40 of 119 requests failed. Requests recovered at 25 s."
+    assert (
+        found.table[1][1]
+        == "40 of the 40 requests in that time failed. Requests recovered at 25 s."
+    )
 
 
 def test_defects_and_a_standstill_open_the_answer_and_overdue_work_is_no_success():
@@ -123,7 +126,7 @@ def test_a_cell_gives_no_good_news_on_a_fault_that_it_has_not_measured():
 
 def test_a_cell_counts_the_failures_after_a_crash_once():
     cell = run_of(fl.Crash(start=20))._repr_html_()
-    assert "After the crash of db at 20 s, 80 requests failed." in cell
+    assert "After the crash of db at 20 s, 80 of 80 requests failed." in cell
     assert "At other times" not in cell
 
 
@@ -149,7 +152,11 @@ def test_other_faults_are_in_order_of_time_and_have_an_effect_only_with_a_twin()
     measured = answer_on(run_of(*outages, until=25)).table
     observed = answer_on(lab.run(shop(*outages), until=25)).table
     assert [row[1].split()[0] for row in measured] == ["Effect", "2", "4"]
-    assert [row[1] for row in observed] == ["Meanwhile", "2 requests failed.", "4 requests failed."]
+    assert [row[1] for row in observed] == [
+        "Meanwhile",
+        "2 of 2 requests failed.",
+        "4 of 4 requests failed.",
+    ]
 
 
 def test_a_client_that_stood_still_beside_others_is_named():
@@ -195,7 +202,8 @@ def test_the_reactions_to_several_episodes_have_their_times():
         return sim
 
     run = lab.run(retrying, until=20)
-    assert "From 12 s: 18 retries" in dict(reasons(Evidence(run), summarise(run)))["Reactions"]
+    reactions = dict(reasons(Evidence(run), summarise(run)))["Reactions"]
+    assert "From 12 s: 'again' made 18 retries" in reactions
     assert all("retrying()" in each._repr_html_() for each in (run, summarise(run)))
 
 

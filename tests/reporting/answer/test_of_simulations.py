@@ -75,7 +75,7 @@ def test_the_answer_is_what_impact_measures():
     assert found.is_trouble
     reactions = dict(reasons(Evidence(incident()), summarise(incident())))["Reactions"]
     assert [f"{found.sentence} {reactions}"] == lab.impact(incident()).sentences
-    assert "retries by" in reactions
+    assert "'payments_retry' made 26 retries instead of 3" in reactions
     assert "the circuit breaker 'payments' opened" in reactions
 
 
@@ -152,7 +152,7 @@ def test_periods_are_compared_if_the_model_cannot_be_run_again():
     sim = shop(OUTAGE)()
     sim.run(until=60)
     assert answer_on(sim.recording).lines == [
-        "During the outage of db from 20 s to 30 s, 20 requests failed.",
+        "During the outage of db from 20 s to 30 s, 20 of 20 requests failed.",
         "These figures come from this run alone, because its model cannot be run again.",
     ]
 
@@ -261,7 +261,7 @@ def test_a_long_run_is_explained_without_computing_all_its_calls(monkeypatch):
     sentence = answer(known, summarise(long)).sentence
     assert sentence.startswith("During the outage of db from 09:00:40 to 09:01:00 UTC")
     assert re.search(
-        r"\d\d retries by '\w+' added to the load",
+        r"made \d\d retries instead of \d, all of which reached a server",
         dict(reasons(known, summarise(long)))["Reactions"],
     )
     assert known.examples[0].spent == slowest
@@ -278,7 +278,7 @@ def test_messages_that_nobody_takes_are_trouble():
     sim.run(until=20.5)
     found = answer_on(sim.recording)
     assert found.is_trouble
-    assert re.match(r"(2\d) of \1 messages never ended", found.lines[1])
+    assert re.match(r"(2\d) of \1 messages of jobs never ended", found.lines[1])
     assert 'Successful messages</span><b class="missed">0 %<' in render(sim.recording)
 
 
@@ -310,7 +310,7 @@ def test_a_run_without_work_does_not_claim_that_it_was_repeated():
 def test_reasons_name_the_errors_and_one_slow_request():
     run = lab.run(shop(error_rate=0.5), until=3)
     assert reasons(Evidence(run), summarise(run)) == [
-        ("Errors", "BackendError (4)."),
+        ("Errors", "BackendError at db (4)."),
         ("Slowest request", "250 ms, ended at 0.75 s: 250 ms in db."),
     ]
 
@@ -374,13 +374,13 @@ def test_trouble_of_components_is_listed():
         faults=[each(service="db"), each(service="api")],
         services=[each(name=name, status=status) for name, status in states.items()],
         breakers=[each(name="a", state="open"), each(name="b", state="closed")],
-        queues=[each(dead_lettered=5, dropped=1, redriven=2)],
+        queues=[each(name="jobs", dead_lettered=5, dropped=1, redriven=2)],
         alerts=[each()],
         notifiers=[each(undelivered=2)],
     ) == [
         "the run ended with an open breaker (a)",
         "the run ended with db down",
-        "queues gave up on 4 messages",
+        "the queue jobs gave up on 4 messages",
         "1 alert fired",
         "2 notifications did not arrive",
     ]

@@ -20,7 +20,8 @@ def ended(*failures, count=100):
     rows = [(n + 1.0, (n + 1) / 1000, "ok", None) for n in range(count)]
     rows[: len(failures)] = [(n + 1.0, 9.0, "error", each) for n, each in enumerate(failures)]
     schema = {"time": float, "duration": float, "outcome": str, "error": str}
-    return pl.DataFrame(rows, schema=schema, orient="row")
+    frame = pl.DataFrame(rows, schema=schema, orient="row")
+    return frame.with_columns(sequence=pl.int_range(count), correlation_id=None)
 
 
 @pytest.fixture(scope="module")

@@ -22,6 +22,10 @@ UNCHANGED = effect_of(work(), work())
 FAILED = effect_of(work(), work(failed=[0, 1]), "errors", recovered=10)
 
 
+def of_client(name, recovered):
+    return FAILED._replace(group=name, recovery=FAILED.recovery._replace(time=recovered))
+
+
 def finding(*effects, faults=(OUTAGE,), reactions=(), has_struck=True):
     return Finding(Episode(faults, period_of(faults, UNTIL), effects), list(reactions), has_struck)
 
@@ -29,7 +33,12 @@ def finding(*effects, faults=(OUTAGE,), reactions=(), has_struck=True):
 @pytest.mark.parametrize(
     ("usual", "affected", "harmed", "ending"),
     [
-        (work(failed=[0]), work(failed=[0, 1]), "errors", "2 of 20 requests failed instead of 1"),
+        (
+            work(failed=[0]),
+            work(failed=[0, 1]),
+            "errors",
+            "2 of the 20 requests from 5 s to 300 s failed instead of 1",
+        ),
         (work(hung=[0]), work(9, hung=[0, 1]), "unfinished wait", "never ended instead of 1"),
         (work(), work(failed=[0, 1], hung=[2]), "errors unfinished", "failed, and 1 never ended"),
         (work(), work(failed=[0], hung=[1, 2]), "errors unfinished", "never ended, and 1 failed"),
@@ -47,22 +56,24 @@ def finding(*effects, faults=(OUTAGE,), reactions=(), has_struck=True):
         (work(), work(count=15), "rate", "5 fewer requests began"),
         (work(), work(count=15, failed=[0]), "errors rate", "5 fewer began"),
         (work(), work(), "wait rate", "were held up"),
+        (work(), pieces_of([1] * 99 + [2]), "wait", "up to 2 s instead of 1 s"),
     ],
 )
 def test_harm_is_stated_with_its_two_main_figures(usual, affected, harmed, ending):
     effect = effect_of(usual, affected, *harmed.split(), is_lasting=True)
-    assert sentences.harm(finding(effect).episode).endswith(ending)
+    assert sentences.harm(finding(effect).episode, Clock()).endswith(ending)
 
 
 @pytest.mark.parametrize(
     ("usual", "affected", "words"),
     [
-        (work(), work(hung=[0, 1], failed=[2]), "2 requests got stuck"),
-        (work(), work(failed=[0, 1]), "2 requests failed"),
-        (work(failed=[0]), work(failed=[0, 1]), "10 % of the requests failed instead of 5 %"),
-        (work(), work(count=0), "no request was under way"),
+        (work(), work(hung=[0, 1], failed=[2]), "2 of 20 requests never ended"),
+        (work(), work(failed=[0, 1]), "2 of 20 requests failed."),
+        (work(failed=[0]), work(failed=[0, 1]), "failed (10 % instead of 5 % before)"),
+        (work(), work(count=0), "no requests were under way"),
         (work(), work(2), "instead of 1 s before"),
         (work(), work(), "as long as before"),
+        (work(0.333), work(0.334), "as long as before"),
     ],
 )
 def test_without_a_twin_the_main_work_is_held_against_earlier_work(usual, affected, words):
@@ -94,9 +105,14 @@ def test_an_observation_claims_only_a_time(found, start):
             "no clear harm",
         ),
         (
-            finding(UNCHANGED, reactions=[Reaction(FALLBACKS, ("spare",), 3, 0)]),
-            "'spare' hid",
+            finding(UNCHANGED, reactions=[Reaction(FALLBACKS, ("spare",), 3, 0, 3)]),
+            "because the fallback 'spare' stood in for 3 failed calls",
             "fallback",
+        ),
+        (
+            finding(UNCHANGED, reactions=[Reaction(FALLBACKS, ("spare",), 3, 0, 0)]),
+            "had no effect",
+            "no effect",
         ),
     ],
 )
@@ -128,7 +144,10 @@ def test_a_fault_added_nothing_only_if_all_work_is_equal(effect, words):
     ("found", "words"),
     [
         (finding(FAILED), "recovered at 10 s"),
-        (finding(FAILED, FAILED), "recovered by 10 s"),
+        (
+            finding(of_client("web", 12), of_client("app", 10), of_client("api", 10)),
+            "Requests of app and requests of api recovered at 10 s, and requests of web at 12 s.",
+        ),
         (finding(FAILED, faults=[fault(4, 6), OUTAGE]), "recovered by 10 s"),
         (finding(FAILED, faults=[fault(4, 6), fault(5, 7)]), "recovered at 10 s"),
         (finding(effect_of(work(), work(2), "wait", is_lasting=True)), "did not recover"),
@@ -148,10 +167,13 @@ def test_a_recurring_fault_is_the_reason_why_no_recovery_is_known():
 @pytest.mark.parametrize(
     ("reaction", "words"),
     [
-        (Reaction(OPENINGS, ("guard",), 1, 0), "'guard' opened"),
-        (Reaction(FALLBACKS, ("spare",), 3, 0), "for 3 calls"),
-        (Reaction("retries", ("again",), 30, 0), "30 retries by 'again'"),
-        (Reaction("retries", ("a", "b"), 30, 2), "30 retries added to the load (usually 2)"),
+        (Reaction(OPENINGS, ("guard",), 1, 0), "'guard' opened once"),
+        (Reaction(OPENINGS, ("a", "b"), 9, 1), "2 circuit breakers opened 9 times instead of 1"),
+        (Reaction(FALLBACKS, ("spare",), 3, 0, 3), "stood in for 3 failed calls"),
+        (Reaction(FALLBACKS, ("spare",), 3, 0, 1), "got 3 failed calls, of which 2 failed again"),
+        (Reaction("retries", ("again",), 30, 0, 4), "'again' made 30 retries, of which 4 reached"),
+        (Reaction("retries", ("again",), 30, 0, 0), "none of which reached a server"),
+        (Reaction("retries", ("a", "b"), 30, 2), "2 services made 30 retries instead of 2."),
     ],
 )
 def test_reactions_are_named_only_beside_harm(reaction, words):
@@ -169,4 +191,4 @@ def test_reactions_are_named_only_beside_harm(reaction, words):
 )
 def test_open_work_is_a_delay_only_if_it_has_outlasted_the_failures(waits, words):
     effect = effect_of(work(0.1), pieces_of(waits, failed=[0], waiting=[2]), "errors", "wait")
-    assert sentences.harm(finding(effect).episode).endswith(words)
+    assert sentences.harm(finding(effect).episode, Clock()).endswith(words)

@@ -68,8 +68,8 @@ def test_failures_are_counted_before_one_with_the_most_frequent_error_is_explain
     sim = sessions((1, "rare"), (2, "outbid"), (3, "outbid"), (4, "outbid"), (5, "late"))
     assert of(trouble, sim) == [
         (
-            "5 of 5 sessions of agents failed (3 sessions of probe failed with outbid, 1 "
-            "session of probe failed with rare)"
+            "5 of 5 sessions of agents failed from 1 s to 5 s (3 sessions of probe failed with "
+            "outbid, 1 session of probe failed with rare)"
         )
     ]
     assert of(reasons, sim) == [
@@ -109,8 +109,11 @@ def test_lost_messages_are_trouble_only_without_sessions():
     ada.send("bela", "hello")
     inject(sim, bela, Crash(start=1))
     sim.run(until=2)
-    assert of(trouble, sim) == ["agents lost 1 of 1 message", "1 agent crashed and stayed down"]
-    assert of(key_figures, sim) == [("Messages lost", "1", "of 1 sent", False)]
+    assert of(trouble, sim) == [
+        "agents lost 1 of 1 message (1 in the network)",
+        "1 agent crashed and stayed down",
+    ]
+    assert of(key_figures, sim) == [("Agent messages lost", "1", "of 1 sent", False)]
     PeerSession(ada, "probe").fail("outbid")
     assert of(trouble, sim) == [
         (

@@ -34,7 +34,7 @@ def outage():
 def test_the_report_opens_with_the_failed_votes_their_period_and_their_cause(outage):
     page = render(outage)
     text = words(page)
-    assert "from 299 s to 399 s, 20 votes failed" in text
+    assert "from 299 s to 399 s, 20 of 20 votes failed" in text
     assert "sessions of agents failed" not in text
     assert "20 found no majority. An agent was down in 20 of the 20 that failed, and in 0" in text
     assert "Down: chen (crashed at 299 s), dora" in text
@@ -68,7 +68,9 @@ def test_the_answer_has_every_fault_of_the_voters():
     sim.run(until=599)
     page = render(sim.recording)
     text = words(page)
-    assert "During the crash of chen, dora and emil from 99 s to 174 s, 15 votes failed" in text
+    assert (
+        "During the crash of chen, dora and emil from 99 s to 174 s, 15 of 15 votes failed" in text
+    )
     assert "The added latency of chen, dora and emil from 399 s to 474 s Votes took" in text
     assert "Trend Apart from the faults, the duration of votes has no clear trend" in text
     tips = re.findall(r'title="(crash of [^"]*)"', page)
@@ -89,7 +91,7 @@ def test_without_sessions_the_answer_names_lost_messages_crashes_and_failed_mode
     network.mailbox("ada", main=ask)
     sim.run(until=60)
     assert answer(Evidence(sim.recording), summarise(sim.recording)).sentence == (
-        "Agents lost 1 of 1 message, 1 agent crashed and stayed down, and "
+        "Agents lost 1 of 1 message (1 in the network), 1 agent crashed and stayed down, and "
         "1 of 2 calls to language models failed. No fault was injected."
     )
 
@@ -120,7 +122,7 @@ def test_beside_requests_the_report_counts_lost_messages_and_draws_a_failed_vote
     sim, _ = teams.votes(loss=0.2, until=99, with_requests=True)
     page = render(sim.recording)
     lost = sim.recording.frame("mabeam.coordination.message_dropped").filter(reason="loss").height
-    assert f"Messages lost {lost} of" in words(page)
+    assert f"Agent messages lost {lost} of" in words(page)
     diagram = words(re.search(r'(?s)<section id="one-session">.*?</section>', page)[0])
     session = re.search(r"Messages of a failed vote The vote '(.*?)' timed out", diagram)[1]
     assert diagram.count("(loss)") == sim.recording.sessions.filter(session_id=session)["lost"][0]

@@ -125,7 +125,10 @@ def test_the_first_sentence_says_that_every_session_failed_and_why(build, reason
     sim.run(until=19)
     count = reason.split()[0]
     assert sim.recording.sessions["error"].count() == len(sim.recording.sessions) == int(count)
-    assert f"{count} of {count} sessions of agents failed ({reason})" in first_sentence(sim)
+    ends = sim.recording.sessions["time"]
+    first, last = (sim.recording.clock.text(time) for time in (ends.min(), ends.max()))
+    when = f"at {first}" if first == last else f"from {first} to {last}"
+    assert f"{count} of {count} sessions of agents failed {when} ({reason})" in first_sentence(sim)
 
 
 def test_every_protocol_is_made_to_fail():
