@@ -7,6 +7,7 @@ from typing import ClassVar
 import msgspec
 import polars as pl
 
+from foundation_lab.analytics.calls.overlaps import latest_earlier_end
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.traces.attributes import imported_requests
 from foundation_lab.summary.description import Description, Share
@@ -107,7 +108,8 @@ def _without_overlaps(calls: pl.DataFrame, *groups: str) -> pl.DataFrame:
     calls = calls.with_columns(
         start=_nanoseconds("time") - _nanoseconds("duration"), end=_nanoseconds("time")
     ).sort("start", "sequence")
-    covered = end.cum_max().shift().over("correlation_id", *groups)
+    keys = calls.select("correlation_id", *groups).hash_rows()
+    covered = latest_earlier_end(calls["end"].fill_null(0), keys)
     begin = pl.max_horizontal(start, pl.when(pl.col("correlation_id").is_not_null()).then(covered))
     return calls.with_columns(waited=(end - begin).clip(0).cast(pl.Int128))
 
