@@ -134,4 +134,5 @@ def _plain(result: Changes) -> dict[str, Any]:
         {name: getattr(each, name) for name in ("measure", "slice", "before", "after")}
         for each in result.undecided
     ]
-    return {"findings": findings, "undecided": undecided, **basis}
+    streams = {"streams": result.streams.to_dicts()} if result.of_streams else {}
+    return {"findings": findings, "undecided": undecided, **basis, **streams}

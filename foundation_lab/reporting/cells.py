@@ -184,6 +184,21 @@ def sentence_cell(sentence: str, basis: str = "") -> str:
     return f'<div class="{_NO_FORMULAS}">{_paragraph(sentence)}{_note(basis)}</div>'
 
 
+def comparison_cell(
+    verdict: str, table: Sequence[Sequence[str]], notes: Sequence[str], details: Sequence[str]
+) -> str:
+    """Return the verdict on two runs above their table, whose first line has the headings."""
+    headings, *rows = table
+    columns = [Column(heading, "text") for heading in headings]
+    parts = [
+        f"<b>{_paragraph(verdict)}</b>",
+        _grid(columns, rows, {*headings} - {"stream", "run"}),
+        *map(_note, notes),
+        _folded("Details", "".join(map(_paragraph, details))) if details else "",
+    ]
+    return f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
+
+
 def alerts_cell(history: AlertHistory) -> str:
     """Return the alerts that fired as HTML, with the notes on their rules."""
     fired = history.episodes.drop_nulls("firing_at")

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.replays.backlog import is_backlog_in_queue
 from foundation_lab.formatting import count_text, duration_text, number_text, share_text
 from foundation_lab.summary.simpy_models import OWN_UNIT, ModelResource
 from foundation_lab.summary.usage import ServiceUsage
@@ -16,13 +17,6 @@ from foundation_lab.telemetry.store_facts import POOL, QUEUE, STOCK
 
 if TYPE_CHECKING:
     from foundation_lab.summary.summary import Summary
-
-_LEAST_BACKLOG: Final = 10
-"""A few requests wait at the end of any busy run; from this many on, they may be a backlog."""
-
-_BACKLOG_SHARE: Final = 0.05
-"""They must also be this share of all requests. The figures on waits leave them out, and that many
-could be all the requests beyond the true p95."""
 
 _ROLES: Final = {POOL: "a pool", QUEUE: "a queue of jobs", STOCK: "a stock of goods"}
 
@@ -119,11 +113,6 @@ def basis(summary: Summary) -> str:
         f"The figures come from one run{warm_up}; lab.sweep gives intervals over several runs. "
         f"{OWN_UNIT}"
     )
-
-
-def is_backlog(still_waiting: float, requests: float) -> bool:
-    """Return whether many of the requests to a resource were still in its queue at the end."""
-    return still_waiting >= max(_LEAST_BACKLOG, _BACKLOG_SHARE * requests)
 
 
 def _served(summary: Summary) -> list[ModelResource]:
@@ -239,4 +228,4 @@ def _waits(resource: ModelResource) -> str:
 
 
 def _has_backlog(resource: ModelResource) -> bool:
-    return is_backlog(resource.waiters.still_waiting, resource.waiters.total)
+    return is_backlog_in_queue(resource.waiters.still_waiting, resource.waiters.total)

@@ -16,6 +16,7 @@ from foundation_lab.analytics.replays.reactions import (
     reactions_of,
     with_effect,
 )
+from foundation_lab.analytics.replays.shifts import are_equal_until
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.spans import fault_spans
 from foundation_lab.telemetry.events import fault
@@ -79,14 +80,7 @@ class FaultEffects:
     def begins_like(self, counterfactual: Counterfactual) -> bool:
         """Return whether a counterfactual equals the run until a fault begins, as it must."""
         first = min(each.start for each in self._left_out(counterfactual))
-        earlier = (
-            each.between(self.ledger.horizon[0], first) for each in self._pairs(counterfactual)
-        )
-        # Some kinds of work are recorded only at their end, which a fault may prevent.
-        return all(
-            each.before[~each.before.is_open].equals(each.after[~each.after.is_open])
-            for each in earlier
-        )
+        return are_equal_until(self._pairs(counterfactual), first)
 
     def _pairs(self, counterfactual: Counterfactual) -> list[Pair]:
         return compare(counterfactual.ledger, self.ledger)

@@ -14,7 +14,7 @@ from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.changes import significance
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure, cells_of
-from foundation_lab.analytics.changes.of_runs import TwoRuns, merged, note_on_mix
+from foundation_lab.analytics.changes.of_runs import TwoRuns
 from foundation_lab.analytics.changes.populations import (
     AFTER,
     BEFORE,
@@ -24,7 +24,6 @@ from foundation_lab.analytics.changes.populations import (
 )
 from foundation_lab.analytics.changes.result import GROSS_MOVE, Change, Changes
 from foundation_lab.analytics.changes.search import LEAST_RATIO, MAX_CONDITIONS, Estimate, Search
-from foundation_lab.analytics.changes.settings import replay_of
 from foundation_lab.analytics.runs import Sweep
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.formatting import share_text
@@ -73,10 +72,13 @@ def what_changed(
     one of 100. Traffic changes with the time of day, so gate a deployment on `regressions` and
     `undecided`.
 
-    Of two simulations, every kind of work is compared, and the noise is that of the calmer run.
-    Swapping them turns each harm into a cure, and nothing is `undecided`. If they have the same
-    seed, the verdict names the change, and states a fact of that seed. A slower mix of routes is a
-    regression if a cache, a fallback or a fault has diverted the requests. Further findings are:
+    Of two simulations, every stream is compared by the rule of `lab.impact`: a change must exceed
+    the noise of the calmer run, and a fifth. If they have the same seed, their requests are held
+    against each other, and periods are tested, too. Swapping them turns each harm into a cure, and
+    nothing is `undecided`. The result prints as a verdict above the table `streams`. Work is not
+    faster if its slow part failed instead. A slower mix of routes is a regression if a cache, a
+    fallback or a fault has diverted the requests. The `tail` of a stream is its share beyond 1.5
+    times the lower p99. Further findings are:
 
     | finding | part of | compares |
     |---|---|---|
@@ -156,10 +158,9 @@ def _of_runs(
     measures: list[Measure],
     confidence: float,
 ) -> Changes:
-    """Compare all work of two runs; the search adds slices and the tail of the main kind."""
-    runs = TwoRuns(before, after, confidence)
-    found = list(runs.findings(measures, by_group=by is None))
-    if found and runs.has_total_loss:
+    """Compare all work of two runs; the search adds slices of the main kind."""
+    runs = TwoRuns(before, after, measures, confidence)
+    if runs.shifts and runs.has_total_loss:
         main = runs.pairs[0]
         searched = Changes(
             (), (), (), (len(main.before), len(main.after)), (), (), (), main.kind.noun
@@ -167,18 +168,7 @@ def _of_runs(
     else:  # the search takes its baseline from the first side, which must be the calmer run
         sides = populations_of(before, after, by)
         searched = _searched(sides, measures, confidence, mirror=sides.calmer == AFTER)
-    findings = merged(found, searched, is_diverted=runs.diverts(searched))
-    on_mix = note_on_mix(found, replace(searched, findings=findings))
-    return replace(
-        searched,
-        findings=findings,
-        undecided=(),
-        measures=tuple(measures)
-        if findings and not {"latency", "errors"} & {*searched.measures}
-        else searched.measures,
-        notes=(*on_mix, *searched.notes, *runs.note_on_other_work(searched.noun)),
-        replay=replay_of(before, after, differs=any(each.differs for each in runs.pairs)),
-    )
+    return runs.result(searched, by_stream=by is None)
 
 
 def _on_other_work(before: object, after: object) -> list[str]:

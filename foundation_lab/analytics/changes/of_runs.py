@@ -1,53 +1,49 @@
-"""The findings of `what_changed` for two simulations, from the comparison of all their work."""
+"""The findings of `what_changed` for two simulations; `analytics.replays` decides what they are.
+
+The search by attributes adds the routes or customers that changed, but has no say on whole streams.
+"""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterator, Sequence
-from itertools import groupby
+from dataclasses import replace
 from typing import Final
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.autocorrelation import BATCHES
-from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST
+from foundation_lab.analytics.changes.cells import BLOCKS
 from foundation_lab.analytics.changes.populations import NAMES
-from foundation_lab.analytics.changes.result import Change, Changes
-from foundation_lab.analytics.changes.search import LEAST_MOVE, LEAST_RATIO
-from foundation_lab.analytics.changes.settings import is_same_model
-from foundation_lab.analytics.replays.comparison import Measure, Pair, compare
+from foundation_lab.analytics.changes.result import Change, Changes, OfStreams
+from foundation_lab.analytics.changes.search import LEAST_MOVE
+from foundation_lab.analytics.changes.settings import is_same_model, replay_of
+from foundation_lab.analytics.changes.statements import Wording
+from foundation_lab.analytics.changes.stream_table import Figure, frame_of, rows_of
+from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair, compare
+from foundation_lab.analytics.replays.episodes import Occurrence
 from foundation_lab.analytics.replays.ledger import Pieces, ledger_of
-from foundation_lab.analytics.replays.reactions import is_clearly_more
+from foundation_lab.analytics.replays.rule import DEVIATIONS
+from foundation_lab.analytics.replays.shifts import Shift, shifts_of
+from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.recording.recording import Recording
-from foundation_lab.telemetry.events import cache, fallback, fault, request
+from foundation_lab.telemetry.events import cache, fallback, request
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 _PART_OF: Final[dict[Measure, str]] = {
     "unfinished": "errors",
     "errors": "errors",
     "latency": "latency",
+    "tail": "tail",
     "wait": "latency",
     "rate": "traffic",
 }
 """The measure of `what_changed` that includes each measure of the comparison."""
 
-_ALPHA_DIVISOR: Final = 100
-"""The significance level is divided by this number. That allows for the multiple comparisons across
-measures and kinds of work, and for the calmer run's underestimate of the noise. docs/evidence.md
-has the resulting rate of false alarms."""
+_MEASURE_OF: Final[dict[Figure, str]] = {"success": "errors", "p50": "latency", "p99": "tail"}
 
-_FEW_FAILURES: Final = 0.01
-"""If the failure rate changes by less than this, the numbers of failures must differ clearly,
-too."""
-
-_MANY_FAILURES: Final = 0.05
-"""If the failure rate changes by more than this, the change counts whatever its odds ratio is."""
-
-_EXTRA_MARGINS: Final[dict[Measure, float]] = {"latency": 1.5, "wait": 4, "errors": 4}
-"""If both runs have the same faults, the critical value is multiplied by these factors. A single
-slow period changes these measures a lot, and the calmer run may have had none. Without the factors,
-a quarter of the busy queues seemed to change when only the seed did."""
+_USUAL_CONFIDENCE: Final = 0.95
 
 _SILENCE_FACTOR: Final = 5
 """Work has stopped if none begins for this many times the longest pause of the other run."""
@@ -58,40 +54,29 @@ class TwoRuns:
 
     Attributes:
         pairs: The result of the comparison.
+        shifts: The changes of the measures that were asked for.
     """
 
-    def __init__(self, before: Recording, after: Recording, confidence: float) -> None:
-        from scipy import special  # noqa: PLC0415  (heavy)
-
+    def __init__(
+        self, before: Recording, after: Recording, measures: Collection[str], confidence: float
+    ) -> None:
+        self._runs, self._measures = (before, after), measures
         self._ledgers = ledger_of(before), ledger_of(after)
-        self.pairs = compare(*self._ledgers)
-        alpha = (1 - confidence) / _ALPHA_DIVISOR
-        self._critical_t = -float(special.stdtrit(BATCHES - 1, alpha / 2))
-        self._is_same_model = is_same_model(before.facts, after.facts)
         self._in_model_time = is_simpy_model(before.counts)
-        self._time_under_faults = _time_under_faults(before), _time_under_faults(after)
-        self._diversion = abs(_diverted_share(after) - _diverted_share(before))
-
-    def findings(self, measures: Collection[str], *, by_group: bool) -> Iterator[Change]:
-        """Yield the changes of each kind of work, or else those of its clients or queues."""
-        for _, (whole, *groups) in groupby(self.pairs, lambda each: each.kind):
-            for measure in (each for each, part in _PART_OF.items() if part in measures):
-                changed = [each for each in groups if self._has_changed(each, measure)]
-                # The total can change merely because the mix of fast and slow clients did.
-                concerns_all_groups = (
-                    measure in {"rate", "unfinished"}
-                    or len(changed) == len(groups)
-                    or _has_same_mix(whole, groups)
-                )
-                if concerns_all_groups and self._has_changed(whole, measure):
-                    yield self._change(whole, measure)
-                elif by_group:
-                    yield from (self._change(each, measure) for each in changed)
-
-    @property
-    def _has_other_faults(self) -> bool:
-        """Whether the runs spent different times under faults."""
-        return len(set(self._time_under_faults)) > 1
+        self._strictness = _critical_t(confidence) / _critical_t(_USUAL_CONFIDENCE)
+        self._own_faults = _faults_only_of(before, after), _faults_only_of(after, before)
+        self.pairs = compare(*self._ledgers)
+        shifts = shifts_of(
+            self.pairs,
+            *self._own_faults,
+            is_replay=before.facts.seed == after.facts.seed,
+            strictness=self._strictness,
+        )
+        self.shifts = [
+            shift._replace(period=shift.period and _rounded_outwards(*shift.period))
+            for shift in shifts
+            if _PART_OF[shift.measure] in measures
+        ]
 
     @property
     def has_total_loss(self) -> bool:
@@ -100,71 +85,136 @@ class TwoRuns:
         if any(each is not None and each.is_open.all() for each in main_work):
             return True
         first, second = (list(each.kinds)[:1] for each in self._ledgers)
-        return first != second and self._is_same_model
+        return first != second and is_same_model(*(run.facts for run in self._runs))
 
-    def diverts(self, searched: Changes) -> bool:
+    def result(self, searched: Changes, *, by_stream: bool) -> Changes:
+        """Return the changes of all work, with the slices that a search of the main kind found.
+
+        If the clients chose another mix of routes, only the search can judge latency, because it
+        compares each route with itself. But a mix that the system caused excuses no delay.
+        """
+        has_other_mix = _has_other_mix(searched) and not self._diverts(searched)
+        slices = [
+            change
+            for change in searched.findings
+            if has_other_mix or self._adds_to_streams(change, searched, by_stream=by_stream)
+        ]
+        shifts, of_mix = [], []
+        for shift in self.shifts:
+            is_main = shift.pair.group is None and shift.pair.kind.noun == searched.noun
+            may_be_due_to_mix = has_other_mix and is_main and shift.measure in {*DELAYS, "rate"}
+            if may_be_due_to_mix and not shift.is_of_faults:
+                of_mix.append(shift)
+            elif shift.is_of_faults or not self._is_mix_of_streams(shift):
+                shifts.append(shift)
+        findings = merged(list(self._findings(shifts, by_stream=by_stream)), slices)
+
+        notes = []
+        if not any(change.measure in DELAYS for change in findings):
+            delays = [self._change(shift) for shift in of_mix if shift.measure in DELAYS]
+            notes += [f"The other mix changed the durations of {change}" for change in delays[:1]]
+        can_be_compared = {"latency", "errors"} & {*searched.measures} or not findings
+        return replace(
+            searched,
+            findings=findings,
+            undecided=(),
+            measures=searched.measures if can_be_compared else tuple(self._measures),
+            notes=(*notes, *searched.notes),
+            replay=replay_of(*self._runs, differs=any(pair.differs for pair in self.pairs)),
+            of_streams=self._of_streams(shifts, slices, has_other_mix=has_other_mix),
+        )
+
+    def _of_streams(
+        self, shifts: Sequence[Shift], slices: Sequence[Change], *, has_other_mix: bool
+    ) -> OfStreams:
+        rows = rows_of(self.pairs, *self._runs)
+        wording = Wording(rows, shifts, in_model_time=self._in_model_time)
+        lost = {shift.pair.kind.name for shift in shifts if self._has_lost_work(shift)}
+        statements = wording.statements(lost)
+        # Another mix, or a slice that changed, is a better reason for a figure than chance.
+        is_explained = has_other_mix or any(change.measure != "traffic" for change in slices)
+        figures = [figure for figure, measure in _MEASURE_OF.items() if measure in self._measures]
+        return OfStreams(
+            frame=frame_of(rows),
+            statements=tuple(statements),
+            remarks=tuple(wording.remarks([] if is_explained else figures)),
+            slices=tuple(slices),
+            overview=() if statements or slices else tuple(wording.overview()),
+            in_model_time=self._in_model_time,
+        )
+
+    def _adds_to_streams(self, change: Change, searched: Changes, *, by_stream: bool) -> bool:
+        """Return whether a finding of the search is about other work than a kind or a stream."""
+        if change.measure == "traffic":
+            return True
+        if not change.conditions:  # "the other requests" need the slices that they leave out
+            return change.measure != "rate" and any(
+                other.conditions and self._adds_to_streams(other, searched, by_stream=by_stream)
+                for other in searched.findings
+                if other.measure == change.measure
+            )
+        streams = {
+            f"{pair.kind.group} = {pair.group}"
+            for pair in self.pairs
+            if pair.kind.noun == change.noun and pair.group is not None
+        }
+        return not by_stream or streams.isdisjoint([change.slice, *change.same_as])
+
+    def _groups_of(self, whole: Pair) -> list[Pair]:
+        return [pair for pair in self.pairs if pair.kind == whole.kind and pair.group is not None]
+
+    def _is_mix_of_streams(self, shift: Shift) -> bool:
+        """Return whether a total may have changed only with the mix of fast and slow streams."""
+        if shift.pair.group is not None or shift.measure in {"rate", "unfinished"}:
+            return False
+        groups = self._groups_of(shift.pair)
+        changed = sum(other.pair in groups for other in _alike(self.shifts, shift))
+        return changed < len(groups) and not _has_same_mix(shift.pair, groups)
+
+    def _findings(self, shifts: Sequence[Shift], *, by_stream: bool) -> Iterator[Change]:
+        """Yield the changes of each kind of work, or else those of its clients or queues."""
+        order = list(_PART_OF)
+        for shift in sorted(shifts, key=lambda shift: order.index(shift.measure)):
+            has_total = any(other.pair.group is None for other in _alike(shifts, shift))
+            if shift.pair.group is None or (by_stream and not has_total):
+                yield self._change(shift)
+
+    def _diverts(self, searched: Changes) -> bool:
         """Return whether the system, and not its clients, has changed the mix of routes."""
         shares = [each for each in searched.findings if each.measure == "traffic"]
-        if self._has_other_faults and any(0 in {each.before, each.after} for each in shares):
+        has_other_faults = any(map(_breaks_something, self._own_faults))
+        if has_other_faults and any(0 in {each.before, each.after} for each in shares):
             return True
-        return bool(shares) and self._diversion >= LEAST_MOVE["traffic"]
+        before, after = map(_diverted_share, self._runs)
+        return bool(shares) and abs(after - before) >= LEAST_MOVE["traffic"]
 
-    def note_on_other_work(self, noun: str) -> list[str]:
-        """Return a note that lists the other kinds of work; `noun` names the main kind."""
-        others = dict.fromkeys(each.kind.plural for each in self.pairs if each.kind.noun != noun)
-        return [f"Other work was compared, too: {', '.join(others)}."] if others else []
+    def _has_lost_work(self, shift: Shift) -> bool:
+        """Return whether a run has a lower rate because it lost work, and not less load."""
+        if shift.measure != "rate":
+            return False
+        own, other = self._own_faults[shift.is_harm], self._own_faults[not shift.is_harm]
+        has_more_faults = _breaks_something(own) and not _breaks_something(other)
+        return has_more_faults or _falls_silent(shift.pair)
 
-    def _has_changed(self, pair: Pair, measure: Measure) -> bool:
-        """Return whether a measure changed by more than noise, and by enough to be reported."""
-        found = pair.overall(measure)
-        low, high = sorted([found.before.item(), found.after.item()])
-        sides = pair.before, pair.after
-        is_large_error_change = measure == "errors" and high - low > _MANY_FAILURES
-        needs_no_margin = self._has_other_faults or is_large_error_change
-        margin = 1 if needs_no_margin else _EXTRA_MARGINS.get(measure, 1)
-        is_clear = found.is_clear(margin * self._critical_t).item()
-        match measure:
-            case "rate" if self._has_lost_work(pair):
-                is_clear = is_clear or _falls_silent(pair)
-                is_large = high > LEAST_RATIO["latency"] * low
-            case "rate":
-                is_large = high > LEAST_RATIO["traffic"] * low
-            case "errors" | "unfinished":  # an odds ratio also shows a rise from 70 % to 95 %
-                fewer, more = sorted(int(each.is_failed.sum()) for each in sides)
-                has_other_odds = high * (1 - low) > LEAST_RATIO["errors"] * low * (1 - high)
-                is_large = has_other_odds or high - low > _MANY_FAILURES
-                if measure == "errors" and high - low < _FEW_FAILURES:
-                    is_large = is_large and is_clearly_more(more, fewer)
-            case "latency":
-                has_enough = min(each.is_ok.sum() for each in sides) >= FEWEST
-                is_large = has_enough and high - low > math.log(LEAST_RATIO["latency"])
-            case "wait":
-                has_enough = min(map(len, sides)) >= FEWEST
-                is_large = has_enough and (
-                    high > LEAST_RATIO["latency"] * low or _tails_differ(pair)
-                )
-        return bool(is_clear and is_large)
-
-    def _has_lost_work(self, pair: Pair) -> bool:
-        """Return whether the run with the lower rate lost work, rather than having less load."""
-        rates = pair.overall("rate")
-        quieter = int(rates.after.item() < rates.before.item())
-        has_more_faults = self._time_under_faults[quieter] > self._time_under_faults[1 - quieter]
-        return has_more_faults or _falls_silent(pair)
-
-    def _change(self, pair: Pair, measure: Measure) -> Change:
-        """Return the finding for a measure, with its ratio and the confidence interval of that."""
-        before, after, noise = (each.item() for each in pair.overall(measure))
-        margins = self._critical_t * noise * np.array([-1, 0, 1])
+    def _change(self, shift: Shift) -> Change:
+        """Return the finding for a shift, with its ratio and the confidence interval of that."""
+        pair, measure = shift.pair, shift.measure
+        start, end = shift.period or (-math.inf, math.inf)
+        part = pair.begun_in(start, end)
+        found = pair.within(measure, np.array([start]), np.array([end]))
+        # Where a run has no such work, its usual value stands in, as it does in the rule.
+        usual = np.nan_to_num(pair.overall(measure))
+        before, after, noise = np.where(np.isnan(found), usual, found).ravel().tolist()
+        margins = self._strictness * DEVIATIONS * noise * np.array([-1, 0, 1])
         if measure == "latency":
             ratios = np.exp(after - before + margins)
-            before, after = _median(pair.before), _median(pair.after)
+            before, after = _median(part.before), _median(part.after)
         else:  # the lower value has the margins, so that swapping the runs inverts the ratios
             lower, higher = sorted([before, after])
             bases = np.maximum(lower - margins, 0)
             if not lower:  # a continuity correction of half an event
-                bases[:2] += higher / _events(pair, measure) / 2
-            with np.errstate(divide="ignore"):
+                bases[:2] += higher / max(_events(part, measure), 1) / 2
+            with np.errstate(divide="ignore", invalid="ignore"):
                 ratios = higher / bases if after > before else bases[::-1] / higher
         low, ratio, high = ratios.tolist()
         conditions = {} if pair.group is None else {pair.kind.group_noun: pair.group}
@@ -172,7 +222,7 @@ class TwoRuns:
             f"{pair.kind.group_noun} = {pair.group}" if conditions else f"all {pair.kind.plural}"
         )
         return Change(
-            measure="begun" if measure == "rate" and self._has_lost_work(pair) else measure,
+            measure="begun" if self._has_lost_work(shift) else measure,
             slice=label,
             conditions=conditions,
             before=before,
@@ -180,53 +230,63 @@ class TwoRuns:
             ratio=ratio,
             low=low,
             high=high,
-            requests=len(pair.values(measure, pair.after)[0]),
+            requests=len(pair.values(measure, part.after)[0]),
             blocks=_blocks(pair, measure),
             noun=pair.kind.noun,
             in_model_time=self._in_model_time,
+            period=shift.period,
         )
 
 
-def merged(
-    of_runs: Sequence[Change], searched: Changes, *, is_diverted: bool = False
-) -> tuple[Change, ...]:
-    """Combine the findings on whole runs with those of the search by attributes, the worst first.
+def merged(of_streams: Sequence[Change], slices: Sequence[Change]) -> tuple[Change, ...]:
+    """Combine the findings on whole streams with those of the search, the worst first.
 
-    The search is more specific, so its finding replaces one that says the same of all the main
-    work. If the mix of routes changed, only the search can judge latency, because it compares each
-    route with itself. But a mix that the system caused by diverting requests excuses no delay, and
-    the rates of its routes are not those at which requests arrive.
+    A slice is more specific, so it replaces a finding that says the same of all the main work.
     """
-    has_other_mix = _has_other_mix(searched) and not is_diverted
-    main_slice = f"all {searched.noun}s"
-    has_stopped = any(each.measure == "begun" and each.slice == main_slice for each in of_runs)
-    omits_rates = has_stopped or is_diverted
-    exact = [each for each in searched.findings if not (omits_rates and each.measure == "rate")]
-    findings = list(exact)
-    for change in of_runs:
-        may_be_due_to_mix = (
-            has_other_mix
-            and change.slice == main_slice
-            and change.measure in {"latency", "wait", "rate"}
-        )
+    findings = list(slices)
+    for change in of_streams:
         wider = [each for each in findings if each.conditions in ({}, change.conditions)]
-        if not may_be_due_to_mix and not any(
-            _already_covers(each, change) for each in (*exact, *wider)
-        ):
+        if not any(_already_covers(each, change) for each in (*slices, *wider)):
             findings.append(change)
     return tuple(sorted(findings, key=lambda each: (not each.is_regression, -_size(each))))
 
 
-def note_on_mix(of_runs: Sequence[Change], result: Changes) -> list[str]:
-    """Return a note if the main work became slower or faster, but `merged` has no such finding."""
-    delays = {"latency", "wait"}
-    if not _has_other_mix(result) or any(each.measure in delays for each in result.findings):
-        return []
-    return [
-        f"The other mix changed the durations of {each}"
-        for each in of_runs
-        if each.measure in delays and each.slice == f"all {result.noun}s"
-    ][:1]
+def _alike(shifts: Sequence[Shift], shift: Shift) -> list[Shift]:
+    """Return the shifts of the same kind of work, measure and direction as one of them."""
+    key = shift.pair.kind, shift.measure, shift.is_harm
+    return [other for other in shifts if (other.pair.kind, other.measure, other.is_harm) == key]
+
+
+def _critical_t(confidence: float) -> float:
+    from scipy import special  # noqa: PLC0415  (heavy)
+
+    return -float(special.stdtrit(BATCHES - 1, (1 - confidence) / 2))
+
+
+def _faults_only_of(run: Recording, other: Recording) -> list[Occurrence]:
+    """Return the faults of a run, except those that the other run has at least as long."""
+    own, others = fault_spans(run), fault_spans(other)
+    same_time = pl.min_horizontal("end", run.horizon[1], other.horizon[1])
+    keys = ["kind", "service", "start", "parameters"]
+    ends = others.group_by(keys).agg(other_end=pl.col("end").max())
+    joined = own.join(ends, on=keys, how="left", maintain_order="left", nulls_equal=True)
+    extra = joined.filter(
+        (same_time > pl.col("other_end")).fill_null(value=True),
+        pl.col("start") <= other.horizon[1],
+    )
+    columns = "plan", "kind", "service", "start", "end", "open"
+    return [Occurrence(*row) for row in extra.select(columns).iter_rows()]
+
+
+def _breaks_something(faults: Sequence[Occurrence]) -> bool:
+    return any(fault.kind != "load_step" for fault in faults)
+
+
+def _rounded_outwards(start: float, end: float) -> tuple[float, float]:
+    """Return a period whose ends are round, so that a sentence can state them exactly."""
+    decimals = 1 - math.floor(math.log10(end - start)) if end > start else 0
+    scale = 10.0 ** max(decimals, 0)
+    return math.floor(round(start * scale, 6)) / scale, math.ceil(round(end * scale, 6)) / scale
 
 
 def _has_other_mix(searched: Changes) -> bool:
@@ -248,7 +308,9 @@ def _already_covers(finding: Change, change: Change) -> bool:
     explains_wait = (
         finding.measure in {"latency", "tail", "unfinished"} and not finding._hides_in_median
     )
-    return finding.measure == change.measure or (change.measure == "wait" and explains_wait)
+    explains_tail = finding.measure == "latency"
+    explains = {"wait": explains_wait, "tail": explains_tail}.get(change.measure, False)
+    return finding.measure == change.measure or explains
 
 
 def _size(change: Change) -> float:
@@ -267,16 +329,6 @@ def _events(pair: Pair, measure: Measure) -> int:
     )
 
 
-def _time_under_faults(run: Recording) -> float:
-    """Return the total duration of all faults, except those that only change the load."""
-    begun, ended = (
-        run.horizon[1]
-        - run.frame(each, ["time", "kind"]).filter(pl.col("kind") != "load_step")["time"]
-        for each in (fault.Injected, fault.Cleared)
-    )
-    return round(float(begun.sum()) - float(ended.sum()), 6)
-
-
 def _falls_silent(pair: Pair) -> bool:
     """Return whether one run has a pause that is far too long, even for a lower rate."""
     fewer, more = sorted(
@@ -289,13 +341,10 @@ def _falls_silent(pair: Pair) -> bool:
     return bool(longest > _SILENCE_FACTOR * max(usual.max(), second))
 
 
-def _tails_differ(pair: Pair) -> bool:
-    low, high = sorted(np.quantile(each.wait, 0.95) for each in (pair.before, pair.after))
-    return bool(high > LEAST_RATIO["tail"] * low)
-
-
 def _has_same_mix(whole: Pair, groups: Sequence[Pair]) -> bool:
     """Return whether each group has about the same share of the work in both runs."""
+    if not (len(whole.before) and len(whole.after)):
+        return True
     moves = (
         len(each.after) / len(whole.after) - len(each.before) / len(whole.before) for each in groups
     )

@@ -25,7 +25,12 @@ def for_pages(result: Changes) -> Changes:
         notes += (
             f"The values of {', '.join(hidden)} may be private; keep_fields or by shows them.",
         )
-    return replace(result, findings=findings, notes=notes, private_columns=())
+    of_streams = result.of_streams and result.of_streams._replace(
+        slices=tuple(without_values(change, private) for change in result.of_streams.slices)
+    )
+    return replace(
+        result, findings=findings, notes=notes, private_columns=(), of_streams=of_streams
+    )
 
 
 def without_values(change: Change, private: Collection[str]) -> Change:

@@ -6,15 +6,18 @@ import html
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import Final, Literal
+from typing import Final, Literal, NamedTuple
 
 import polars as pl
 
 from foundation_lab.analytics.changes.search import LEAST_RATIO
 from foundation_lab.analytics.changes.settings import Replay
+from foundation_lab.analytics.changes.statements import Statement, period_text
+from foundation_lab.analytics.changes.stream_table import SCHEMA, aligned, texts_of
 from foundation_lab.analytics.changes.verdict import across_seeds, verdict
 from foundation_lab.analytics.display import About, Redirecting
 from foundation_lab.formatting import count_text, duration_text, share_text
+from foundation_lab.recording import overview
 
 _FEW_FAILURES: Final = 0.01
 """A share of failures that is not worth a sentence while it may be chance."""
@@ -55,6 +58,8 @@ class Change:
             Across seeds, `low` and `high` are the interval of `slice`.
         noun: What is counted: a ``request``, or other work such as a ``message`` or a ``vote``.
         in_model_time: Whether the times are those of a SimPy model, and not seconds.
+        period: For two simulations, when the work began that the figures describe; ``None`` if it
+            is all work.
         setting: For a sweep with several settings, the name of the later one.
         seeds: For sweeps, the number of pairs of runs; the figures are their means.
         agreeing: The number of those pairs in which the measure moved in this direction.
@@ -73,6 +78,7 @@ class Change:
     blocks: pl.DataFrame = field(repr=False, compare=False)
     noun: str = "request"
     in_model_time: bool = field(default=False, repr=False)
+    period: tuple[float, float] | None = field(default=None, repr=False)
     setting: str = field(default="", repr=False)
     seeds: int = field(default=0, repr=False)
     agreeing: int = field(default=0, repr=False)
@@ -89,9 +95,10 @@ class Change:
         """The change without its slice."""
         values = f"{self._text(self.after)} instead of {self._text(self.before)}"
         count = f"{self.requests:,} {self.noun}s"
-        of_mean = " in the geometric mean" * self._hides_in_median
+        of_mean = " in the geometric mean" * (self._hides_in_median or self._exceeds_factor)
+        medians = f", median {values}" if self.before or self.after else ""
         return {
-            "latency": f"latency {self._factor()}{of_mean}, median {values} in {count}",
+            "latency": f"latency {self._factor()}{of_mean}{medians} in {count}",
             "tail": f"slow outliers {self._factor()}, {values} of {count}",
             "errors": f"failures {self._factor()}, {values} of {count}",
             "traffic": f"share of traffic {self._factor()}, {values}, {count}",
@@ -108,6 +115,8 @@ class Change:
 
     @property
     def _subject(self) -> str:
+        if self.period:
+            return f"{self.slice} {period_text(self.period, in_model_time=self.in_model_time)}"
         return f"{self.slice} with {self.setting}" if self.setting else self.slice
 
     @property
@@ -121,6 +130,13 @@ class Change:
             return False
         halfway = self.before * math.sqrt(self.ratio)
         return self.after <= halfway if self.ratio > 1 else self.after >= halfway
+
+    @property
+    def _exceeds_factor(self) -> bool:
+        """Whether the medians differ so much more than `ratio` that it would seem to be wrong."""
+        expected = self.before * self.ratio
+        low, high = sorted([expected, self.after])
+        return self.measure == "latency" and high > LEAST_RATIO["latency"] * low
 
     @property
     def _is_gross(self) -> bool:
@@ -141,9 +157,36 @@ class Change:
         return f"×{_number(self.ratio)} ({low} to {high})" if self.low else f"×{high} or less"
 
 
+class OfStreams(NamedTuple):
+    """What is said of the streams of two simulations.
+
+    Attributes:
+        frame: `Changes.streams`.
+        statements: The changes of whole streams, the largest first.
+        remarks: Clauses on figures that are no findings, but would mislead.
+        slices: The findings on routes or attributes.
+        overview: What a plot shows if nothing changed.
+        in_model_time: As in `Change`.
+    """
+
+    frame: pl.DataFrame
+    statements: tuple[Statement, ...]
+    remarks: tuple[str, ...]
+    slices: tuple[Change, ...]
+    overview: tuple[Statement, ...]
+    in_model_time: bool
+
+    @property
+    def texts(self) -> list[list[str]]:
+        """The headings and the cells of the table."""
+        return texts_of(self.frame, in_model_time=self.in_model_time)
+
+
 @dataclass(frozen=True, repr=False)
 class Changes(Redirecting):
-    """Result of `what_changed`; it prints as its `sentences`, and `charts.plot` draws it.
+    """Result of `what_changed`; `lab.plot` draws it.
+
+    It prints as its `sentences`, or for two simulations as a verdict above the table `streams`.
 
     Attributes:
         findings: The changes, regressions first.
@@ -157,6 +200,7 @@ class Changes(Redirecting):
         private_columns: The columns that are not known labels; pages and figures hide their values.
         replay: For two simulations with the same seed: that seed, and what was changed.
         across_seeds: For sweeps: what the answer rests on, its outcome and its cautions.
+        of_streams: For two simulations: the parts of the verdict and of the table.
     """
 
     findings: tuple[Change, ...]
@@ -170,6 +214,7 @@ class Changes(Redirecting):
     private_columns: tuple[str, ...] = field(default=(), kw_only=True)
     replay: Replay | None = field(default=None, kw_only=True)
     across_seeds: About | None = field(default=None, kw_only=True)
+    of_streams: OfStreams | None = field(default=None, kw_only=True, compare=False)
 
     @property
     def regressions(self) -> tuple[Change, ...]:
@@ -179,7 +224,7 @@ class Changes(Redirecting):
     @property
     def _doubtful(self) -> list[Change]:
         """The change of all failures, if it is large, may be chance, and nothing else names it."""
-        if self.replay or any(
+        if self.of_streams or any(
             each.measure == "errors" for each in (*self.findings, *self.undecided)
         ):
             return []
@@ -203,6 +248,18 @@ class Changes(Redirecting):
         return pl.DataFrame(columns, schema=schema)
 
     @property
+    def streams(self) -> pl.DataFrame:
+        """For two simulations, a row for each `stream` in each `run`; for other input, none.
+
+        - `work`: its kind of work. A kind with more than 20 streams has one row for all of them.
+        - `success`: the share of successes in the work that ended or is overdue.
+        - `p50` and `p99`: the durations of the successes, in seconds.
+        - `throughput`: the work that ended per second, with any outcome.
+        - `left_waiting`: the work that had not ended with the run.
+        """
+        return self.of_streams.frame if self.of_streams else pl.DataFrame(schema=SCHEMA)
+
+    @property
     def sentences(self) -> list[str]:
         """The answer as plain text: the findings, the notes, and what was compared."""
         if self.across_seeds is not None:
@@ -217,7 +274,7 @@ class Changes(Redirecting):
                 f"{share_text(each.before)}, but failures vary as much over time."
                 for each in self._doubtful
             ]
-        elif self.replay is None:
+        elif self.of_streams is None:
             lines = [f"No group of {self.noun}s changed by more than it varies over time."]
             lines += [
                 f"For all {self.noun}s: {each.summary}."
@@ -242,17 +299,34 @@ class Changes(Redirecting):
         """Return what `analytics.conclusion` says of the result."""
         return self.across_seeds and replace(self.across_seeds, lead=(across_seeds(self)[:-1],))
 
+    @property
+    def _on_seed(self) -> list[str]:
+        """What the differences of a replay are facts of."""
+        if self.replay is None:
+            return []
+        return [f"This holds for seed {self.replay.seed}; a sweep shows other seeds."]
+
     def __repr__(self) -> str:
-        has_verdict = self.across_seeds or (self.replay and self.measures)
-        opening = [verdict(self)] if has_verdict else []
-        return "\n".join(
-            "".join(each if each.isprintable() else repr(each)[1:-1] for each in line)
-            for line in [*opening, *self.sentences]
-        )
+        lines = self.sentences
+        if self.of_streams and self.measures:
+            table = aligned([list(map(_printable, line)) for line in self.of_streams.texts])
+            lines = [verdict(self), *table, *self.notes, *self._on_seed]
+        elif self.across_seeds:
+            lines = [verdict(self), *lines]
+        return "\n".join(map(_printable, lines))
 
     def _repr_html_(self) -> str:
+        if self.of_streams and self.measures:
+            details = [line for line in self.sentences if line not in self.notes]
+            cell = overview.cells().comparison_cell
+            notes = [*self.notes, *self._on_seed]
+            return str(cell(verdict(self), self.of_streams.texts, notes, details))
         evidence = map(html.escape, self.sentences if self.measures else [])
         return "<br>".join([f"<b>{html.escape(verdict(self))}</b>", *evidence])
+
+
+def _printable(text: str) -> str:
+    return "".join(letter if letter.isprintable() else repr(letter)[1:-1] for letter in text)
 
 
 def _undecided_text(change: Change) -> str:

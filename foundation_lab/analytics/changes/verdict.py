@@ -8,7 +8,7 @@ from foundation_lab.analytics.display import About
 from foundation_lab.formatting import count_text, value_text
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.changes.result import Change, Changes
+    from foundation_lab.analytics.changes.result import Change, Changes, OfStreams
     from foundation_lab.analytics.changes.settings import Replay
 
 _NAMED: Final = 3
@@ -35,23 +35,18 @@ def verdict(result: Changes) -> str:
         )
     if not result.measures:
         return " ".join(["The two sides cannot be compared.", *result.notes])
-    with_mean = {each.slice for each in result.findings if each.measure == "wait"}
-    shown = [
-        each for each in result.findings if not (each._hides_in_median and each.slice in with_mean)
-    ]
-    if result.replay is not None:  # a cure must not stand behind its small side effect
-        shown.sort(key=lambda each: not each._is_gross)
+    if result.of_streams is not None:
+        return _of_runs(result.of_streams, result.replay)
+    shown = result.findings
     sentences = [_finding(each) for each in shown[:_NAMED]]
     if others := shown[_NAMED:]:
         sentences.append(f"The evidence has {count_text(len(others), 'further change')}.")
-    if result.replay is not None:
-        return _of_replay(result, result.replay, sentences)
     doubt = "That came in a few bursts, so it may be chance."
     sentences += [f"{_finding(each)} {doubt}" for each in result.undecided[:_NAMED]]
     if sentences or any(each._is_gross for each in result._doubtful):
         sentences += [f"{_finding(each)} That may be chance." for each in result._doubtful]
         return " ".join(sentences)
-    if not (figures := _overall_figures(result, "; ")):
+    if not (figures := _overall_figures(result)):
         return "Nothing changed clearly."
     return (
         f"Nothing changed clearly: {figures}. "
@@ -79,22 +74,40 @@ def across_seeds(result: Changes) -> str:
     return About(lead=tuple(clauses)).caption or "Nothing changed by more than it varies by seed."
 
 
-def _of_replay(result: Changes, replay: Replay, findings: list[str]) -> str:
-    """Return the verdict on two runs with the same seed, whose differences are facts of it."""
-    if findings:
-        text = " ".join(findings)
-    elif not replay.differs:
-        text = "All work went exactly as before."
-    else:
-        figures = _overall_figures(result, ", and ")
-        text = f"No difference stands out{': ' if figures else ''}{figures}."
-    if replay.change:
-        text = f"With {replay.change}, {text[0].lower()}{text[1:]}"
-    return f"{text} This holds for seed {replay.seed}; a sweep shows other seeds."
+def _of_runs(found: OfStreams, replay: Replay | None) -> str:
+    """Return the verdict on two simulations; a trade-off always names both of its sides."""
+    clauses = [(statement.text, statement.is_harm) for statement in found.statements]
+    for change in found.slices:
+        is_load = change.measure in {"traffic", "rate"}
+        clauses.append((finding_clause(change), None if is_load else change.is_regression))
+    side = next((is_harm for _, is_harm in clauses if is_harm is not None), None)
+    own = [text for text, is_harm in clauses if is_harm is not None and is_harm == side]
+    opposite = [text for text, is_harm in clauses if is_harm is not None and is_harm != side]
+    of_load = [text for text, is_harm in clauses if is_harm is None]
+
+    named = own[: _NAMED - bool(opposite)]
+    named += [f"but {text}" for text in opposite[:1]] + opposite[1:] + of_load
+    named = named[:_NAMED]
+    further = len(clauses) - len(named)
+    if not named:
+        is_same = replay is not None and not replay.differs
+        named = ["all work went exactly as before" if is_same else "no difference stands out"]
+    if replay is not None and replay.change:
+        named[0] = f"with {replay.change}, {named[0]}"
+    named += found.remarks
+    named += [f"the details have {count_text(further, 'further change')}"] if further else []
+    return About(lead=tuple(named)).caption
 
 
-def _overall_figures(result: Changes, separator: str) -> str:
-    return separator.join(_figures(each) for each in result.overall if len(set(_values(each))) > 1)
+def finding_clause(change: Change) -> str:
+    """Return a clause on a slice of two simulations; a geometric mean is left to the details."""
+    text = _finding(change).removesuffix(".")
+    text = text.rpartition(": ")[0] if change._hides_in_median else text
+    return text[0].lower() + text[1:]
+
+
+def _overall_figures(result: Changes) -> str:
+    return "; ".join(_figures(each) for each in result.overall if len(set(_values(each))) > 1)
 
 
 def _finding(change: Change) -> str:

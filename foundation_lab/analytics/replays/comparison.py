@@ -4,8 +4,10 @@
 runs or for any periods. Swapping the runs changes the sign of each difference, and nothing else.
 
 Once a change has altered the order of random draws, the runs differ by chance, too. This noise is
-taken from the calmer run, which is the better one by that measure. If both runs end with exactly
-the same work, their draws are still in step, and there is no noise.
+taken from the calmer run, which is the better one by that measure. Pieces that began at the same
+time in both runs are held against each other, and what they share is no noise. If both runs end
+with exactly the same work, or if no piece became faster while others became slower, their draws are
+still in step, and there is no noise at all.
 """
 
 from __future__ import annotations
@@ -21,17 +23,28 @@ from foundation_lab.analytics.replays import noise
 from foundation_lab.analytics.replays.ledger import ROUNDING, Ledger, Pieces
 from foundation_lab.recording.work.kinds import Kind
 
-Measure: TypeAlias = Literal["errors", "unfinished", "latency", "wait", "rate"]
+Measure: TypeAlias = Literal["errors", "unfinished", "latency", "tail", "wait", "rate"]
 """What is compared.
 
 - ``errors``: the share of the ended work that failed.
 - ``unfinished``: the share of all work that is overdue.
 - ``latency``: the mean logarithm of the durations of successes, which shows the typical one.
+- ``tail``: the share of the successes that took `MUCH_SLOWER` times the lower p99 of the two runs.
 - ``wait``: the mean wait of all work that has not failed, in which open work counts with its age.
 - ``rate``: the pieces that began per second.
 """
 
-_MOST_GROUPS: Final = 20
+DELAYS: Final[tuple[Measure, ...]] = ("latency", "tail", "wait")
+"""The measures of how long work takes."""
+
+MUCH_SLOWER: Final = 1.5
+"""Work that only became slower is in trouble if its mean wait or its p99 grew by this factor. The
+value is a convention: any added load lengthens a queue a little, which is no trouble."""
+
+TAIL: Final = 0.01
+"""The share of the work that takes longer than its p99."""
+
+MOST_GROUPS: Final = 20
 """More clients, queues or protocols are compared only together, since each may differ by chance."""
 
 _IN_STEP: Final = 5
@@ -51,7 +64,7 @@ class Difference(NamedTuple):
     after: np.ndarray
     noise: np.ndarray
 
-    def is_clear(self, deviations: float) -> np.ndarray:
+    def is_clear(self, deviations: float | np.ndarray) -> np.ndarray:
         """Return whether the change exceeds so many standard deviations."""
         exceeds: np.ndarray = np.abs(self.after - self.before) > deviations * self.noise + ROUNDING
         return exceeds
@@ -83,29 +96,52 @@ class Pair:
         """The same work in the whole runs."""
         return self.part_of or self
 
+    @property
+    def runs(self) -> tuple[Pieces, Pieces]:
+        """The pieces of the first and of the second run."""
+        return self.before, self.after
+
+    @cached_property
+    def spell(self) -> float:
+        """How many successive pieces of the calmer run wait alike; 1 if there is no queue."""
+        waits = [self.values("wait", run)[1] for run in self.runs]
+        calmer = min(filter(len, waits), key=np.mean, default=np.zeros(1))
+        if calmer.std() <= ROUNDING:
+            return 1.0
+        return max(noise.usual_dispersion(calmer) / float(calmer.var(ddof=1)), 1.0)
+
     @cached_property
     def differs(self) -> bool:
         """Whether any piece differs."""
         return not self.before.equals(self.after)
+
+    @cached_property
+    def swapped(self) -> Pair:
+        """The same work as it is seen from the second run."""
+        whole = self.part_of and self.part_of.swapped
+        return Pair(self.kind, self.group, self.after, self.before, self.horizons[::-1], whole)
 
     def between(self, start: float, end: float) -> Pair:
         """Return the work of a period, which knows nothing of later times but their noise."""
         before, after = self.before.between(start, end), self.after.between(start, end)
         return replace(self, before=before, after=after, part_of=self.whole)
 
+    def begun_in(self, start: float, end: float) -> Pair:
+        """Return the work that began in a period, however late it ended."""
+        before, after = (run.begun_in(start, end) for run in self.runs)
+        return replace(self, before=before, after=after, part_of=self.whole)
+
     def overall(self, measure: Measure) -> Difference:
         """Return the difference of the whole runs, which may have different lengths."""
-        if measure != "rate":
-            return self.within(measure, np.array([-np.inf]), np.array([np.inf]))
-        counts = np.array([[len(self.before)], [len(self.after)]])
-        return self._of_rates(counts, np.diff(self.horizons))
+        return self.within(measure, np.array([-np.inf]), np.array([np.inf]))
 
     def within(self, measure: Measure, starts: np.ndarray, ends: np.ndarray) -> Difference:
         """Return the differences of the work that began in each of several periods."""
         sides = [self.values(measure, each) for each in (self.before, self.after)]
         counts, sums = np.stack([_totals(*each, starts, ends) for each in sides], axis=1)
         if measure == "rate":
-            return self._of_rates(counts, np.stack([ends - starts] * 2))
+            seconds = [ends.clip(*horizon) - starts.clip(*horizon) for horizon in self.horizons]
+            return self._of_rates(counts, np.stack(seconds))
         with np.errstate(invalid="ignore"):
             before, after = sums / counts
         deviation = np.sqrt(self._dispersion(measure) * (1 / np.maximum(counts, 1)).sum(axis=0))
@@ -124,6 +160,8 @@ class Pair:
             case "latency":
                 shortest = _SHORTEST * self.whole._usual_wait
                 counts, values = pieces.is_ok, np.log(np.maximum(pieces.wait, shortest))
+            case "tail":
+                counts, values = pieces.is_ok, pieces.wait > MUCH_SLOWER * self.whole._usual_p99
             case "unfinished":
                 return pieces.start, pieces.is_overdue.astype(float)
             case "rate":
@@ -143,6 +181,41 @@ class Pair:
         waits = [self.values("wait", each)[1] for each in (self.before, self.after)]
         return max(min((float(each.mean()) for each in waits if len(each)), default=0), ROUNDING)
 
+    @cached_property
+    def _usual_p99(self) -> float:
+        """The p99 of the successes in the calmer run."""
+        durations = [run.wait[run.is_ok] for run in (self.before, self.after) if run.is_ok.any()]
+        lower = min((float(np.quantile(run, 1 - TAIL)) for run in durations), default=0)
+        return max(lower, ROUNDING)
+
+    @cached_property
+    def _partners(self) -> tuple[np.ndarray, np.ndarray]:
+        """The places, in each run, of the pieces that began at the same times in both."""
+        _, own, other = np.intersect1d(self.before.start, self.after.start, return_indices=True)
+        return own, other
+
+    @cached_property
+    def survivors(self) -> Pair:
+        """The work without the pieces whose partners failed in the other run."""
+        kept = [np.ones(len(run), dtype=bool) for run in self.runs]
+        own, other = self._partners
+        kept[0][own], kept[1][other] = ~self.after.is_failed[other], ~self.before.is_failed[own]
+        before, after = self.before[kept[0]], self.after[kept[1]]
+        return replace(self, before=before, after=after, part_of=self.whole)
+
+    @cached_property
+    def moves_one_way(self) -> bool:
+        """Whether the same pieces began, and all that changed became slower, or all faster.
+
+        Other draws would have made about as many of them slower as faster.
+        """
+        before, after = self.before[self._partners[0]], self.after[self._partners[1]]
+        if len(before) <= max(len(self.before), len(self.after)) / 2:
+            return False
+        changes = (after.wait - before.wait)[before.is_ok & after.is_ok]
+        fewer, more = sorted([np.sum(changes > ROUNDING), np.sum(changes < -ROUNDING)])
+        return bool(fewer == 0 and more >= BATCHES)
+
     def _dispersion(self, measure: Measure) -> float:
         if measure not in self._dispersions:
             if self._is_in_step(measure):
@@ -159,6 +232,8 @@ class Pair:
         both_fail = self.whole.before.is_failed.any() and self.whole.after.is_failed.any()
         if measure == "errors" and both_fail:  # equal successes say nothing of these draws
             return bool(common.is_failed.sum() >= _IN_STEP)
+        if measure in DELAYS and self.whole.moves_one_way:
+            return True
         # Open work, timeouts and fixed durations agree whatever is drawn.
         return len(np.unique(common.wait[common.is_ok])) >= _IN_STEP
 
@@ -171,15 +246,35 @@ class Pair:
                 for pieces, horizon in zip(sides, self.horizons, strict=True)
                 if len(pieces) == most
             )
+        if measure == "errors":
+            return self._dispersion_of_failures()
+        if measure == "tail":  # the calmer run may have no such outliers, but it has a p99
+            slowest = [run.wait[run.is_ok] > self._usual_p99 for run in sides if run.is_ok.any()]
+            return noise.dispersion(min(slowest, key=np.mean)) if slowest else 0.0
         (starts, before), (other_starts, after) = (self.values(measure, each) for each in sides)
-        estimate = noise.dispersion_of_failures if measure == "errors" else noise.usual_dispersion
-        runs = [(float(each.mean()), estimate(each)) for each in (before, after) if len(each)]
+        runs = [
+            (float(values.mean()), noise.usual_dispersion(values))
+            for values in (before, after)
+            if len(values)
+        ]
         mean, found = min(runs, default=(0.0, 0.0))
         if measure == "unfinished":  # unlike a failure, overdue work is no matter of luck
             return mean * (1 - mean)
-        if measure == "errors":
-            return found
         return min(found, _paired_dispersion(starts, before, other_starts, after))
+
+    def _dispersion_of_failures(self) -> float:
+        """Return the dispersion of those failures of the calmer run that the other one lacks."""
+        own, other = self._partners
+        is_shared = self.before.is_failed[own] & self.after.is_failed[other]
+        runs = []
+        for pieces, shared in ((self.before, own[is_shared]), (self.after, other[is_shared])):
+            has_ended = ~pieces.is_open
+            fails_alone = pieces.is_failed.copy()
+            fails_alone[shared] = False
+            if has_ended.any():
+                share = float(pieces.is_failed[has_ended].mean())
+                runs.append((share, noise.dispersion_of_failures(fails_alone[has_ended])))
+        return min(runs, default=(0.0, 0.0))[1]
 
 
 def compare(before: Ledger, after: Ledger) -> list[Pair]:
@@ -193,7 +288,7 @@ def compare(before: Ledger, after: Ledger) -> list[Pair]:
         first, second = before.pieces.get(name, nothing), after.pieces.get(name, nothing)
         pairs.append(Pair(kind, None, first, second, horizons))
         groups = sorted({*first.groups} & {*second.groups})
-        if 1 < len({*first.groups, *second.groups}) <= _MOST_GROUPS:
+        if 1 < len({*first.groups, *second.groups}) <= MOST_GROUPS:
             pairs += [
                 Pair(kind, group, first.of_group(group), second.of_group(group), horizons)
                 for group in groups

@@ -18,18 +18,17 @@ import numpy as np
 from foundation_lab.analytics.replays.comparison import Measure, Pair
 from foundation_lab.analytics.replays.ledger import Pieces
 from foundation_lab.analytics.replays.recovery import (
-    DEVIATIONS,
     MEASURES,
     Period,
     Recovery,
     harmed_measures,
     recovery_of,
 )
+from foundation_lab.analytics.replays.rule import DEVIATIONS, TOLERANCE, is_much_slower
 from foundation_lab.recording.work.kinds import words_for
 
-_SLOWER: Final = 1.5
-"""Work that only became slower is in trouble if its mean wait grew by this factor. The value is a
-convention: any added load lengthens a queue a little, and that is not something going wrong."""
+_NEGLIGIBLE: Final = 0.02
+"""Figures that differ by less than this share, such as 334 ms and 333 ms, show no effect."""
 
 _MOST_HARMLESS: Final = 3
 """More harmless episodes, such as those of a rolling restart, are not worth a statement each."""
@@ -118,6 +117,20 @@ class Effect(NamedTuple):
         return is_much_slower(self.affected, self.usual)
 
     @property
+    def is_negligible(self) -> bool:
+        """Whether the work went practically as without the faults, so that no figure is of use."""
+        usual, affected = self.usual, self.affected
+        if not (len(usual) and len(affected)):
+            return len(usual) == len(affected)
+        return bool(
+            affected.is_failed.sum() == usual.is_failed.sum()
+            and affected.is_overdue.sum() == usual.is_overdue.sum()
+            and math.isclose(len(affected), len(usual), rel_tol=_NEGLIGIBLE)
+            and math.isclose(affected.wait.mean(), usual.wait.mean(), rel_tol=_NEGLIGIBLE)
+            and affected.wait.max() <= (1 + TOLERANCE) * usual.wait.max()
+        )
+
+    @property
     def is_clear(self) -> bool:
         """Whether the runs differ by more than noise, however little and in either direction."""
         differences = map(self.pair.overall, MEASURES)
@@ -125,11 +138,15 @@ class Effect(NamedTuple):
 
 
 class Episode(NamedTuple):
-    """Some faults, and their effect on each kind of work, the worst first."""
+    """Some faults, and their `effects` on each kind of work, the worst first.
+
+    `of_pairs` has the effect on each pair that was compared, and so also on each client.
+    """
 
     faults: tuple[Occurrence, ...]
     period: Period
     effects: tuple[Effect, ...]
+    of_pairs: tuple[Effect, ...] = ()
 
     @property
     def harms(self) -> list[Effect]:
@@ -195,7 +212,7 @@ def episode_of(
     period = period_of(faults, min(next_start, pairs[0].horizons[1][1]))
     period = period._replace(is_recurring=math.isinf(next_start) and _recur(faults, period.until))
     effects = [_effect(each.between(period.start, next_start), period) for each in pairs]
-    return Episode(tuple(faults), period, by_kind(effects, period))
+    return Episode(tuple(faults), period, by_kind(effects, period), tuple(effects))
 
 
 def by_kind(effects: Sequence[Effect], period: Period) -> tuple[Effect, ...]:
@@ -234,12 +251,6 @@ def overlapping(faults: Iterable[Occurrence]) -> list[list[Occurrence]]:
     return groups
 
 
-def is_much_slower(pieces: Pieces, usual: Pieces) -> bool:
-    """Return whether work that did not fail waited so much longer that this counts as trouble."""
-    waits, others = (each.wait[~each.is_failed] for each in (pieces, usual))
-    return bool(len(waits) and len(others) and waits.mean() > _SLOWER * others.mean())
-
-
 def _recur(faults: Sequence[Occurrence], until: float) -> bool:
     """Return whether the calm at the end is no longer than the pauses of a recurring fault."""
     last = max(faults, key=lambda each: each.start)
@@ -249,15 +260,19 @@ def _recur(faults: Sequence[Occurrence], until: float) -> bool:
 
 
 def _effect(pair: Pair, period: Period) -> Effect:
+    def until(recovery: Recovery, harmed: tuple[Measure, ...] = ()) -> Effect:
+        return Effect(pair, harmed, recovery, *_until_recovery(pair, period, recovery), pair.whole)
+
     if harmed := harmed_measures(pair, period):
-        recovery = recovery_of(pair, period, harmed)
-    else:  # a fault that is still on may do harm that is too small to be seen
-        recovery = Recovery(None if period.is_open and pair.differs else period.last_change)
-    usual, affected = _until_recovery(pair, period, recovery)
-    effect = Effect(pair, harmed, recovery, usual, affected, pair.whole)
-    if "unfinished" in harmed and not period.is_open:
-        return effect._replace(served_from=_recovery_of_the_rest(pair, period, harmed))
-    return effect
+        effect = until(recovery_of(pair, period, harmed), harmed)
+        if "unfinished" in harmed and not period.is_open:
+            return effect._replace(served_from=_recovery_of_the_rest(pair, period, harmed))
+        # Without noise, a few early pieces can show a delay that comes to nothing.
+        if harmed != ("wait",) or not effect.is_negligible:
+            return effect
+    if period.is_open and not (unending := until(Recovery(None))).is_negligible:
+        return unending  # a fault that is still on may do harm that is too small to be seen
+    return until(Recovery(period.last_change))
 
 
 def _until_recovery(pair: Pair, period: Period, recovery: Recovery) -> tuple[Pieces, Pieces]:

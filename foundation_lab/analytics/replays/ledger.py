@@ -85,6 +85,10 @@ class Pieces:
         """Return the pieces of one client, queue or protocol."""
         return self[self.group == self.groups.index(name)] if name in self.groups else self[:0]
 
+    def begun_in(self, start: float, end: float) -> Pieces:
+        """Return the pieces that began in a period, however late they ended."""
+        return self[slice(*self.start.searchsorted([start, end]))]
+
     def between(self, start: float, end: float) -> Pieces:
         """Return the pieces that were under way in a period, as they were just before its end."""
         seen = self[(self.start < end) & (self.end >= start - ROUNDING)]

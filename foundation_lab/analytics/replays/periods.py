@@ -14,12 +14,12 @@ from foundation_lab.analytics.replays.episodes import (
     Episode,
     Occurrence,
     by_kind,
-    is_much_slower,
     overlapping,
     period_of,
 )
 from foundation_lab.analytics.replays.ledger import Ledger, Pieces
-from foundation_lab.analytics.replays.recovery import DEVIATIONS, Period, Recovery
+from foundation_lab.analytics.replays.recovery import Period, Recovery
+from foundation_lab.analytics.replays.rule import DEVIATIONS, is_much_slower
 
 _MEASURES: tuple[Measure, ...] = ("errors", "unfinished", "wait")
 

@@ -10,24 +10,14 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
+from foundation_lab.analytics.replays.backlog import is_backlog_in_flight, is_backlog_in_queue
 from foundation_lab.experiments.cautions.listing import Settings, in_runs, listed, work_in
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.formatting import share_text
-from foundation_lab.summary.bottleneck import is_backlog
 from foundation_lab.summary.requests import Client
 
 _NEAR_SATURATION: Final = 0.9
 """From this utilisation on, a single server needs thousands of requests to settle."""
-
-_GROWTH: Final = 1.5
-"""At a utilisation of exactly 1, a queue grows with the square root of time, and so ends at this
-multiple of its mean length. An overloaded queue ends at twice its mean."""
-
-_LONGEST_CHANCE_QUEUE: Final = 10
-"""A single server at 50 % utilisation has a longer queue than this in one of 2,000 runs."""
-
-_OLD_BACKLOG: Final = 0.01
-"""Open work that is younger than this share of the run is a burst, and has not built up."""
 
 
 def cautions(settings: Settings) -> Iterator[str]:
@@ -89,7 +79,7 @@ def _ends_with_backlog(run: Outcome) -> bool:
     if any(each.overdue for each in work):  # work that hangs has a caution of its own
         return False
     return any(
-        is_backlog(waiting or 0, run.usage.get(f"{name.rpartition('.')[0]}.requests") or 0)
+        is_backlog_in_queue(waiting or 0, run.usage.get(f"{name.rpartition('.')[0]}.requests") or 0)
         for name, waiting in run.usage.items()
         if name.endswith(".still_waiting")
     )
@@ -99,7 +89,10 @@ def has_backlog(work: Client) -> bool:
     """Return whether far more work was open at the end than on average, although none hung."""
     if work.overdue or not work.throughput or work.latency.mean is None:
         return False
-    seconds = work.finished / work.throughput
-    mean_open = work.throughput * work.latency.mean + work.in_flight * work.mean_age / seconds
-    is_large = work.in_flight > max(_GROWTH * mean_open, mean_open + _LONGEST_CHANCE_QUEUE)
-    return is_large and work.mean_age > max(_OLD_BACKLOG * seconds, work.latency.mean / 2)
+    return is_backlog_in_flight(
+        left=work.in_flight,
+        mean_age=work.mean_age,
+        ended=work.finished,
+        mean_duration=work.latency.mean,
+        seconds=work.finished / work.throughput,
+    )

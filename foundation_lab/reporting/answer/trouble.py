@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.replays.backlog import is_backlog_in_queue
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, SESSIONS, work_of
 from foundation_lab.reporting.answer.streams import subjects_of, whole_of
 from foundation_lab.reporting.answer.wording import listed
 from foundation_lab.reporting.of_agents import findings as of_agents
-from foundation_lab.summary.bottleneck import is_backlog
 from foundation_lab.summary.judge import NOTABLE_SHARE, TOO_LONG
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ def backlogs(summary: Summary) -> list[str]:
     crowded = [
         (usage.still_waiting, usage)
         for usage in summary.usage
-        if usage.still_waiting and is_backlog(usage.still_waiting, usage.requests)
+        if usage.still_waiting and is_backlog_in_queue(usage.still_waiting, usage.requests)
     ]
     if not crowded:
         return []

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 
 from foundation_lab.analytics.changes.redaction import for_pages
+from foundation_lab.analytics.changes.statements import Statement
+from foundation_lab.analytics.changes.verdict import finding_clause, verdict
 from foundation_lab.formatting import unit_of
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
@@ -21,7 +23,9 @@ from foundation_lab.reporting.of_results.seed_plots import BANDS, add_with_band
 from foundation_lab.reporting.palette import BLACK, BLUE, GREY, RED, translucent
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.changes.result import Change, Changes
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.changes.result import Change, Changes, OfStreams
     from foundation_lab.reporting.drawing.chart import Chart
 
 MAX_PANELS: Final = 8
@@ -41,6 +45,12 @@ _DURATIONS: Final = {"latency": "median", "wait": "mean wait"}
 def changes(result: Changes) -> Chart:
     """Return a panel for each finding; without findings, for latency and errors of all requests."""
     result = for_pages(result)
+    if result.of_streams and result.measures:
+        return _of_runs(result, result.of_streams)
+    return _of_findings(result)
+
+
+def _of_findings(result: Changes) -> Chart:
     changed = (*result.findings, *result.undecided)
     shown = (changed or result.overall)[:MAX_PANELS]
     if not shown:
@@ -63,7 +73,6 @@ def changes(result: Changes) -> Chart:
         canvas.notes += [result.across_seeds.rows, BANDS]
     elif not changed:
         canvas.notes.append("no group changed by more than it varies over time")
-    canvas.notes.append(f"each side in {half:g} blocks of time")
     if len(changed) > MAX_PANELS:
         canvas.notes.append(f"the first {MAX_PANELS} of {len(changed)} findings")
     for panel, change in enumerate(shown):
@@ -80,17 +89,79 @@ def changes(result: Changes) -> Chart:
                 add_with_band(canvas, scaled, *(floats(ends[end]) * factor for end in _ENDS))
             else:
                 canvas.add(scaled)
-    chart = canvas.finish()
-    # A sentence is longer than the headings of a canvas may be.
     texts = [
         f"{'undecided: ' if each in result.undecided else ''}{each._subject}: {each.summary}"
         for each in shown
     ]
-    headings = [shortened(text, _LONGEST_HEADING) for text in texts]
+    return _with_headings(canvas.finish(), texts)
+
+
+def _of_runs(result: Changes, found: OfStreams) -> Chart:
+    """Return a panel for each statement of the verdict on two simulations, with its figure."""
+    shown = [*(found.statements or found.overview), *found.slices]
+    hidden = len(shown) - MAX_PANELS
+    shown = shown[:MAX_PANELS]
+    if not shown:
+        return empty_chart(_TITLE, verdict(result))
+    time = Axis("time (model units)" if found.in_model_time else "time (s)", from_zero=True)
+    canvas = Canvas(_TITLE, time, headings=[""] * len(shown), panel_height=190, gap=60)
+    if result.replay:
+        canvas.notes += [f"with {result.replay.change}"] if result.replay.change else []
+        canvas.notes.append(f"seed {result.replay.seed}")
+    canvas.notes += ["no difference stands out"] if found.overview else []
+    canvas.notes += [f"{hidden} further changes are not drawn"] if hidden > 0 else []
+    headings = []
+    for panel, subject in enumerate(shown):
+        if isinstance(subject, Statement):
+            name, unit, factor = _scale_of_figure(subject, in_model_time=found.in_model_time)
+            lines, heading = _of_statement(subject), subject.text
+        else:
+            name, unit, factor = _scale(subject)
+            lines = _over_each_other(subject, is_regression=subject.is_regression)
+            heading = finding_clause(subject)
+        headings.append(heading[0].upper() + heading[1:])
+        canvas.set_axes(panel, y=Axis(f"{name} ({unit})" if unit else name, from_zero=True))
+        if subject.period:
+            canvas.annotate(period(*subject.period, translucent(GREY, 0.15), panel=panel))
+        for line in lines:
+            values = np.asarray(line.y, dtype=np.float64) * factor
+            canvas.add(replace(line, y=values, panel=panel, unit=unit, marker=Marker(4)))
+    return _with_headings(canvas.finish(), headings)
+
+
+def _with_headings(chart: Chart, texts: Sequence[str]) -> Chart:
+    """Return a chart with sentences above its panels, which are too long for a canvas."""
     panels = [
-        replace(panel, heading=text) for panel, text in zip(chart.panels, headings, strict=True)
+        replace(panel, heading=shortened(text, _LONGEST_HEADING))
+        for panel, text in zip(chart.panels, texts, strict=True)
     ]
     return replace(chart, panels=panels)
+
+
+def _of_statement(statement: Statement) -> list[Line]:
+    time, before, after = (column.to_numpy() for column in statement.course)
+    label, colour = ("after, a regression", RED) if statement.is_harm else ("after", BLUE)
+    return [
+        Line("before", time, before, BLACK, dash="dash"),
+        Line(label, time, after, colour, width=2),
+    ]
+
+
+def _scale_of_figure(statement: Statement, *, in_model_time: bool) -> tuple[str, str, float]:
+    """Return the name of a statement's figure, its unit, and the factor that converts to that."""
+    name = statement.figure.replace("_", " ")
+    match statement.figure:
+        case "success":
+            return name, "%", 100
+        case "left_waiting":
+            return "not yet ended", "", 1
+        case "throughput":
+            return name, "per model unit" if in_model_time else "1/s", 1
+    if in_model_time:
+        return name, "model units", 1
+    durations = statement.course.select("before", "after").to_numpy()
+    unit = unit_of(float(np.nan_to_num(durations).max()))
+    return name, unit.symbol, 1 / unit.seconds
 
 
 def _over_each_other(change: Change, *, is_regression: bool) -> list[Line]:

@@ -1,0 +1,117 @@
+"""The one rule by which work is worse in one run than in another.
+
+A measure is worse if its difference is both *clear*, which means beyond the noise between the runs,
+and *large*. Each function asks whether the second run of a pair is the worse one; to look for an
+improvement, give it the swapped pair.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+import numpy as np
+
+from foundation_lab.analytics.replays.comparison import DELAYS, MUCH_SLOWER, TAIL, Measure, Pair
+from foundation_lab.analytics.replays.ledger import Pieces
+from foundation_lab.analytics.replays.reactions import is_clearly_more
+
+DEVIATIONS: Final = 5.0
+"""The standard deviations from which a difference is clear. Many periods are tried, and waits are
+skewed, so the usual 3 are not enough."""
+
+TOLERANCE: Final = 0.2
+"""A difference is large from this share on. Work that is worse by less is served alike."""
+
+FEW: Final = 16
+"""The mean wait of fewer pieces says little: even without a queue, it varies by a quarter."""
+
+NO_BAD_LUCK: Final = 0.05
+"""If work never fails in the other run, a larger share of failures counts however few they are.
+Sparse work would otherwise never have enough of them. The value is a convention."""
+
+WHOLE_RUN: Final = np.array([-np.inf]), np.array([np.inf])
+"""The starts and ends of one period that has all work."""
+
+
+def is_worse(
+    pair: Pair,
+    measure: Measure,
+    starts: np.ndarray,
+    ends: np.ndarray,
+    deviations: float | np.ndarray = DEVIATIONS,
+) -> np.ndarray:
+    """Return for each period whether a measure is worse, beyond both noise and tolerance."""
+    found = pair.within(measure, starts, ends)
+    reference = pair.whole.before
+    if measure == "errors" and not reference.is_failed.any():
+        is_clear = found._replace(before=np.zeros(1)).is_clear(deviations)
+        fails: np.ndarray = is_clear | (found.after > NO_BAD_LUCK)
+        return fails
+    if len(reference) >= FEW:  # its usual value stands in where it happens to have no work
+        usual = pair.whole.overall(measure).before
+        found = found._replace(before=np.where(np.isnan(found.before), usual, found.before))
+    rise = found.after - found.before
+    match measure:
+        case "rate":
+            is_large = -rise > TOLERANCE * found.before
+        case "errors":  # work that mostly fails is judged by the successes that it loses
+            is_large = rise > TOLERANCE * np.minimum(found.before, 1 - found.before)
+        case "latency":
+            is_large = rise > np.log1p(TOLERANCE)
+        case "tail":  # fewer outliers do not reach the p99
+            is_large = rise > TAIL
+        case _:
+            is_large = rise > TOLERANCE * found.before
+    is_both: np.ndarray = is_large & found.is_clear(deviations)
+    return is_both
+
+
+def is_harmed(
+    pair: Pair,
+    measure: Measure,
+    starts: np.ndarray,
+    ends: np.ndarray,
+    deviations: float | np.ndarray = DEVIATIONS,
+) -> np.ndarray:
+    """Return `is_worse`, but without the delays that only come from which work has failed."""
+    found = is_worse(pair, measure, starts, ends, deviations)
+    if measure not in DELAYS or not found.any():
+        return found
+    found &= is_worse(pair.survivors, measure, starts, ends, deviations=0)
+    if not pair.whole.moves_one_way:  # with other draws, a partner says nothing of the duration
+        for place in np.flatnonzero(found & is_worse(pair.swapped, "errors", starts, ends)):
+            found[place] = _is_slower_anyway(pair, measure, starts[place], ends[place])
+    return found
+
+
+def leaves_overdue_work(pair: Pair) -> bool:
+    """Return whether work hangs that does not hang in the other run."""
+    # Work that was only just under way at the end of a period is a victim of the next one.
+    ordinary = np.max(pair.whole.before.wait[pair.whole.before.is_ok], initial=0)
+    usual, left = (
+        int(np.sum(run.is_overdue & (run.wait > ordinary))) for run in (pair.before, pair.after)
+    )
+    return is_clearly_more(left, usual) if usual else left > 0
+
+
+def is_much_slower(pieces: Pieces, usual: Pieces) -> bool:
+    """Return whether work that did not fail waited so much longer that this counts as trouble."""
+    waits, others = (run.wait[~run.is_failed] for run in (pieces, usual))
+    return bool(len(waits) and len(others) and waits.mean() > MUCH_SLOWER * others.mean())
+
+
+def _is_slower_anyway(pair: Pair, measure: Measure, start: float, end: float) -> bool:
+    """Return whether work is still slower if the slowest of it had failed, as in the other run.
+
+    A timeout removes the slowest work from the figures, and makes none of it faster. This is the
+    trimming bound of Lee (2009), "Training, wages, and sample selection".
+    """
+    part = pair.begun_in(start, end)
+    failing, slow = part.runs
+    if not len(failing):
+        return True
+    kept = round(len(slow) * (1 - failing.is_failed.mean()))
+    fastest_first = np.lexsort((slow.wait, slow.is_failed))
+    trimmed = replace(part, after=slow[np.sort(fastest_first[:kept])])
+    return bool(is_worse(trimmed, measure, *WHOLE_RUN, deviations=0).item())

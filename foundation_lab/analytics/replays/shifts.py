@@ -1,0 +1,184 @@
+"""All the ways in which the work of two runs differs by the `rule`, in either direction.
+
+If one run has faults that the other lacks, the harms are those of their `episodes`, so they are the
+ones that `impact` states. Any other change is looked for in the whole run. In a replay, it is also
+looked for in each part of the run, since a long run would dilute a short harm.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.autocorrelation import BATCHES
+from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair
+from foundation_lab.analytics.replays.episodes import Effect, Occurrence, episodes_of
+from foundation_lab.analytics.replays.recovery import MEASURES
+from foundation_lab.analytics.replays.rule import (
+    DEVIATIONS,
+    NO_BAD_LUCK,
+    WHOLE_RUN,
+    is_harmed,
+    is_much_slower,
+    leaves_overdue_work,
+)
+from foundation_lab.formatting import nice_width
+
+_SLOW_SPELLS: Final = 60
+"""A queue shows its noise only over about this many independent spells. With fewer, the calmer run
+may have had no slow one, so a difference needs more deviations."""
+
+
+class Shift(NamedTuple):
+    """A measure that is worse in one of two runs.
+
+    Attributes:
+        pair: The work in the first and in the second run.
+        measure: What differs.
+        is_harm: Whether the second run is the worse one.
+        period: When the work that differs began; ``None`` if the whole run shows the difference.
+        is_of_faults: Whether it is the effect of faults that only the worse run has.
+    """
+
+    pair: Pair
+    measure: Measure
+    is_harm: bool
+    period: tuple[float, float] | None
+    is_of_faults: bool = False
+
+
+def shifts_of(
+    pairs: Sequence[Pair],
+    removed: Sequence[Occurrence] = (),
+    added: Sequence[Occurrence] = (),
+    *,
+    is_replay: bool,
+    strictness: float = 1,
+) -> list[Shift]:
+    """Return the harms and then the improvements; swapping the runs swaps the two.
+
+    Args:
+        pairs: The work of both runs.
+        removed: The faults that only the first run has.
+        added: Those that only the second run has.
+        is_replay: Whether the runs have the same seed.
+        strictness: A factor for the deviations that a change needs if no fault explains it.
+    """
+    if removed and added and not is_replay:  # the seed may have drawn their times
+        removed = added = ()
+    first_fault = min((fault.start for fault in (*removed, *added)), default=None)
+    faults_explain_all = first_fault is not None and are_equal_until(pairs, first_fault)
+
+    shifts = []
+    for is_harm, faults in ((True, added), (False, removed)):
+        seen = [pair if is_harm else pair.swapped for pair in pairs]
+        episodes = episodes_of(seen, faults) if faults and seen else []
+        for place, (pair, seen_pair) in enumerate(zip(pairs, seen, strict=True)):
+            effects = [(episode.period.start, episode.of_pairs[place]) for episode in episodes]
+            of_faults = dict(_harms_of_faults(seen_pair, effects))
+            others = {}
+            if pair.differs and not (faults and faults_explain_all):
+                in_parts = is_replay and first_fault is None
+                others = dict(_other_harms(seen_pair, strictness * DEVIATIONS, in_parts=in_parts))
+            shifts += [
+                Shift(pair, measure, is_harm, period, measure in of_faults)
+                for measure, period in (others | of_faults).items()
+            ]
+    return shifts
+
+
+def are_equal_until(pairs: Sequence[Pair], time: float) -> bool:
+    """Return whether the same work ended in both runs before some time."""
+    earlier = (pair.between(pair.horizons[1][0], time) for pair in pairs)
+    # Some kinds of work are recorded only at their end, which a fault may prevent.
+    return all(
+        pair.before[~pair.before.is_open].equals(pair.after[~pair.after.is_open])
+        for pair in earlier
+    )
+
+
+_Harms = Iterator[tuple[Measure, tuple[float, float] | None]]
+
+
+def _harms_of_faults(pair: Pair, effects: Sequence[tuple[float, Effect]]) -> _Harms:
+    """Yield the harms of some effects, each given with its start; the worst effect comes last."""
+    for start, effect in sorted(effects, key=lambda item: item[1].severity):
+        for measure in effect.harmed:
+            if measure == "unfinished" or is_harmed(pair, measure, *WHOLE_RUN, deviations=0):
+                yield measure, None
+            else:
+                yield measure, _period_of(pair, measure, start, effect)
+    if any("wait" in effect.harmed for _, effect in effects):  # which part of the work waited?
+        yield from ((delay, None) for delay in DELAYS if is_harmed(pair, delay, *WHOLE_RUN))
+
+
+def _period_of(pair: Pair, measure: Measure, start: float, effect: Effect) -> tuple[float, float]:
+    """Return the period of an effect, or else the longest part of it in which the harm is large.
+
+    It begins before the faults if only the work that was already under way shows the harm.
+    """
+    end = effect.recovery.time
+    if end is None or end == start:
+        end = pair.horizons[1][1]
+    first = min([start, *effect.affected.start[:1]])
+    ends = start + (end - start) / 2 ** np.arange(len(effect.affected).bit_length() + 1)
+    starts, ends = np.tile([start, first], len(ends)), np.repeat(ends, 2)
+    place = np.argmax(is_harmed(pair, measure, starts, ends, deviations=0))
+    return float(starts[place]), float(ends[place])
+
+
+def _other_harms(pair: Pair, deviations: float, *, in_parts: bool) -> _Harms:
+    """Yield the harms of a change that does not say when it acts."""
+    if leaves_overdue_work(pair):
+        yield "unfinished", None
+    measures: tuple[Measure, ...] = ("errors", *DELAYS, "rate")
+    of_whole_run = [
+        measure
+        for measure in measures
+        if is_harmed(pair, measure, *WHOLE_RUN, deviations * _margins(pair, measure, *WHOLE_RUN))
+    ]
+    yield from ((measure, None) for measure in of_whole_run)
+    for measure in MEASURES if in_parts else ():
+        is_known = bool({*(DELAYS if measure == "wait" else [measure])} & {*of_whole_run})
+        if not is_known and (period := _harmed_part(pair, measure, deviations)):
+            yield measure, period
+
+
+def _harmed_part(pair: Pair, measure: Measure, least: float) -> tuple[float, float] | None:
+    """Return the longest stretch of the parts of a run in which a measure is worse."""
+    first = max(start for start, _ in pair.horizons)
+    last = min(end for _, end in pair.horizons)
+    if last <= first:
+        return None
+    width = nice_width(last - first, BATCHES)
+    starts = first + width * np.arange(max(math.floor((last - first) / width), 1))
+    ends = np.append(starts[1:], last)
+    deviations = least * _margins(pair, measure, starts, ends)
+    # Nothing points at one part, so the few failures of sparse work may be bad luck here.
+    is_clear = pair.within(measure, starts, ends).is_clear(deviations)
+    places = np.flatnonzero(is_clear & is_harmed(pair, measure, starts, ends, deviations))
+    if measure == "wait":  # in step, any change of a queue shifts some parts by a fifth
+        parts = (pair.begun_in(starts[place], ends[place]) for place in places)
+        places = places[[is_much_slower(part.after, part.before) for part in parts]]
+    if not len(places):
+        return None
+    longest = max(np.split(places, np.flatnonzero(np.diff(places) > 1) + 1), key=len)
+    return float(starts[longest[0]]), float(ends[longest[-1]])
+
+
+def _margins(pair: Pair, measure: Measure, starts: np.ndarray, ends: np.ndarray) -> np.ndarray:
+    """Return by which factor each period needs more deviations, since no fault points at it."""
+    if measure in {"latency", "rate"}:  # one slow spell hardly changes these
+        return np.ones(len(starts))
+    counts = np.minimum(
+        *(run.start.searchsorted(ends) - run.start.searchsorted(starts) for run in pair.runs)
+    )
+    margins: np.ndarray = 1 + _SLOW_SPELLS * (pair.spell - 1) / np.maximum(counts, 1)
+    if measure == "errors":  # nor does it fail so much of all the work
+        found = pair.within(measure, starts, ends)
+        is_gross = (found.after - found.before) * counts > NO_BAD_LUCK * len(pair.after)
+        margins = np.where(is_gross, 1, margins)
+    return margins
