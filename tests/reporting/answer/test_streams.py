@@ -185,12 +185,12 @@ def test_replies_that_came_too_late_are_not_blamed_on_the_network():
     sim = fl.Simulation(1)
     network = Network(sim, latency=1)
 
-    def ask(mailbox):
-        with contextlib.suppress(fl.errors.ServiceError):
-            yield from mailbox.request("bela", "ping", timeout=1.5)
+    async def ask(mailbox):
+        with contextlib.suppress(fl.errors.ServiceError, TimeoutError):
+            await mailbox.request("bela", "ping", timeout=1.5)
 
-    def reply(mailbox):
-        mailbox.reply((yield from mailbox.receive()), "pong")
+    async def reply(mailbox):
+        mailbox.reply(await mailbox.receive(), "pong")
 
     network.mailbox("bela", main=reply)
     network.mailbox("ada", main=ask)
