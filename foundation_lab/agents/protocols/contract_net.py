@@ -40,7 +40,8 @@ class ContractNet:
     """The behaviour of managers and bidders: ``behaviour=net.handle``.
 
     Each announcement is a session, whose result is the contractor. It fails with ``all_refused``,
-    with ``no_bids`` at the deadline, or with ``agent_lost`` if the manager crashes before.
+    with ``no_bids`` at the deadline, or with ``agent_lost`` if the manager crashes before. It ends
+    with the award: the message that tells the contractor may still be lost, and is not repeated.
 
     Args:
         bidders: The ids of the bidders.

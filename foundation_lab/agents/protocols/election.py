@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final, cast
 
 from foundation_lab.agents.awaited import Awaited
 from foundation_lab.agents.peer_session import ProtocolSession
@@ -233,7 +233,7 @@ class _KnownLeader(Awaited):
         self._member = member
         self._leader = leader
         self._loss: str | None = None
-        self._dependants: dict[Any, None] = member._life.sessions
+        self._dependants = cast("dict[object, None]", member._life.sessions)
         if leader is None:
             self._dependants[self] = None
 
