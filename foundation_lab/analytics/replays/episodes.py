@@ -265,7 +265,7 @@ def _effect(pair: Pair, period: Period) -> Effect:
 
     if harmed := harmed_measures(pair, period):
         effect = until(recovery_of(pair, period, harmed), harmed)
-        if "unfinished" in harmed and not period.is_open:
+        if "unfinished" in harmed:
             return effect._replace(served_from=_recovery_of_the_rest(pair, period, harmed))
         # Without noise, a few early pieces can show a delay that comes to nothing.
         if harmed != ("wait",) or not effect.is_negligible:
@@ -284,6 +284,10 @@ def _until_recovery(pair: Pair, period: Period, recovery: Recovery) -> tuple[Pie
 
 def _recovery_of_the_rest(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> float | None:
     """Return from when new work was served as usual, although some earlier work never ended."""
+    if period.is_open:  # losses go on, and the latest of them are not yet overdue
+        ended = replace(pair, after=pair.after[~pair.after.is_open])
+        is_mostly_served = ended.after.is_ok.sum() > (1 - TOLERANCE) * pair.before.is_ok.sum()
+        return period.start if is_mostly_served and not harmed_measures(ended, period) else None
     lost = pair.after.is_overdue
     rest = replace(pair, after=pair.after[~lost])
     since_last_loss = period._replace(

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.replays.periods import overlaps_any
 from foundation_lab.recording.work.kinds import (
+    AGENT_MESSAGES,
     MODEL_CALLS,
     REQUESTS,
     SESSIONS,
@@ -54,7 +55,7 @@ if TYPE_CHECKING:
 _MOST_DEFECTS: Final = 2
 """The defects that open the answer. The findings list the others."""
 
-_STATED_BY_AGENTS: Final = {SESSIONS.name, MODEL_CALLS.name}
+_STATED_BY_AGENTS: Final = {SESSIONS.name, MODEL_CALLS.name, AGENT_MESSAGES.name}
 """The kinds of work whose failures `other_trouble` describes, with their reasons."""
 
 

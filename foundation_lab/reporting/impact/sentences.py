@@ -6,12 +6,13 @@ first fault and the recovery which is stated for that stream.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.analytics.replays.episodes import is_much_slower
 from foundation_lab.analytics.replays.reactions import FALLBACKS, OPENINGS, is_clearly_more
+from foundation_lab.analytics.replays.rule import DEVIATIONS, TOLERANCE, is_much_slower
 from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS
 from foundation_lab.reporting.impact.faults import capitalised, joined, named_with_times
@@ -61,7 +62,7 @@ def addition(finding: Finding, clock: Clock) -> str:
     fault = named_with_times(episode.faults, clock)
     if episode.harms:
         return f"With {fault}, {harm(episode, clock)}."
-    differs = any(each.pair.differs for each in episode.effects)
+    differs = _has_effect(episode)
     return f"{capitalised(fault)} added {'no clear harm' if differs else 'nothing'}."
 
 
@@ -77,7 +78,7 @@ def lack_of_harm(finding: Finding) -> str:
     """Return a short clause on an episode that harmed no work."""
     if _hiding_fallback(finding):
         return "a fallback hid the failures"
-    if any(each.pair.differs for each in finding.episode.effects):
+    if _has_effect(finding.episode):
         return "there was no clear harm"
     return "nothing was struck" if _struck_nothing(finding) else "there was no effect"
 
@@ -98,6 +99,8 @@ def ending(episode: Episode, clock: Clock) -> str:
     if served := [stream for stream in streams if stream.served_from is not None]:
         since = clock.text(max(stream.served_from or 0 for stream in served))
         later = f"later ones were served as usual from {since} on"
+        if episode.period.is_open:
+            later = "the others were served as usual"
         return f"some {_subjects(served)} were lost for good, but {later}"
     if episode.period.is_recurring:
         return "this kept recurring until the run ended"
@@ -168,7 +171,7 @@ def _harmless(finding: Finding, faults: str, clock: Clock) -> str:
     episode = finding.episode
     if fallback := _hiding_fallback(finding):
         return f"{capitalised(faults)} did not show, because {_reaction(fallback)}."
-    if any(each.pair.differs for each in episode.effects):
+    if _has_effect(episode):
         change = _small_change(episode.effects[0], episode.period, clock)
         return f"{capitalised(faults)} did no clear harm{change}."
     kinds = {each.kind for each in episode.faults}
@@ -179,6 +182,10 @@ def _harmless(finding: Finding, faults: str, clock: Clock) -> str:
     }
     hint = " It slows an agent only in think()." if has_agents and kinds == {"slow_down"} else ""
     return f"{capitalised(faults)} struck nothing, and so had no effect.{hint}"
+
+
+def _has_effect(episode: Episode) -> bool:
+    return not all(effect.is_negligible for effect in (*episode.effects, *episode.of_pairs))
 
 
 def _struck_nothing(finding: Finding) -> bool:
@@ -200,7 +207,9 @@ def _facts(effect: Effect, period: Period, clock: Clock) -> list[str]:
     affected, usual = effect.affected, effect.usual
     overdue, failed = affected.is_overdue.sum(), affected.is_failed.sum()
     order = ["errors", "unfinished"] if failed > overdue else ["unfinished", "errors"]
-    losses = [measure for measure in order if measure in effect.harmed]
+    # A few early failures may stand out, although the whole period has no more than usual.
+    has_more = {"errors": failed > usual.is_failed.sum(), "unfinished": True}
+    losses = [measure for measure in order if measure in effect.harmed and has_more[measure]]
 
     further = []
     if "wait" in effect.harmed and "unfinished" not in effect.harmed:
@@ -255,18 +264,18 @@ def _losses(effect: Effect, measure: str, whole: str) -> str:
     return f"{count:,}{whole} {verb}{f' instead of {usual:,}' if usual else ''}"
 
 
-def _waits(effect: Effect, subject: str) -> str:
+def _waits(effect: Effect, subject: str, least: float = _LEAST_CHANGE) -> str:
     """Return a clause on the mean wait or on the longest; nothing if they hardly changed."""
     waits, usual = (each.wait[~each.is_failed] for each in (effect.affected, effect.usual))
     if not (len(waits) and len(usual)):
         return f"{subject} took up to {duration_text(waits.max())}" if len(waits) else ""
-    has_higher_mean = waits.mean() > (1 + _LEAST_CHANGE) * usual.mean()
+    has_higher_mean = waits.mean() > (1 + least) * usual.mean()
     # The mean understates the harm to a few victims, and that of a backlog which grows or shrinks.
-    factor = _FAR_LONGER if has_higher_mean else 1 + _LEAST_CHANGE
+    factor = _FAR_LONGER if has_higher_mean else 1 + least
     if effect.harmed and waits.max() > factor * usual.max():
         longest, usual_longest = duration_text(waits.max()), duration_text(usual.max())
         return f"{subject} took up to {longest} instead of {usual_longest}"
-    has_lower_mean = waits.mean() < (1 - _LEAST_CHANGE) * usual.mean()
+    has_lower_mean = waits.mean() < (1 - least) * usual.mean()
     if not has_higher_mean and (effect.harmed or not has_lower_mean):  # less waiting is no harm
         return ""
     mean, usual_mean = duration_text(waits.mean()), duration_text(usual.mean())
@@ -280,10 +289,21 @@ def _other_waits(effect: Effect) -> str:
     others = affected[~affected.is_open | (affected.wait > slowest_failure)]
     if len(others) < len(affected) and not is_much_slower(others, effect.usual):
         return ""
-    return _waits(effect._replace(affected=others), "others")
+    return _waits(effect._replace(affected=others), "others", TOLERANCE)
 
 
 def _observed(effect: Effect) -> str:
+    """Return a clause on one stream; two periods of a run always differ a little by chance."""
+    clause = _observed_figures(effect)
+    periods = replace(effect.pair, before=effect.usual, after=effect.affected)
+    is_clear = effect.harmed or any(
+        periods.overall(measure).is_clear(DEVIATIONS).item() for measure in ("errors", "wait")
+    )
+    may_be_chance = "instead of" in clause and not is_clear
+    return clause + ", which may be chance" * may_be_chance
+
+
+def _observed_figures(effect: Effect) -> str:
     affected, usual, words = effect.affected, effect.usual, effect.words
     failed, overdue = int(affected.is_failed.sum()), int(affected.is_overdue.sum())
     if overdue > failed:

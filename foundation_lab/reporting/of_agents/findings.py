@@ -89,7 +89,7 @@ def trouble(recording: Recording, summary: Summary, stated: Collection[str] = ()
     # Without sessions, no outcome shows the effect of lost messages.
     if lost and recording.sessions.is_empty() and "agent_messages" not in stated:
         sent = sum(each.sent for each in summary.protocols)
-        clauses.append(f"agents lost {lost:,} of {count_text(sent, 'message')} ({_how(recording)})")
+        clauses.append(f"agents lost {lost:,} of {count_text(sent, 'message')} {_how(recording)}")
     if agent.StateChange.event_name in recording.counts:
         states = recording.frame(agent.StateChange).unique("agent_id", keep="last")
         if down := states.filter(to="failed").height:
@@ -169,21 +169,26 @@ def _failed(recording: Recording) -> list[str]:
         f"{_counted(count, protocol)} {ending_text(error)}" for (protocol, error), count in common
     ]
     share = f"{len(failed):,} of {count_text(len(sessions), 'session')}"
-    # After the sentences on faults, the count would otherwise read as further failures.
+    scope = _scope(recording, failed["time"])
+    return [without_secrets(f"{share} of agents failed {scope} ({', '.join(texts)})")]
+
+
+def _scope(recording: Recording, times: pl.Series) -> str:
+    """Return when something happened."""
+    # After the sentences on faults, a count with times would read as further trouble.
     has_faults = fault.Injected.event_name in recording.counts
-    scope = " in the whole run" if has_faults else f" {when(failed['time'], recording.clock)}"
-    return [without_secrets(f"{share} of agents failed{scope} ({', '.join(texts)})")]
+    return "in the whole run" if has_faults else when(times, recording.clock)
 
 
 def _how(recording: Recording) -> str:
-    """Count the lost messages by the way in which they were lost."""
-    reasons = recording.frame(coordination.MessageDropped, ["reason"])["reason"]
+    """Return when messages were lost, and how many in which way."""
+    drops = recording.frame(coordination.MessageDropped, ["time", "reason"])
+    drops = drops.filter(pl.col("reason") != TOO_LATE)
     ways = Counter(
-        _WHY_LOST.get(reason, "at receivers that could not take them")
-        for reason in reasons
-        if reason != TOO_LATE
+        _WHY_LOST.get(reason, "at receivers that could not take them") for reason in drops["reason"]
     )
-    return ", ".join(f"{count:,} {way}" for way, count in ways.most_common())
+    counts = ", ".join(f"{count:,} {way}" for way, count in ways.most_common())
+    return f"{_scope(recording, drops['time'])} ({counts})"
 
 
 def _counted(count: int, protocol: str) -> str:

@@ -123,6 +123,7 @@ def test_failures_that_occur_anyway_are_counted_in_the_period_of_the_fault():
             fl.LostResponse(probability=0.2, start=20, duration=10),
             "were served as usual from 30 s on.",
         ),
+        (fl.LostResponse(probability=0.05, start=5), "but the others were served as usual."),
         (fl.Hang(start=20), "Requests did not recover."),
     ],
 )
@@ -195,5 +196,5 @@ def test_replies_that_came_too_late_are_not_blamed_on_the_network():
     network.mailbox("bela", main=reply)
     network.mailbox("ada", main=ask)
     assert answer_on(lab.run(sim, until=10)).sentence.startswith(
-        "Agents lost 1 of 2 messages (1 as replies to requests that were over)."
+        "Agents lost 1 of 2 messages at 2 s (1 as replies to requests that were over)."
     )

@@ -56,6 +56,13 @@ def finding(*effects, faults=(OUTAGE,), reactions=(), has_struck=True):
         (work(), work(count=15), "rate", "5 fewer requests began"),
         (work(), work(count=15, failed=[0]), "errors rate", "5 fewer began"),
         (work(), work(), "wait rate", "were held up"),
+        (
+            work(failed=[0]),
+            work(2, failed=[1]),
+            "errors wait",
+            "requests took 2 s on average instead of 1 s",
+        ),
+        (work(), work(1.1, failed=[0]), "errors wait", "1 of 20 requests failed"),
         (work(), pieces_of([1] * 99 + [2]), "wait", "up to 2 s instead of 1 s"),
     ],
 )
@@ -71,7 +78,8 @@ def test_harm_is_stated_with_its_two_main_figures(usual, affected, harmed, endin
         (work(), work(failed=[0, 1]), "2 of 20 requests failed."),
         (work(failed=[0]), work(failed=[0, 1]), "failed (10 % instead of 5 % before)"),
         (work(), work(count=0), "no requests were under way"),
-        (work(), work(2), "instead of 1 s before"),
+        (work(), work(2), "instead of 1 s before."),
+        (pieces_of([1, 9]), pieces_of([2, 11]), "instead of 5 s before, which may be chance."),
         (work(), work(), "as long as before"),
         (work(0.333), work(0.334), "as long as before"),
     ],
@@ -97,6 +105,7 @@ def test_an_observation_claims_only_a_time(found, start):
     ("found", "words", "in_short"),
     [
         (finding(UNCHANGED), "no effect on requests", "no effect"),
+        (finding(effect_of(work(0.333), work(0.334))), "no effect on requests", "no effect"),
         (finding(UNCHANGED, has_struck=False), "struck nothing", "nothing was struck"),
         (finding(effect_of(work(), work(1.1))), "instead of 1 s.", "no clear harm"),
         (

@@ -110,7 +110,7 @@ def test_lost_messages_are_trouble_only_without_sessions():
     inject(sim, bela, Crash(start=1))
     sim.run(until=2)
     assert of(trouble, sim) == [
-        "agents lost 1 of 1 message (1 in the network)",
+        "agents lost 1 of 1 message in the whole run (1 in the network)",
         "1 agent crashed and stayed down",
     ]
     assert of(key_figures, sim) == [("Agent messages lost", "1", "of 1 sent", False)]

@@ -91,7 +91,8 @@ def test_without_sessions_the_answer_names_lost_messages_crashes_and_failed_mode
     network.mailbox("ada", main=ask)
     sim.run(until=60)
     assert answer(Evidence(sim.recording), summarise(sim.recording)).sentence == (
-        "Agents lost 1 of 1 message (1 in the network), 1 agent crashed and stayed down, and "
+        "Agents lost 1 of 1 message at 1.51 s (1 in the network), "
+        "1 agent crashed and stayed down, and "
         "1 of 2 calls to language models failed. No fault was injected."
     )
 
