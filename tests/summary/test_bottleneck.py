@@ -1,20 +1,11 @@
 """When the requests that still wait for a SimPy resource are a backlog."""
 
-import pytest
 import simpy
 
 import foundation_lab as fl
 from foundation_lab import lab
 from foundation_lab.reporting import summarise
-from foundation_lab.summary.bottleneck import among_services, evidence, finding, is_backlog
-
-
-@pytest.mark.parametrize(
-    ("waiting", "requests", "expected"),
-    [(9, 20, False), (10, 20, True), (49, 1000, False), (50, 1000, True)],
-)
-def test_backlog_has_ten_requests_and_a_twentieth_of_all(waiting, requests, expected):
-    assert is_backlog(waiting, requests) == expected
+from foundation_lab.summary.bottleneck import among_services, evidence, finding
 
 
 def test_the_bottleneck_among_services_has_its_waits_and_rejections():

@@ -80,8 +80,9 @@ def is_harmed(
         return found
     found &= is_worse(pair.survivors, measure, starts, ends, deviations=0)
     if not pair.whole.moves_one_way:  # with other draws, a partner says nothing of the duration
+        needed = min(float(np.min(deviations)), DEVIATIONS)
         for place in np.flatnonzero(found & is_worse(pair.swapped, "errors", starts, ends)):
-            found[place] = _is_slower_anyway(pair, measure, starts[place], ends[place])
+            found[place] = _is_slower_anyway(pair, measure, starts[place], ends[place], needed)
     return found
 
 
@@ -101,7 +102,9 @@ def is_much_slower(pieces: Pieces, usual: Pieces) -> bool:
     return bool(len(waits) and len(others) and waits.mean() > MUCH_SLOWER * others.mean())
 
 
-def _is_slower_anyway(pair: Pair, measure: Measure, start: float, end: float) -> bool:
+def _is_slower_anyway(
+    pair: Pair, measure: Measure, start: float, end: float, deviations: float
+) -> bool:
     """Return whether work is still slower if the slowest of it had failed, as in the other run.
 
     A timeout removes the slowest work from the figures, and makes none of it faster. This is the
@@ -114,4 +117,4 @@ def _is_slower_anyway(pair: Pair, measure: Measure, start: float, end: float) ->
     kept = round(len(slow) * (1 - failing.is_failed.mean()))
     fastest_first = np.lexsort((slow.wait, slow.is_failed))
     trimmed = replace(part, after=slow[np.sort(fastest_first[:kept])])
-    return bool(is_worse(trimmed, measure, *WHOLE_RUN, deviations=0).item())
+    return bool(is_worse(trimmed, measure, *WHOLE_RUN, deviations).item())

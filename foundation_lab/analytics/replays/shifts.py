@@ -31,6 +31,9 @@ _SLOW_SPELLS: Final = 60
 """A queue shows its noise only over about this many independent spells. With fewer, the calmer run
 may have had no slow one, so a difference needs more deviations."""
 
+_FEWEST: Final = 10
+"""Fewer durations say too little of their own noise; a single election would have none at all."""
+
 
 class Shift(NamedTuple):
     """A measure that is worse in one of two runs.
@@ -134,14 +137,15 @@ def _other_harms(pair: Pair, deviations: float, *, in_parts: bool) -> _Harms:
     """Yield the harms of a change that does not say when it acts."""
     if leaves_overdue_work(pair):
         yield "unfinished", None
-    measures: tuple[Measure, ...] = ("errors", *DELAYS, "rate")
+    delays = DELAYS if min(map(len, pair.runs)) >= _FEWEST else ()
+    measures: tuple[Measure, ...] = ("errors", *delays, "rate")
     of_whole_run = [
         measure
         for measure in measures
         if is_harmed(pair, measure, *WHOLE_RUN, deviations * _margins(pair, measure, *WHOLE_RUN))
     ]
     yield from ((measure, None) for measure in of_whole_run)
-    for measure in MEASURES if in_parts else ():
+    for measure in MEASURES if in_parts and delays else ():
         is_known = bool({*(DELAYS if measure == "wait" else [measure])} & {*of_whole_run})
         if not is_known and (period := _harmed_part(pair, measure, deviations)):
             yield measure, period

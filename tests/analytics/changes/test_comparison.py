@@ -52,7 +52,7 @@ def test_blocks_of_the_rate_of_two_runs_have_equal_lengths():
 
     (change,) = analytics.what_changed(run(200), run(600), measures="traffic").findings
     count = len(times(change, "after"))
-    assert times(change, "after") == pytest.approx(1 + 100 * (np.arange(count) + 0.5) / count)
+    assert times(change, "after") == pytest.approx(102 * (np.arange(count) + 0.5) / count)
     assert (change.measure, change.blocks["others"].count()) == ("rate", 0)
 
 

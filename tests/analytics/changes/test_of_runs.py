@@ -12,8 +12,8 @@ from foundation_lab import analytics, lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.changes import of_runs
 from foundation_lab.analytics.changes.result import Change, Changes
-from foundation_lab.analytics.changes.settings import Replay
 from foundation_lab.analytics.changes.verdict import verdict
+from foundation_lab.analytics.replays.rule import DEVIATIONS
 from tests.analytics.replays.by_hand import as_ledger, pieces_of
 
 
@@ -81,10 +81,10 @@ def test_other_random_numbers_and_less_load_are_no_regression(change):
 
 def test_the_verdict_names_the_change_and_the_seed():
     text = verdict(analytics.what_changed(run(), run(outage=40)))
-    assert text.startswith("With outage=40, requests failed more often: ")
-    assert text.endswith("This holds for seed 1; a sweep shows other seeds.")
+    assert text.startswith("With outage=40, requests of web failed more often: ")
+    assert str(analytics.what_changed(run(), run())).endswith("seed 1; a sweep shows other seeds.")
     assert str(analytics.what_changed(run(), run())).startswith("All work went exactly as before.")
-    assert "seed" not in verdict(analytics.what_changed(run(), lab.run(run(), seed=2)))
+    assert "seed" not in str(analytics.what_changed(run(), lab.run(run(), seed=2)))
 
 
 def test_the_verdict_names_the_changed_key_of_a_scenario():
@@ -99,7 +99,7 @@ def test_only_the_chosen_measures_are_compared():
 
 def test_the_plot_shows_when_work_stopped():
     before, after = lab.plot(analytics.what_changed(run(), run(packing=50))).data
-    assert min(before.y) > 0.9
+    assert min(before.y[:-1]) > 0.9
     assert [rate > 0 for rate in after.y] == [time < 50 for time in after.x]
 
 
@@ -130,79 +130,12 @@ def compared(monkeypatch):
     def findings(before, after, measure, outages=(0, 0)):
         ledgers = iter([as_ledger(each, until=len(before)) for each in (before, after)])
         monkeypatch.setattr(of_runs, "ledger_of", lambda _run: next(ledgers))
-        runs = of_runs.TwoRuns(*map(idle, outages), confidence=0.95)
-        found = runs.findings(["errors", "latency", "traffic"], by_group=True)
+        measures = ["errors", "latency", "traffic"]
+        runs = of_runs.TwoRuns(*map(idle, outages), measures, confidence=0.95)
+        found = runs.result(changes(), by_stream=True).findings
         return [each for each in found if each.measure == measure]
 
     return findings
-
-
-DEVIATIONS = stats.t.isf(0.05 / 100 / 2, df=14)
-
-
-@pytest.mark.parametrize(
-    ("before", "after", "measure", "is_found"),
-    [
-        ([1] * 10, [1.21] * 10, "latency", True),
-        ([1] * 10, [1.19] * 10, "latency", False),
-        ([1] * 9, [2] * 9, "latency", False),
-        ([1] * 10, [1.21] * 10, "wait", True),
-        ([1] * 10, [1.19] * 10, "wait", False),
-        ([1] * 9, [2] * 9, "wait", False),
-        ([1] * 20, [1] * 18 + [2.1] * 2, "wait", True),
-        ([1] * 20, [1] * 18 + [1.9] * 2, "wait", False),
-    ],
-)
-def test_a_delay_needs_ten_pieces_and_a_fifth_more_or_twice_the_tail(
-    compared, before, after, measure, is_found
-):
-    assert len(compared(pieces_of(before), pieces_of(after), measure)) == is_found
-
-
-@pytest.mark.parametrize(
-    ("before", "after", "is_found"),
-    [
-        (100, 140, False),
-        (100, 150, True),
-        (1000, 1090, False),
-        (1000, 1110, True),
-        (1900, 1940, True),
-        (5, 15, False),
-        (5, 21, True),
-        (30, 52, True),
-    ],
-)
-def test_failures_count_by_their_odds_or_their_share_and_few_also_by_number(
-    compared, before, after, is_found
-):
-    in_step = (pieces_of([1] * 2000, failed=range(2000 - count, 2000)) for count in (before, after))
-    assert len(compared(*in_step, "errors")) == is_found
-
-
-@pytest.mark.parametrize(
-    ("measure", "outages", "factor"),
-    [("latency", (0, 0), 1.5), ("wait", (2, 2), 4), ("wait", (2, 3), 1)],
-)
-def test_a_delay_must_be_clearer_unless_the_faults_differ(compared, measure, outages, factor):
-    values, as_waits = np.arange(1.0, 13), np.exp if measure == "latency" else np.array
-    values = values / 4
-    least = factor * DEVIATIONS * stats.sem(values) * 2**0.5
-    usual, smaller, larger = (
-        pieces_of(as_waits(values + share * least)) for share in (0, 0.995, 1.005)
-    )
-    assert not compared(usual, smaller, measure, outages)
-    assert compared(usual, larger, measure, outages)
-
-
-@pytest.mark.parametrize(
-    ("count", "failed", "is_found"), [(600, 17, False), (600, 19, True), (60, 5, True)]
-)
-def test_new_failures_must_be_clearer_unless_they_are_many(compared, count, failed, is_found):
-    waits = [1] * count  # the standard error is one failure
-    assert (
-        len(compared(pieces_of(waits), pieces_of(waits, failed=range(failed)), "errors"))
-        == is_found
-    )
 
 
 def test_a_change_of_latency_has_medians_an_interval_and_its_course(compared):
@@ -226,12 +159,12 @@ def test_a_ratio_to_no_failures_is_taken_to_half_a_failure(compared):
     ("starts", "outages", "measure"),
     [
         (np.linspace(0, 29, 19), (0, 0), "rate"),
-        (np.linspace(0, 29, 21), (0, 0), None),
-        (np.linspace(0, 29, 24), (0, 2), "begun"),
+        (np.linspace(0, 29, 25), (0, 0), None),
+        (np.linspace(0, 29, 23), (0, 2), "begun"),
         (np.linspace(0, 29, 26), (0, 2), None),
-        (np.linspace(0, 29, 24), (2, 0), None),
-        (np.linspace(0, 24, 24), (0, 0), "begun"),
-        (np.linspace(0, 25, 24), (0, 0), None),
+        (np.linspace(0, 29, 23), (2, 0), "rate"),
+        (np.linspace(0, 24, 23), (0, 0), "begun"),
+        (np.linspace(0, 25, 23), (0, 0), "rate"),
         ([], (0, 0), "rate"),
     ],
 )
@@ -348,7 +281,7 @@ def change(measure, before, after, **fields):
     return Change(measure=measure, before=before, after=after, **usual | ratios | fields)
 
 
-def changes(*findings, overall=(), replay=None):
+def changes(*findings, overall=()):
     return Changes(
         findings=findings,
         undecided=(),
@@ -357,7 +290,6 @@ def changes(*findings, overall=(), replay=None):
         measures=("errors",),
         columns=(),
         notes=(),
-        replay=replay,
     )
 
 
@@ -369,14 +301,13 @@ def test_regressions_come_first_by_the_share_of_work_in_which_a_delay_counts_hal
         change("unfinished", 0.1, 0.4),
         change("errors", 0.9, 0.1),
     )
-    assert of_runs.merged([], changes(*reversed(ranked))) == ranked
+    assert of_runs.merged([], ranked[::-1]) == ranked
 
 
 @pytest.mark.parametrize(
     ("own", "searched", "kept"),
     [
-        (change("latency", 1, 2), change("traffic", 0.1, 0.5), ["traffic"]),
-        (change("begun", 2, 1), change("rate", 2, 1), ["begun"]),
+        (change("tail", 0.1, 0.2), change("latency", 1, 2), ["latency"]),
         (change("wait", 1, 2), change("latency", 1, 2), ["latency"]),
         (change("wait", 1, 2), change("latency", 2, 1), ["latency", "wait"]),
         (change("wait", 1, 2), change("latency", 1, 1.1, ratio=1.5), ["latency", "wait"]),
@@ -386,7 +317,7 @@ def test_regressions_come_first_by_the_share_of_work_in_which_a_delay_counts_hal
     ],
 )
 def test_two_findings_that_say_the_same_become_one(own, searched, kept):
-    assert sorted(each.measure for each in of_runs.merged([own], changes(searched))) == kept
+    assert sorted(each.measure for each in of_runs.merged([own], [searched])) == kept
 
 
 @pytest.mark.parametrize(
@@ -395,9 +326,6 @@ def test_two_findings_that_say_the_same_become_one(own, searched, kept):
 )
 def test_less_work_and_longer_waits_are_regressions(measure, ratio, is_regression):
     assert change(measure, 1, ratio).is_regression == is_regression
-
-
-REPLAY = Replay(seed=1, change="", differs=True)
 
 
 @pytest.mark.parametrize(
@@ -410,21 +338,10 @@ REPLAY = Replay(seed=1, change="", differs=True)
         (changes(overall=[change("latency", 1, 1)]), "clearly."),
         (changes(overall=[change("errors", 0.5, 0.31)]), "Nothing changed clearly: "),
         (changes(overall=[change("errors", 0.5, 0.29)]), "failed less often"),
-        (changes(overall=[change("latency", 1, 1.1)], replay=REPLAY), "stands out: "),
-        (
-            changes(*[change("latency", 1, 2)] * 3, change("errors", 0.5, 0.1), replay=REPLAY),
-            "less often",
-        ),
     ],
 )
 def test_the_verdict_has_room_for_what_matters(result, words):
     assert words in verdict(result)
-
-
-def test_a_mean_wait_replaces_a_latency_that_medians_do_not_show():
-    assert "geometric" not in verdict(
-        changes(change("latency", 1, 1.1, ratio=2), change("wait", 1, 2))
-    )
 
 
 def test_a_cure_has_the_counts_and_the_course_of_its_own_sides():
@@ -434,4 +351,4 @@ def test_a_cure_has_the_counts_and_the_course_of_its_own_sides():
     assert cure.requests == (len(slow.requests), len(quick.requests))
     assert found.requests == len(quick.requests.filter(outcome="ok"))
     assert found.blocks["slice"][:12].mean() > 1.5 * found.blocks["slice"][12:].mean()
-    assert "too: votes" in str(cure.notes)
+    assert "sessions" in cure.streams["work"]

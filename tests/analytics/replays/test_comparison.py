@@ -107,7 +107,7 @@ def test_a_busy_period_has_more_noise_in_proportion_to_its_waits():
 
 @pytest.mark.parametrize(("count", "is_paired"), [(29, True), (30, False)])
 def test_a_course_that_most_work_of_both_runs_shares_is_no_noise(count, is_paired):
-    course, changes = 100 * np.arange(1.0, count + 1), np.resize([1, 2, 3], count)
+    course, changes = 100 * np.arange(1.0, count + 1), np.resize([-1, 2, 3], count)
     pair = pair_of(pieces_of(course[:15]), pieces_of(course + changes))
     variance = changes[:15].var(ddof=1) / 2 if is_paired else course[:15].var(ddof=1)
     assert pair.overall("wait").noise ** 2 == pytest.approx([variance / 15 + variance / count])

@@ -156,8 +156,8 @@ def test_an_episode_ends_when_both_its_faults_and_their_harm_are_over(cause, fai
     assert episode_of(failing(failed), [cause]).end == end
 
 
-@pytest.mark.parametrize(("wait", "recovered"), [(0.5, 50), (0.51, None)])
-def test_a_permanent_fault_is_cleared_only_by_equal_work(wait, recovered):
+@pytest.mark.parametrize(("wait", "recovered"), [(0.5, 50), (0.505, 50), (0.52, None)])
+def test_a_permanent_fault_is_cleared_only_by_practically_equal_work(wait, recovered):
     found = episode_of([pair_of(CALM, pieces_of([wait] * UNTIL))], [fault(50)])
     assert (found.harms, found.recovered, len(found.effects[0].affected)) == ([], recovered, 250)
 

@@ -88,9 +88,13 @@ def test_sixteen_quick_pieces_cast_doubt_on_a_lasting_delay(calm, expected):
     assert recovery_of(pair, period(5, 90 + calm), ("wait",)) == expected
 
 
-@pytest.mark.parametrize(("age", "expected"), [(0.59, (10, False)), (0.61, LASTING)])
-def test_older_work_that_still_waits_prevents_a_recovery(age, expected):
-    after = pieces_of([age] + [0.5] * 29, failed=range(1, 10), waiting=[0])
+@pytest.mark.parametrize(
+    ("left", "age", "expected"), [(10, 9, LASTING), (9, 9, (10, False)), (10, 0.5, (10, False))]
+)
+def test_a_backlog_of_older_work_prevents_a_recovery(left, age, expected):
+    after = pieces_of(
+        [age] * left + [0.5] * (30 - left), failed=range(left, 10), waiting=range(left)
+    )
     assert recovery_of(pair_of(steady(30), after, 30), period(10, 30), ("errors",)) == expected
 
 

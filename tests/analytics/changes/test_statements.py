@@ -1,0 +1,134 @@
+"""The verdict on two simulations, the table under it, and their cell, page and plot."""
+
+from functools import cache, partial
+
+import pytest
+
+import foundation_lab as fl
+from foundation_lab import analytics, lab
+from foundation_lab.analytics.changes.verdict import verdict
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.documents.comparison import comparison
+
+
+def shop(seed=1, *, slots=3, timeout=1000, lifo=False, shed=1000, outage=0):
+    sim = fl.Simulation(seed)
+    db = fl.Backend(sim, "db", concurrency=30, service_time=fl.exponential(0.3))
+    order = fl.Lifo() if lifo else None
+    shedder = fl.LoadShedder(
+        sim, "shedder", max_concurrent=slots, discipline=order, thresholds={1: shed}
+    )
+    limit = fl.Timeout(sim, "limit", timeout)
+    for name, rate, priority in [("paid", 3, 0), ("free", 6, 1)]:
+        call = partial(shedder.call, partial(limit.call, db.request), priority=priority)
+        fl.Workload(sim, name, fl.poisson(rate), call)
+    if outage:
+        fl.inject(sim, db, fl.Outage(start=30, duration=outage))
+    return sim
+
+
+@cache
+def run(**overrides):
+    return lab.run(shop, until=100, overrides=overrides)
+
+
+@cache
+def replayed(**overrides):
+    return analytics.what_changed(run(), run(**overrides))
+
+
+def test_the_table_has_the_figures_of_the_summary():
+    table = replayed(shed=3).streams
+    for name, recording in {"before": run(), "after": run(shed=3)}.items():
+        for client in summarise(recording).clients:
+            (row,) = table.filter(stream=client.name, run=name).rows()
+            latency = client.latency
+            expected = client.success, latency.p50, latency.p99, client.throughput, client.in_flight
+            assert row[3:] == pytest.approx(expected)
+    assert len(table) == 4
+
+
+def test_other_input_has_a_table_without_rows():
+    found = analytics.what_changed(run().requests, run().requests)
+    assert found.streams.equals(replayed().streams.clear())
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "text"),
+    [
+        (
+            {},
+            {"slots": 2},
+            (
+                "With slots=2, requests piled up: 63 of paid were left waiting instead of 2. "
+                "Requests became slower: p50 of free is 10.8 s instead of 669 ms."
+            ),
+        ),
+        (
+            {},
+            {"lifo": True},
+            (
+                "With lifo=True, requests of free became faster: p50 is 358 ms instead of 669 ms."
+                " For requests of free, p99 is 8.03 s instead of 2.32 s, which may be chance."
+            ),
+        ),
+        (
+            {},
+            {"shed": 3},
+            (
+                "With shed=3, requests of free failed more often: success is 85.9 % instead of "
+                "100 %. But requests became faster: p50 of free is 305 ms instead of 669 ms."
+            ),
+        ),
+        (
+            {"slots": 30},
+            {"slots": 30, "timeout": 0.6},
+            (
+                "With timeout=0.6, requests failed more often: success of paid is 82.4 % instead "
+                "of 100 %. For requests of paid, p99 is 570 ms instead of 1.53 s, but that counts"
+                " only those that succeeded."
+            ),
+        ),
+        ({"slots": 30}, {"slots": 20}, ("With slots=20, all work went exactly as before.")),
+        (
+            {"slots": 2},
+            {"slots": 1},
+            (
+                "With slots=1, requests became slower: p50 of paid is 31.5 s instead of 10.6 s. "
+                "Requests of free pile up in both runs, so their latency depends on the length of"
+                " the run."
+            ),
+        ),
+    ],
+)
+def test_the_verdict_names_the_figure_that_changed_most_and_both_sides(before, after, text):
+    assert verdict(analytics.what_changed(run(**before), run(**after))) == text
+
+
+def test_the_text_is_the_verdict_above_the_table():
+    assert str(replayed(slots=2)).splitlines()[1:] == [
+        "stream  run     success     p50     p99  throughput  left waiting",
+        "free    before    100 %  669 ms  2.32 s      5.69/s            11",
+        "        after     100 %  10.8 s  23.5 s      4.44/s           136",
+        "paid    before    100 %  687 ms  2.51 s      2.82/s             2",
+        "        after     100 %  10.6 s  23.4 s      2.21/s            63",
+        "This holds for seed 1; a sweep shows other seeds.",
+    ]
+
+
+def test_the_cell_and_the_page_have_the_table_and_fold_the_method():
+    found = replayed(slots=2)
+    for markup in (found._repr_html_(), comparison(found).body):
+        shown, _, details = markup.partition("<details>")
+        assert shown.count("<tr>") == 5
+        assert ("The comparison covers" in shown, "The comparison covers" in details) == (
+            False,
+            True,
+        )
+
+
+def test_the_plot_draws_the_figure_of_each_statement():
+    before, after, *_ = lab.plot(replayed(slots=2)).data
+    left = replayed(slots=2).streams["left_waiting"].to_list()
+    assert [before.y[-1], after.y[-1]] in [left[:2], left[2:]]
+    assert len(lab.plot(replayed()).data) == 6  # p50, p99 and success

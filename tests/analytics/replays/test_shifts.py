@@ -1,0 +1,94 @@
+"""What counts as a change between two runs, on work that is written by hand."""
+
+import numpy as np
+import pytest
+
+from foundation_lab.analytics.replays.comparison import compare
+from foundation_lab.analytics.replays.episodes import episodes_of
+from foundation_lab.analytics.replays.shifts import shifts_of
+from tests.analytics.replays.by_hand import fault, ledger, noisy_ledger, pair_of, pieces_of
+
+
+def found(before, after, *, is_replay=True):
+    """Return the measures that are worse and those that are better, with their periods."""
+    shifts = shifts_of([pair_of(before, after, len(before))], is_replay=is_replay)
+    return tuple(
+        {shift.measure: shift.period for shift in shifts if shift.is_harm == is_harm}
+        for is_harm in (True, False)
+    )
+
+
+def durations(seed, count=600):
+    return np.random.default_rng(seed).exponential(0.3, count)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "measures"),
+    [
+        ([1] * 10, [1.21] * 10, {"latency", "wait"}),
+        ([1] * 10, [1.19] * 10, set()),
+        ([1] * 9, [2] * 9, set()),
+        ([1] * 200, [1] * 197 + [1.6] * 3, {"tail"}),
+        ([1] * 200, [1] * 198 + [1.6] * 2, set()),
+        ([1] * 200, [1] * 197 + [1.4] * 3, set()),
+    ],
+)
+def test_a_delay_needs_ten_pieces_and_a_fifth_more_or_a_far_higher_p99(before, after, measures):
+    worse, better = found(pieces_of(before), pieces_of(after), is_replay=False)
+    assert (set(worse), better) == (measures, {})
+
+
+def test_failures_that_both_runs_share_are_no_noise():
+    usual, more = range(0, 600, 30), range(0, 600, 20)
+    before = pieces_of(durations(1), failed=usual)
+    assert found(before, pieces_of(durations(1), failed=[*usual, *more])) == ({"errors": None}, {})
+    elsewhere = pieces_of(durations(2), failed=range(1, 600, 15))
+    assert found(before, elsewhere) == ({}, {})
+
+
+@pytest.mark.parametrize("seed", [1, 2], ids=["in step", "other draws"])
+def test_a_timeout_makes_nothing_faster(seed):
+    drawn = durations(seed)
+    cut_off = pieces_of(np.minimum(drawn, 0.4), failed=np.flatnonzero(drawn > 0.4))
+    assert found(pieces_of(durations(1)), cut_off) == ({"errors": None}, {})
+
+
+def test_work_that_is_shed_makes_the_rest_faster():
+    shedding = pieces_of(durations(2), failed=range(0, 600, 5))
+    worse, better = found(pieces_of(5 + durations(1)), shedding)
+    assert (set(worse), set(better)) == ({"errors"}, {"latency", "tail", "wait"})
+
+
+@pytest.mark.parametrize(("is_replay", "expected"), [(True, {"wait": (300, 350)}), (False, {})])
+def test_a_long_replay_does_not_dilute_a_short_harm(is_replay, expected):
+    usual = np.random.default_rng(1).uniform(0.5, 1.5, 750)
+    slowed = np.where((np.arange(750) // 50 == 6) & (usual < 1), 2.2, usual)
+    assert found(pieces_of(usual), pieces_of(slowed), is_replay=is_replay) == (expected, {})
+
+
+def test_a_queue_with_few_slow_spells_needs_a_clearer_difference():
+    spells = np.repeat(np.resize([1.0, 1.2], 15), 40)
+    mixed = np.random.default_rng(1).permutation(spells)
+
+    def with_outliers(usual):
+        slower = pieces_of(np.where(np.arange(600) % 30, usual, 2), starts=np.arange(600) + 0.5)
+        return set(found(pieces_of(usual + durations(1) / 100), slower)[0])
+
+    assert (with_outliers(mixed), with_outliers(spells)) == ({"tail"}, set())
+
+
+def test_a_short_fault_has_the_period_of_its_episode_from_both_sides():
+    calm, slowed, faults = ledger(1), ledger(1, slow=[(60, 62)], factor=3), [fault(60, 62)]
+    (harm,) = shifts_of(compare(calm, slowed)[:1], [], faults, is_replay=True)
+    (cure,) = shifts_of(compare(slowed, calm)[:1], faults, [], is_replay=True)
+    assert (harm[1:], cure[1:]) == (("wait", True, (60, 62), True), ("wait", False, (60, 62), True))
+
+
+def test_a_fault_is_a_harm_exactly_if_its_episode_has_one():
+    verdicts = set()
+    for seed, factor in enumerate([1, 1.2, 1.5, 2, 3, 5]):
+        pairs = compare(noisy_ledger(seed), noisy_ledger(seed, until=70, factor=factor))
+        (episode,) = episodes_of(pairs, [fault(50, 70)])
+        shifts = shifts_of(pairs, [], [fault(50, 70)], is_replay=True)
+        verdicts.add((bool(episode.harms), any(shift.is_harm for shift in shifts)))
+    assert verdicts == {(False, False), (True, True)}
