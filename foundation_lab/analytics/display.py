@@ -73,6 +73,7 @@ class About:
         series: The analysed rows, if they are the background of the result: the groups, `column`,
             and `time` with the type of the result's times.
         start: The date of second 0 in ISO 8601, if the rows are of a recording that has one.
+        backdrop: The period and the faults of the run that the rows are of, if that is known.
         span: The seconds from the first analysed row to the last.
         in_model_time: Whether its times are those of a SimPy model, which states no unit.
         lead: What a reader most likely wants to know, if the result itself shows something else.
@@ -96,6 +97,7 @@ class About:
     time: str = "time"
     series: pl.DataFrame | None = field(default=None, compare=False, repr=False)
     start: str | None = None
+    backdrop: dataframes.Backdrop | None = field(default=None, compare=False, repr=False)
     span: float = 0.0
     in_model_time: bool = False
     lead: tuple[str, ...] = ()

@@ -167,6 +167,7 @@ def describe(
         column=column,
         groups=tuple(groups),
         start=dataframes.start_of(given),
+        backdrop=dataframes.backdrop_of(given),
         in_model_time=in_model_time(given, rows),
         notes=tuple(notes),
     )

@@ -44,6 +44,9 @@ class Sweep(Protocol):
     def _analysed(self, analysis: Callable[..., object], *arguments: Any, **keywords: Any) -> Any:
         """Return what an analysis finds across the seeds, given its arguments after the first."""
 
+    def _chart(self, *metrics: str, **options: Any) -> Any:
+        """Return the chart that `lab.plot` draws, given the arguments of the method `plot`."""
+
 
 @dataclass(frozen=True, kw_only=True)
 class AcrossSeeds(About):
@@ -226,6 +229,7 @@ def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
         main_columns=(RUN, *main_columns) if main_columns else (),
         series=_stack(keys, series) if len(series) == len(every) else None,
         start=first.start if all(each.start == first.start for each in every) else None,
+        backdrop=first.backdrop if len({about.backdrop for about in every}) == 1 else None,
         span=max(each.span for each in every),
     )
 

@@ -10,22 +10,31 @@ import sys
 from datetime import datetime, timedelta
 from os import PathLike
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from weakref import WeakKeyDictionary
 
 import polars as pl
 
+from foundation_lab.telemetry.events import fault
+
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Sequence
 
     import pandas as pd
 
+    from foundation_lab.recording.recording import Recording
+
 UNNAMED_SERIES: Final = "value"
 """The column of a series without a name."""
+
+FAULT_COLUMNS: Final = ("time", "service", "fault_id", "kind", "parameters", "plan")
+"""The columns of the faults in a `Backdrop`; their ends have the first three."""
 
 _SOURCE: Final = "foundation_lab"
 """The key in `attrs` of pandas under which a frame keeps its `Source`."""
 
 _SAMPLE_RATE: Final = "_foundation_lab_sample_rate"
 _START: Final = "_foundation_lab_start"
+_BACKDROP: Final = "_foundation_lab_backdrop"
 _INSTEAD: Final = "_foundation_lab_events"
 _OVERDUE: Final = "_foundation_lab_overdue"
 _CONSUMERS: Final = "_foundation_lab_consumers"
@@ -61,6 +70,25 @@ class Source(NamedTuple):
     since: float
     until: float
     sample_rate: float | None
+
+
+class Backdrop(NamedTuple):
+    """What the time axis of a chart shows of a run. Unlike the run, it is small enough to keep.
+
+    Attributes:
+        horizon: The first and the last second.
+        is_imported: Whether the run was read from files of other tools.
+        injected: A row of `FAULT_COLUMNS` for each start of a fault.
+        cleared: Likewise, for each end.
+    """
+
+    horizon: tuple[float, float]
+    is_imported: bool
+    injected: tuple[tuple[Any, ...], ...]
+    cleared: tuple[tuple[Any, ...], ...]
+
+
+_BACKDROPS: Final[WeakKeyDictionary[Recording, Backdrop]] = WeakKeyDictionary()
 
 
 def is_pandas(frame: object) -> bool:
@@ -161,16 +189,17 @@ def source_of(frame: Any) -> Source | None:
 
 
 def with_facts_of(source: Any, rows: pl.DataFrame) -> pl.DataFrame:
-    """Return rows that have the sample rate and the start of a recording or of another frame."""
+    """Return rows with the sample rate, start and backdrop of a recording or of another frame."""
     marked = rows.clone()
     setattr(marked, _SAMPLE_RATE, sample_rate_of(source))
     setattr(marked, _START, start_of(source))
+    setattr(marked, _BACKDROP, backdrop_of(source))
     return marked
 
 
 def with_all_facts_of(frame: pl.DataFrame, widened: pl.DataFrame) -> pl.DataFrame:
     """Return the same rows with more columns, which know all that the frame knows."""
-    for name in (_SAMPLE_RATE, _START, _INSTEAD, _OVERDUE, _CONSUMERS):
+    for name in (_SAMPLE_RATE, _START, _BACKDROP, _INSTEAD, _OVERDUE, _CONSUMERS):
         if hasattr(frame, name):
             setattr(widened, name, getattr(frame, name))
     return widened
@@ -214,6 +243,22 @@ def start_of(source: Any) -> str | None:
     if is_frame(source):
         return None if is_pandas(source) else getattr(source, _START, None)
     return getattr(getattr(source, "facts", None), "start", None)
+
+
+def backdrop_of(source: Any) -> Backdrop | None:
+    """Return the backdrop of a recording, or of the one that a frame of polars comes from."""
+    if is_frame(source):
+        return None if is_pandas(source) else getattr(source, _BACKDROP, None)
+    if not hasattr(type(source), "horizon"):
+        return None
+    if source not in _BACKDROPS:
+        _BACKDROPS[source] = Backdrop(
+            source.horizon,
+            bool(source.facts.files),
+            _rows_of(source, fault.Injected.event_name, FAULT_COLUMNS),
+            _rows_of(source, fault.Cleared.event_name, FAULT_COLUMNS[:3]),
+        )
+    return _BACKDROPS[source]
 
 
 def sample_rate_of(source: Any) -> float | None:
@@ -269,6 +314,10 @@ def in_seconds(lengths: pl.Series) -> pl.Series:
 
 
 # -- Private ---------------------------------------------------------------------------------------
+
+
+def _rows_of(recording: Recording, event: str, columns: Sequence[str]) -> tuple[Any, ...]:
+    return tuple(recording.frame(event, columns).rows()) if event in recording.counts else ()
 
 
 def _as_table(frame: Any) -> Any:

@@ -7,13 +7,15 @@ message. `latency`, `throughput`, `waterfall` and `comparison` also take frames 
 or pandas. Rules for the charts of recordings:
 
 - The time axis shows wall-clock time if the recording has one, in the zone of its start. Otherwise,
-  and with ``wall_clock=False``, it shows the time since the start in a suitable unit.
+  and with ``wall_clock=False``, it shows the seconds since the start, as sentences do.
 - Rates and percentiles are computed per window. The default width is 1, 2 or 5 times a power of
   ten, such that there are 48 to 120 windows; `width` sets another one, in seconds.
 - A trace has at most 2 000 points; the subtitle says what was left out.
 - In a notebook, a figure includes a picture for exported pages; ``figure.svg()`` returns it.
 - Figures follow the dark theme of JupyterLab, and pictures that of the page or the system.
-- Faults are bands behind the panels, alerts are marks on their upper edge.
+- Faults are bands behind the panels, also in the figure of an analysis of a recording. Alerts are
+  marks on their upper edge.
+- Long titles and subtitles take several lines.
 
 Import this module only where needed: plotly takes half a second to import.
 """
@@ -22,6 +24,7 @@ from functools import wraps
 from typing import Any
 
 from foundation_lab._suggestions import refuse_unknown_keywords
+from foundation_lab.analytics.runs import Sweep
 from foundation_lab.recording.recording import opened_result
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.of_recordings import (
@@ -63,9 +66,9 @@ __all__ = [
 
 @wraps(plots.plot)
 def _any_plot(result: Any, *arguments: Any, **options: Any) -> Chart:
-    """Let the results of a sweep, which this package cannot import, draw themselves."""
+    """Let the results of a sweep draw themselves."""
     result = opened_result(result)
-    if hasattr(type(result), "shortfall"):
+    if isinstance(result, Sweep):
         chart: Chart = result._chart(*arguments, **options)
         return chart
     refuse_unknown_keywords(plots.plot, options)

@@ -13,6 +13,7 @@ GREY = "#8a8f98"
 GREEN = "#009e73"
 BLUE = "#0072b2"
 SKY = "#56b4e9"
+PALE = "#b0d8f2"
 ORANGE = "#e69f00"
 RED = "#d55e00"
 PINK = "#cc79a7"
@@ -57,6 +58,8 @@ STATE_COLOURS = {
 }
 PERCENTILE_COLOURS = {"p50": SKY, "p95": BLUE, "p99": BLACK}
 FAULT_COLOUR = PURPLE
+UNUSUAL_COLOUR = ORANGE
+"""The colour of a period that an analysis found, which may lie on the band of a fault."""
 ALERT_COLOUR = RED
 RESOLVED_COLOUR = GREEN
 SERIES_COLOURS = (BLUE, ORANGE, GREEN, RED, PINK, SKY, PURPLE, YELLOW, BLACK, GREY)
@@ -71,6 +74,24 @@ def translucent(colour: str, opacity: float) -> str:
     """
     red, green, blue = bytes.fromhex(colour.removeprefix("#"))
     return f"rgba({red},{green},{blue},{opacity:g})"
+
+
+def ordered_colours(count: int) -> list[str]:
+    """Return colours from light to dark, for values that have an order.
+
+    >>> ordered_colours(3) == [SKY, BLUE, BLACK]
+    True
+    """
+    steps = [PALE, SKY, BLUE, BLACK]
+    if count <= len(steps):
+        return [BLUE] if count == 1 else [SKY, BLACK] if count == 2 else steps[-count:]
+    light, dark = (bytes.fromhex(end.removeprefix("#")) for end in (PALE, BLUE))
+    shares = [place / (count - 2) for place in range(count - 1)]
+    between = (
+        bytes(round(a + share * (b - a)) for a, b in zip(light, dark, strict=True))
+        for share in shares
+    )
+    return [*(f"#{colour.hex()}" for colour in between), BLACK]
 
 
 def outcome_style(outcome: str, facts: Facts) -> tuple[str, str]:

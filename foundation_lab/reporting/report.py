@@ -121,10 +121,10 @@ def write_report(
     incident that `analytics.investigate` finds. Both name further trouble, such as failures,
     hanging requests, failed agent sessions, missed objectives and alerts.
 
-    The key figures and one picture of the most harmed work, or else of the main work, complete the
-    first screen. Next come further findings, with a line each on percentiles, trend, correlations
-    and anomalies; the incidents of an import; your own sections; tables; the services over time,
-    the charts of components, and the slowest requests.
+    The key figures and one picture of the harmed streams, or else of those of the main work,
+    complete the first screen. Next come further findings, with a line each on percentiles, trend,
+    correlations and anomalies; the incidents of an import; your own sections; tables; the services
+    over time, the charts of components, and the slowest requests.
 
     Everything else is in a folded appendix. The page is readable without JavaScript. A click on an
     incident selects its period. To see a chart's values, hover over it or use the arrow keys. To
@@ -496,21 +496,21 @@ def _figures(
 
 
 def _picture(evidence: Evidence, clock: Clock) -> list[Section]:
-    """Return the one picture of the first screen, unless the main work has a figure of its own."""
-    from foundation_lab.reporting.of_recordings.overview import overview
+    """Return the picture of the harmed streams, or else of the main work, unless it has its own."""
+    from foundation_lab.reporting.of_recordings import overview
 
-    work = evidence.work
+    recording, work = evidence.recording, evidence.work
     if evidence.is_searched and evidence.found.backlog is not None:  # requests may show nothing
         work = MESSAGES, evidence.imported_messages
-    for worst in evidence.faults.harms[:1]:
-        kind = worst.pair.kind
-        is_other_work = (work is None or kind != work[0]) and kind not in OF_SIMPY_MODELS
-        if is_other_work and not worst.of_kind.after.is_open.all():
-            ended = work_named(evidence.recording, kind.name).timings
-            return [_drawn("overview", overview(evidence.recording, kind, ended), evidence, clock)]
-    if work is None or work[0].name == SESSIONS.name or work[0] in OF_SIMPY_MODELS:
+    streams = overview.harmed_streams(recording, evidence.faults.harms)
+    if work is not None and (work[0].name == SESSIONS.name or work[0] in OF_SIMPY_MODELS):
+        if all(stream.kind.name == work[0].name for stream in streams):
+            return []
+    elif work is not None and not streams:
+        streams = overview.streams_of_kind(recording, *work)
+    if not streams:
         return []
-    return [_drawn("overview", overview(evidence.recording, *work), evidence, clock)]
+    return [_drawn("overview", overview.overview(recording, streams), evidence, clock)]
 
 
 def _drawn(anchor: str, chart: Chart, evidence: Evidence, clock: Clock) -> Section:
@@ -521,7 +521,11 @@ def _drawn(anchor: str, chart: Chart, evidence: Evidence, clock: Clock) -> Secti
         return Section(anchor, chart.title, "<p>There is no data.</p>")
     incidents = evidence.unusual_spans if evidence.is_searched else []
     view = inline(chart, evidence.recording.horizon, clock, incidents)
-    notes = [each for each in chart.notes if not each.startswith("downsampled")]
+    notes = [
+        note
+        for note in (chart.finding, *chart.notes)
+        if note and not note.startswith("downsampled")
+    ]
     return Section(anchor, chart.title, view.fragment(), replace(chart, notes=notes).subtitle)
 
 

@@ -301,6 +301,7 @@ def _about_series(source: object, timed: Timed[Any], analysis: str, series: list
         count_text(sum(part.rows["value"].count() for part in series), "value"),
         column="value",
         start=dataframes.start_of(source),
+        backdrop=dataframes.backdrop_of(source),
         span=cast("float", times.max() or 0.0) - cast("float", times.min() or 0.0),
         in_model_time=timed.about.in_model_time,
     )

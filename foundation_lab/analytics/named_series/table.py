@@ -189,7 +189,11 @@ def series_of(
     rows = table.rows
     if in_model_time:
         rows = rows.with_columns(pl.col("unit").replace(_IN_MODEL_TIME))
-    about = About(start=dataframes.start_of(source), in_model_time=in_model_time)
+    about = About(
+        start=dataframes.start_of(source),
+        backdrop=dataframes.backdrop_of(source),
+        in_model_time=in_model_time,
+    )
     return replace(table, rows=rows, timed=replace(table.timed, about=about))
 
 

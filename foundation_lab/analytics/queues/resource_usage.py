@@ -35,7 +35,7 @@ from foundation_lab.analytics.usage.of_simpy import (
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.clock import Moment
 from foundation_lab.formatting import count_text
-from foundation_lab.recording.dataframes import in_seconds
+from foundation_lab.recording.dataframes import backdrop_of, in_seconds
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.events.simpy import is_simpy_model
@@ -314,6 +314,7 @@ def _about(usage: Usage, groups: list[str]) -> About:
         about,
         rows=f"{count}, {recording.clock.period(usage.first, usage.last)}",
         seconds=TIMES,
+        backdrop=backdrop_of(recording),
         main_columns=_OF_SERVICES,
         notes=tuple(notes),
     )

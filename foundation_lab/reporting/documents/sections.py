@@ -25,7 +25,6 @@ from foundation_lab.reporting.cells import frame_cell, without_advice
 from foundation_lab.reporting.documents.comparison import comparison
 from foundation_lab.reporting.documents.foreign_html import inert
 from foundation_lab.reporting.documents.plotly_figures import obstacle, without_webgl
-from foundation_lab.reporting.documents.time_axes import in_seconds
 from foundation_lab.reporting.svg.page import picture
 from foundation_lab.reporting.tables import MAX_ROWS, Table, table_of
 from foundation_lab.reporting.views.view import PLOTLY, View, in_script
@@ -134,7 +133,7 @@ class Sections:
             return f"<p>A figure is missing here: {problem}.</p>"
         is_ours, figure = isinstance(figure, Figure), without_webgl(figure)
         try:
-            return picture(in_seconds(chart_of(figure))) if is_ours else Figure(figure).svg()
+            return picture(chart_of(figure)) if is_ours else Figure(figure).svg()
         except (ValueError, TypeError, KeyError):
             self.scripts |= dict.fromkeys(PLOTLY)
             data = f'<script type="application/json">{in_script(figure.to_json())}</script>'

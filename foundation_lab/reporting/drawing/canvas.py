@@ -31,9 +31,9 @@ from foundation_lab.reporting.drawing.marks import (
     Series,
     Share,
 )
-from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
 from foundation_lab.reporting.drawing.thinning import thinned
-from foundation_lab.reporting.drawing.timeline import Timeline
+from foundation_lab.reporting.drawing.timeline import TimeColumn, Timeline
 from foundation_lab.reporting.palette import SOFT
 
 MAX_POINTS: Final = 2_000
@@ -54,7 +54,7 @@ class Canvas:
     Args:
         title: The title of the chart.
         x: The horizontal axis, which the panels share. With the `Timeline` of a recording, the
-            chart shows the recording's faults and alerts.
+            chart shows the recording's faults and alerts; with a `TimeColumn` of a run, its faults.
         y: The vertical axis of each panel.
         headings: The heading of each panel; by default there is one panel without a heading.
         panel_height: The height of a panel in pixels.
@@ -62,6 +62,7 @@ class Canvas:
         most_points: The largest number of points in a mark; None for all points.
 
     Attributes:
+        finding: What the data say, as the title of a picture.
         notes: The parts of the subtitle; add what the chart rests on and what it leaves out.
 
     Examples:
@@ -74,7 +75,7 @@ class Canvas:
     def __init__(
         self,
         title: str,
-        x: Axis | Timeline = _PLAIN_AXIS,
+        x: Axis | Timeline | TimeColumn = _PLAIN_AXIS,
         y: Axis = _PLAIN_AXIS,
         *,
         headings: Sequence[str] = ("",),
@@ -82,8 +83,10 @@ class Canvas:
         gap: int = 45,
         most_points: int | None = MAX_POINTS,
     ) -> None:
+        self.finding = ""
         self.notes: list[str] = []
         self._title = title
+        self._time = None if isinstance(x, Axis) else x
         self._timeline = x if isinstance(x, Timeline) else None
         if self._timeline and (sample := sample_text(self._timeline.recording.facts)):
             self.notes.append(sample)
@@ -91,10 +94,10 @@ class Canvas:
         self._height = panel_height * len(headings) + _SURROUNDINGS
         self._marks: list[Mark] = []
         self._guides: list[Guide] = []
-        horizontal = x.axis if isinstance(x, Timeline) else x
+        horizontal = x if isinstance(x, Axis) else x.axis
         extents = _extents(len(headings), gap=min(_WIDEST_GAP, gap / self._height))
         self._panels = [
-            Panel(horizontal, y, shortened(heading), upward=extent)
+            Panel(horizontal, y, shortened(heading, LONGEST_TITLE), upward=extent)
             for heading, extent in zip(headings, extents, strict=True)
         ]
 
@@ -102,6 +105,12 @@ class Canvas:
         """Give a panel an axis of its own."""
         old = self._panels[panel]
         self._panels[panel] = replace(old, x=x or old.x, y=y or old.y)
+
+    def set_heading(self, panel: int, heading: str) -> None:
+        """Give a panel another heading."""
+        self._panels[panel] = replace(
+            self._panels[panel], heading=shortened(heading, LONGEST_TITLE)
+        )
 
     def add(self, mark: Mark) -> None:
         """Add a mark. Of too many points, those that keep its shape remain, and a note says so.
@@ -141,6 +150,7 @@ class Canvas:
             _require_fitting_axes(mark, self._panels[mark.panel])
         chart = Chart(
             title=self._title,
+            finding=self.finding,
             notes=(*self.notes, *self._notes_on_log_axes()),
             panels=_linked(self._panels),
             marks=tuple(self._marks),
@@ -150,10 +160,10 @@ class Canvas:
             height=self._height,
             margins=margins,
         )
-        if self._timeline is None or not incidents:
+        if self._time is None or not incidents:
             return chart
-        faults, fault_notes = faults_of(self._timeline)
-        alerts, alert_notes = alerts_of(self._timeline)
+        faults, fault_notes = faults_of(self._time)
+        alerts, alert_notes = ([], []) if self._timeline is None else alerts_of(self._timeline)
         notes = (*chart.notes, *fault_notes, *alert_notes)
         return replace(chart, faults=faults, alerts=alerts, notes=notes)
 

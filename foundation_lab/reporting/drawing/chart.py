@@ -116,7 +116,8 @@ class Chart:
     """A chart; `Canvas` builds one.
 
     Attributes:
-        title: The title.
+        title: The topic.
+        finding: What the data say about it. A picture has this as its title, and the topic below.
         notes: What the chart rests on and what it leaves out.
         panels: The panels, from top to bottom.
         marks: The data, in the order of drawing.
@@ -131,6 +132,7 @@ class Chart:
     """
 
     title: str
+    finding: str = ""
     notes: Sequence[str] = ()
     panels: Sequence[Panel]
     marks: Sequence[Mark] = ()

@@ -4,13 +4,23 @@ from __future__ import annotations
 
 from dataclasses import replace
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
+import polars as pl
 
+from foundation_lab.analytics.replays.episodes import Occurrence
 from foundation_lab.reporting.drawing.chart import Alert, Axis, Fault
 from foundation_lab.reporting.drawing.marks import Label, Marker, Points, Position, Share, period
-from foundation_lab.reporting.drawing.texts import LONGEST_ROW_NAME, LONGEST_TOOLTIP, shortened
+from foundation_lab.reporting.drawing.texts import (
+    LONGEST_ROW_NAME,
+    LONGEST_TITLE,
+    LONGEST_TOOLTIP,
+    shortened,
+    some_names,
+    text_width,
+)
+from foundation_lab.reporting.impact.faults import named
 from foundation_lab.reporting.palette import (
     ALERT_COLOUR,
     BLACK,
@@ -21,9 +31,11 @@ from foundation_lab.reporting.palette import (
 from foundation_lab.summary.spans import alert_spans, fault_spans, merge_spans
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.drawing.marks import Box, Symbol, Value
-    from foundation_lab.reporting.drawing.timeline import Timeline
+    from foundation_lab.reporting.drawing.timeline import TimeColumn, Timeline
 
 MANY_BANDS: Final = 60
 """The number of faults above which occurrences close to each other are drawn as one band."""
@@ -42,29 +54,36 @@ FAULT_FILL: Final = translucent(FAULT_COLOUR, 0.16)
 _FAULT_OUTLINE: Final = translucent(FAULT_COLOUR, 0.5)
 
 _MOST_NAMES: Final = 6
-"""The number of faults, and of alerts, up to which their names take only a few lines."""
+"""The number of bands, and of alerts, up to which each gets a label."""
 
-_CHARACTERS: Final = 85
-"""The number of characters that fit above the panels of a printed page."""
+_NARROWEST: Final = 620
+"""The pixels of the time axis on a printed page, or in a narrow cell."""
 
+_NAME_SIZE: Final = 11
 _LINE_HEIGHT: Final = 14
 _MARKER_SIZE: Final = 11
 _MARKER_ROWS: Final = 3
 
 
-def faults_of(timeline: Timeline) -> tuple[list[Fault], list[str]]:
-    """Return the faults for a chart by their start, and notes on those that it leaves out."""
-    spans = bands = fault_spans(timeline.recording)
+def faults_of(time: Timeline | TimeColumn) -> tuple[list[Fault], list[str]]:
+    """Return the faults within a time axis by their start, and notes on those that are left out."""
+    first, last = time.axis.range
+    if time.backdrop is None or not time.backdrop.injected or first is None:
+        return [], []
+    every = fault_spans(time.backdrop)
+    is_within = (time.of_seconds(every["start"]) <= last) & (time.of_seconds(every["end"]) >= first)
+    spans = bands = every.filter(pl.Series(is_within))
     notes = []
     if spans.height > MANY_BANDS:
-        bands = merge_spans(spans, ["service", "kind", "plan"], timeline.span / MAX_BANDS)
+        begin, end = time.backdrop.horizon
+        bands = merge_spans(spans, ["service", "kind", "plan"], (end - begin) / MAX_BANDS)
         if bands.height < spans.height:
             notes.append(f"{spans.height:,} faults, adjacent ones merged")
     longest = bands.sort("duration", descending=True, maintain_order=True).head(MAX_BANDS)
     if longest.height < bands.height:
         notes.append(f"the longest {longest.height} of {bands.height:,} faults")
     shown = longest.sort("start", maintain_order=True)
-    starts, ends = timeline.at(shown["start"]), timeline.at(shown["end"])
+    starts, ends = (np.clip(time.of_seconds(shown[end]), first, last) for end in ("start", "end"))
     return list(map(Fault, shown["kind"], shown["service"], starts, ends)), notes
 
 
@@ -84,13 +103,25 @@ def alerts_of(timeline: Timeline) -> tuple[list[Alert], list[str]]:
     return alerts, []
 
 
+def fault_name(kind: str, *targets: str) -> str:
+    """Return the words that sentences have for a fault, without the article.
+
+    >>> fault_name("error_rate", "payments")
+    'errors of payments'
+    """
+    faults = [Occurrence("", kind, target, 0, 0, is_open=False) for target in targets]
+    return named(faults).removeprefix("the ")
+
+
 def with_incidents_drawn(chart: Chart) -> Chart:
     """Return the chart with marks and guides in place of its faults and alerts.
 
     Faults become bands, alerts become markers on the upper edge, and a few of both are named above
     the panels.
     """
-    names = _names(chart)
+    bands = _bands(chart)
+    names = [band.label for band in bands if band.label is not None]
+    names += _names_of_alerts(chart, first_line=int(bool(names)))
     room = max((round(name.at.up) + _LINE_HEIGHT for name in names), default=0)
     panels = list(chart.panels)
     if chart.alerts:
@@ -100,7 +131,7 @@ def with_incidents_drawn(chart: Chart) -> Chart:
         chart,
         panels=panels,
         marks=[*chart.marks, *_alert_markers(chart, panel=len(panels) - 1)],
-        guides=[*chart.guides, *_fault_bands(chart), *names],
+        guides=[*chart.guides, *(band.box for band in bands), *names],
         faults=(),
         alerts=(),
         height=chart.height + room,
@@ -108,11 +139,53 @@ def with_incidents_drawn(chart: Chart) -> Chart:
     )
 
 
-def _fault_bands(chart: Chart) -> list[Box]:
-    """Return a band for each period of a fault; faults of the same period share one."""
-    spans = dict.fromkeys((fault.start, fault.end) for fault in chart.faults)
-    bands = (period(*span, FAULT_FILL, outline=_FAULT_OUTLINE, panel=None) for span in spans)
-    return [replace(band, name="fault on") for band in bands]
+class _Band(NamedTuple):
+    box: Box
+    label: Label | None = None
+
+
+def _bands(chart: Chart) -> list[_Band]:
+    """Return a band for each period of a fault; faults of the same period share one.
+
+    All labels stand in one line. They are the names if these fit, and otherwise numbers that the
+    legend explains. If not even numbers fit, only the legend names the faults.
+    """
+    at_once: dict[tuple[Value, Value], list[Fault]] = {}
+    for fault in chart.faults:
+        at_once.setdefault((fault.start, fault.end), []).append(fault)
+    names = [_name_of(faults) for faults in at_once.values()]
+    numbers = {name: str(number) for number, name in enumerate(dict.fromkeys(names), 1)}
+    boxes = [period(*span, FAULT_FILL, outline=_FAULT_OUTLINE, panel=None) for span in at_once]
+    starts = [start for start, _ in at_once]
+
+    if labels := _in_one_line(chart, starts, names):
+        keys = ["fault on"] * len(names)
+    elif labels := _in_one_line(chart, starts, [numbers[name] for name in names]):
+        keys = [f"{numbers[name]}: {name}" for name in names]
+    else:
+        key = shortened(f"fault on: {some_names(names)}", LONGEST_TITLE)
+        return [_Band(replace(box, name=key)) for box in boxes]
+    return [
+        _Band(replace(box, name=key), label)
+        for box, key, label in zip(boxes, keys, labels, strict=True)
+    ]
+
+
+def _name_of(faults: Sequence[Fault]) -> str:
+    targets: dict[str, list[str]] = {}
+    for fault in faults:
+        targets.setdefault(fault.kind, []).append(shortened(fault.service, LONGEST_ROW_NAME))
+    names = some_names(fault_name(kind, *own) for kind, own in targets.items())
+    return shortened(names, LONGEST_TITLE)
+
+
+def _in_one_line(chart: Chart, starts: Sequence[Value], texts: Sequence[str]) -> list[Label]:
+    """Return a label at each start; none at all if two of them would touch."""
+    placed = [_placed(chart, start, text, BLACK) for start, text in zip(starts, texts, strict=True)]
+    fit = all(one.right <= other.left for one, other in pairwise(placed))
+    if fit and 0 < len(placed) <= _MOST_NAMES and placed[0].left >= 0:
+        return [name.label for name in placed]
+    return []
 
 
 def _alert_markers(chart: Chart, panel: int) -> list[Points]:
@@ -147,41 +220,45 @@ def _rows(shares: Any) -> Any:
     """Return a row for each marker, so that markers close to each other remain visible."""
     rows = np.zeros(len(shares))
     for earlier, later in pairwise(np.argsort(shares, kind="stable")):
-        if shares[later] - shares[earlier] < 1 / _CHARACTERS:
+        if shares[later] - shares[earlier] < _MARKER_SIZE / _NARROWEST:
             rows[later] = (rows[earlier] + 1) % _MARKER_ROWS
     return rows
 
 
-def _names(chart: Chart) -> list[Label]:
-    """Return the names of faults and alerts above the panels, each in the lowest free line."""
-    above_panels = 20 if any(panel.heading for panel in chart.panels) else 6
+def _names_of_alerts(chart: Chart, first_line: int) -> list[Label]:
+    """Return the names of a few alerts, or of each rule's first, each in the lowest free line."""
+    alerts = chart.alerts
+    if len(alerts) > _MOST_NAMES:
+        alerts = list({alert.rule: alert for alert in reversed(alerts)}.values())
+    if len(alerts) > _MOST_NAMES:
+        return []
     free_from: list[float] = []  # for each line, as a share of the time axis
     labels = []
-    for time, name, colour in sorted(_named_incidents(chart)):
-        text = shortened(name, LONGEST_ROW_NAME)
-        start = _share(chart, time)
-        width = (len(text) + 2) / _CHARACTERS
-        fits = start + width <= 1
-        left = start if fits else start - width
+    for start, rule in sorted((alert.start, alert.rule) for alert in alerts):
+        label, left, right = _placed(chart, start, shortened(rule, LONGEST_ROW_NAME), ALERT_COLOUR)
         line = next((n for n, free in enumerate(free_from) if free <= left), len(free_from))
-        free_from[line : line + 1] = [left + width]
-        at = Position(time, Share(1), up=above_panels + _LINE_HEIGHT * line)
-        label = Label(text, at, colour, size=11, edge="bottom", panel=None)
-        labels.append(replace(label, side="left" if fits else "right"))
+        free_from[line : line + 1] = [right]
+        up = label.at.up + _LINE_HEIGHT * (first_line + line)
+        labels.append(replace(label, at=label.at._replace(up=up)))
     return labels
 
 
-def _named_incidents(chart: Chart) -> list[tuple[Value, str, str]]:
-    """Return time, name and colour of a few faults and alerts; of many, each rule's first."""
-    named = []
-    if len(chart.faults) <= _MOST_NAMES:
-        named += [(each.start, f"{each.kind} {each.service}", BLACK) for each in chart.faults]
-    alerts = chart.alerts
-    if len(alerts) > _MOST_NAMES:
-        alerts = list({each.rule: each for each in reversed(alerts)}.values())
-    if len(alerts) <= _MOST_NAMES:
-        named += [(each.start, each.rule, ALERT_COLOUR) for each in alerts]
-    return named
+class _Placed(NamedTuple):
+    """A label with its two ends, as shares of the time axis."""
+
+    label: Label
+    left: float
+    right: float
+
+
+def _placed(chart: Chart, time: Value, text: str, colour: str) -> _Placed:
+    """Return a label above the panels that begins at a time, or ends there if it lacks room."""
+    at = Position(time, Share(1), up=20 if any(panel.heading for panel in chart.panels) else 6)
+    label = Label(text, at, colour, size=_NAME_SIZE, side="left", edge="bottom", panel=None)
+    start, width = _share(chart, time), text_width(f"{text} ", _NAME_SIZE) / _NARROWEST
+    if start + width <= 1:
+        return _Placed(label, start, start + width)
+    return _Placed(replace(label, side="right"), start - width, start)
 
 
 def _share(chart: Chart, times: Any) -> Any:

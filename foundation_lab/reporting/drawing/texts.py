@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import unicodedata
+from collections.abc import Iterable
 from typing import Any, Final
 
 from foundation_lab.formatting import duration_text, moment_text
+from foundation_lab.recording.work.kinds import Kind, words_for
 
 LONGEST_NAME: Final = 40
 """The number of characters of a name at which a line of the legend still has room for three."""
@@ -13,14 +15,17 @@ LONGEST_NAME: Final = 40
 LONGEST_ROW_NAME: Final = 28
 """The number of characters at which names of rows take a quarter of a printed page's width."""
 
-LONGEST_TITLE: Final = 80
-"""The number of characters of a title that fit on a picture."""
+LONGEST_TITLE: Final = 100
+"""The number of characters that fit in one line above a panel or below an axis."""
 
 LONGEST_TOOLTIP: Final = 400
 """A limit that only keeps absurd names from filling the screen."""
 
 SHARE_BEFORE: Final = {"left": 0, "center": 0.5, "right": 1, "top": 0, "middle": 0.5, "bottom": 1}
 """The share of a text that lies left of each side, and above each edge."""
+
+_MOST_NAMES: Final = 3
+"""The faults, alert rules or streams that fit into one line."""
 
 _USUAL_CHARACTER: Final = 0.64
 """The width of a digit in DejaVu Sans, the widest of the usual fonts, as a share of its size."""
@@ -37,6 +42,25 @@ def shortened(text: str, longest: int = LONGEST_NAME) -> str:
     """
     line = text.replace("\n", " ")
     return line if len(line) <= longest else f"{line[: longest - 1]}…"
+
+
+def as_title(clause: str) -> str:
+    """Return a clause with a capital first letter."""
+    return clause[:1].upper() + clause[1:]
+
+
+def some_names(names: Iterable[str]) -> str:
+    """Return the first distinct names, and the number of the others."""
+    distinct = list(dict.fromkeys(names))
+    listed = ", ".join(distinct[:_MOST_NAMES])
+    others = len(distinct) - _MOST_NAMES
+    return f"{listed} and {others} more" if others > 0 else listed
+
+
+def stream_words(kind: Kind, group: str | None) -> str:
+    """Return some work as sentences call it, but always with the name of its stream."""
+    words = words_for(kind, None if group is None else shortened(group))
+    return words if group is None or shortened(group) in words else f"{words} of {shortened(group)}"
 
 
 def call_name(call: dict[str, Any], longest: int = 44, *, with_kind: bool = True) -> str:

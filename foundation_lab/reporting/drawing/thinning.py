@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import pairwise
 from typing import Any, Final, TypeAlias, TypeVar, assert_never
 
 import numpy as np
@@ -16,6 +17,7 @@ from foundation_lab.reporting.drawing.marks import (
     Mark,
     Marker,
     Points,
+    Steps,
     Values,
 )
 
@@ -67,10 +69,29 @@ def shape_of(values: Values, most: int, positions: Values | None = None) -> Indi
 
 
 def _line_shape(line: Line, most: int, *, by_time: bool) -> Indices:
+    if isinstance(line, Steps):
+        return _step_shape(line, most)
     kept = shape_of(line.y, most, line.x if by_time else None)
     is_known = np.isfinite(np.asarray(line.y, dtype=np.float64))
     gaps = 1 + np.flatnonzero(is_known[:-1] & ~is_known[1:])
     return np.union1d(kept, gaps) if len(gaps) <= _MOST_GAPS * most else kept
+
+
+def _step_shape(steps: Steps, most: int) -> Indices:
+    """Return the first, lowest, highest and last point in each of some equal periods.
+
+    A level lasts until the next point that is drawn. So the last point of a period keeps the level
+    true in all the time without points that follows it.
+    """
+    x, y = np.asarray(steps.x).astype(np.float64), np.asarray(steps.y, dtype=np.float64)
+    periods = np.linspace(np.nanmin(x), np.nanmax(x), max(most // 4, 1), endpoint=False)
+    firsts = np.unique(np.searchsorted(x, periods))
+    lows, highs = np.nan_to_num(y, nan=np.inf), np.nan_to_num(y, nan=-np.inf)
+    kept = [
+        (first, first + lows[first:end].argmin(), first + highs[first:end].argmax(), end - 1)
+        for first, end in pairwise([*firsts[firsts < len(x)], len(x)])
+    ]
+    return np.unique(kept)
 
 
 def _point_shape(points: Points, most: int) -> Indices:

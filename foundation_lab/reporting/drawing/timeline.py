@@ -1,15 +1,22 @@
-"""Time axes: that of a recording with its windows, and that of a column of times."""
+"""Time axes: that of a recording with its windows, and that of a column of times.
+
+Both show the wall clock, or else seconds, because `Clock.text` writes every moment in that way.
+"""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 import polars as pl
 
-from foundation_lab.formatting import nice_width, unit_of
+from foundation_lab.clock import Clock
+from foundation_lab.formatting import nice_width
 from foundation_lab.quantities import seconds as in_seconds
+from foundation_lab.recording.dataframes import Backdrop, backdrop_of
+from foundation_lab.recording.dates import dates
 from foundation_lab.reporting.drawing.chart import Axis
 
 if TYPE_CHECKING:
@@ -34,11 +41,10 @@ class Timeline:
     def __init__(self, recording: Recording, *, wall_clock: bool | None = None) -> None:
         self.recording = recording
         self.begin, self.end = recording.horizon
-        self.unit = unit_of(max(abs(self.begin), abs(self.end)))
+        self.backdrop = backdrop_of(recording)
         self._start = _instant(recording.facts.start) if wall_clock else None
         if wall_clock is None:
             self._start = recording.clock.start
-        self._is_imported = bool(recording.facts.files)
 
     @property
     def span(self) -> float:
@@ -49,7 +55,7 @@ class Timeline:
     def title(self) -> str:
         """The title of the axis, with its unit."""
         if self._start is None:
-            return f"{'time' if self._is_imported else 'virtual time'} ({self.unit.symbol})"
+            return _title_in_seconds(self.backdrop)
         return f"wall clock ({self._start.tzname()})" if self._start.tzinfo else "wall clock"
 
     @property
@@ -64,14 +70,22 @@ class Timeline:
         """Return the positions of virtual times on the axis."""
         times = np.asarray(seconds, dtype=np.float64)
         if self._start is None:
-            return times / self.unit.seconds
+            return times
         microseconds = np.round(times * 1e6).astype("timedelta64[us]")
         return np.datetime64(self._start.replace(tzinfo=None), "us") + microseconds
+
+    def of_seconds(self, seconds: pl.Series) -> Any:
+        """Return the positions of seconds since the start of the run."""
+        return self.at(seconds)
+
+    def text(self, seconds: float) -> str:
+        """Return a time as it is found on the axis."""
+        return Clock.of(self._start, self.span).text(seconds)
 
     def length(self, seconds: Values | pl.Series) -> Any:
         """Return the lengths of durations on the axis."""
         durations = np.asarray(seconds, dtype=np.float64)
-        return durations / self.unit.seconds if self._start is None else durations * 1e3
+        return durations if self._start is None else durations * 1e3
 
     def window(self, width: float | str | None) -> float:
         """Return the width of a window in seconds; by default a round one for 48 to 120 windows.
@@ -97,24 +111,39 @@ class TimeColumn:
     Args:
         times: The column.
         in_model_time: Whether its numbers are those of a SimPy model, which states no unit.
+        backdrop: That of the run which the times are of.
+        start: The date of second 0 of that run, in ISO 8601.
 
     Attributes:
         axis: The axis, with the unit or the time zone in its title.
+        backdrop: That of the run, if its seconds have a place on the axis.
     """
 
-    def __init__(self, times: pl.Series, *, in_model_time: bool = False) -> None:
-        self._seconds = 1.0
-        if in_model_time and not times.dtype.is_temporal():
-            self.axis = Axis("time (model units)")
-        elif not times.dtype.is_temporal():
-            unit = unit_of(float(times.abs().max() or 0.0))  # type: ignore[arg-type]
-            self._seconds = unit.seconds
-            self.axis = Axis(f"time ({unit.symbol})")
-        elif times.dtype == pl.Duration:
-            self.axis = Axis("time (s)")
-        else:
+    def __init__(
+        self,
+        times: pl.Series,
+        *,
+        in_model_time: bool = False,
+        backdrop: Backdrop | None = None,
+        start: str | None = None,
+    ) -> None:
+        has_dates = times.dtype.is_temporal() and times.dtype != pl.Duration
+        self._clock = Clock.of(start if has_dates else None)
+        if has_dates:
             zone = _zone(times)
             self.axis = Axis(f"time ({zone})" if zone else "time", "date")
+        elif in_model_time and not times.dtype.is_temporal():
+            self.axis = Axis("time (model units)")
+        else:
+            self.axis = Axis(_title_in_seconds(backdrop))
+        has_place = not in_model_time and (start is not None or not has_dates)
+        self.backdrop = backdrop if has_place and times.count() else None
+        if self.backdrop is not None:
+            self.axis = replace(self.axis, range=self._range(times, self.backdrop.horizon))
+
+    def of_seconds(self, seconds: pl.Series) -> Any:
+        """Return the positions of seconds since the start of the run."""
+        return self.at(seconds if self._clock.start is None else dates(seconds, self._clock))
 
     def at(self, times: pl.Series) -> Any:
         """Return the positions of times on the axis."""
@@ -124,7 +153,19 @@ class TimeColumn:
             return times.dt.replace_time_zone(None).to_numpy()  # numpy would convert it to UTC
         if times.dtype.is_temporal():
             return times.to_numpy()
-        return times.to_numpy() / self._seconds
+        return times.cast(pl.Float64).to_numpy()
+
+    def _range(self, times: pl.Series, horizon: tuple[float, float]) -> tuple[Any, Any]:
+        """Return the whole run, as in its other charts, unless the times are of a small part."""
+        first, last = self.at(times.drop_nulls().sort()[[0, -1]])
+        begin, end = self.of_seconds(pl.Series(horizon, dtype=pl.Float64))
+        if first == last or 2 * (last - first) >= end - begin:
+            first, last = min(first, begin), max(last, end)
+        return (first, last) if first < last else (None, None)
+
+
+def _title_in_seconds(backdrop: Backdrop | None) -> str:
+    return "time (s)" if backdrop is None or backdrop.is_imported else "virtual time (s)"
 
 
 def _zone(dates: pl.Series) -> str | None:

@@ -11,6 +11,7 @@ from foundation_lab.analytics.frames import require_recording
 from foundation_lab.formatting import duration_text
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.incidents import fault_name
 from foundation_lab.reporting.drawing.marks import Bars, Line
 from foundation_lab.reporting.drawing.texts import LONGEST_ROW_NAME, shortened, span_text
 from foundation_lab.reporting.drawing.timeline import Timeline
@@ -64,11 +65,16 @@ def incidents(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     """
     require_recording(recording)
     title = "Faults and alerts"
-    what = pl.format("{} {}", "kind", "service")
+    occurrences = fault_spans(recording)
+    what = pl.lit(
+        pl.Series(
+            list(map(fault_name, occurrences["kind"], occurrences["service"])), dtype=pl.String
+        )
+    )
     several = pl.col("plan").n_unique().over("kind", "service") > 1
     own_part = pl.col("plan").str.strip_prefix(pl.format("{}:{}:", "kind", "service"))
-    faults = fault_spans(recording).select(
-        pl.when(several).then(pl.format("{} {}", what, own_part)).otherwise(what).alias("name"),
+    faults = occurrences.select(
+        pl.when(several).then(pl.format("{} ({})", what, own_part)).otherwise(what).alias("name"),
         "start",
         "duration",
         kind=pl.lit("fault"),

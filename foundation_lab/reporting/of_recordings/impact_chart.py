@@ -1,85 +1,220 @@
-"""A run and its counterfactuals on one clock."""
+"""A run and its repeats without faults on one clock, with panels for each harmed stream."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
+import numpy as np
 import polars as pl
 
 from foundation_lab.formatting import duration_text, unit_of, window_for
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker
-from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.drawing.texts import as_title, shortened, stream_words
 from foundation_lab.reporting.drawing.timeline import Timeline
+from foundation_lab.reporting.impact.faults import joined, named
 from foundation_lab.reporting.of_recordings.comparison import marker_sizes, windows_of
-from foundation_lab.reporting.palette import BLACK, BLUE, GREEN, GREY, ORANGE, PINK
+from foundation_lab.reporting.palette import BLACK, GREEN, ORANGE, PINK, RED, SKY
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.replays.episodes import Effect
+    from foundation_lab.analytics.replays.ledger import Pieces
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.impact.result import Impact
 
-_COUNTERFACTUAL_COLOURS: Final = (BLUE, ORANGE, GREEN, PINK)
-"""One colour for each counterfactual that is drawn. More lines would hide each other."""
+_Figure: TypeAlias = Literal["failed", "mean", "begun", "open"]
+
+_FIGURES: Final[dict[str, _Figure]] = {
+    "errors": "failed",
+    "unfinished": "open",
+    "wait": "mean",
+    "latency": "mean",
+    "rate": "begun",
+}
+"""The figure that shows each measure of harm, the gravest first."""
+
+_HEADINGS: Final[dict[_Figure, str]] = {
+    "failed": "failed per second",
+    "open": "begun and not ended",
+    "mean": "mean latency of the successful ones",
+    "begun": "begun per second",
+}
+
+_MOST_PANELS: Final = 8
+"""More panels do not fit on a screen."""
+
+_COLOURS_OF_FAULTS: Final = (ORANGE, GREEN, PINK, RED)
+"""One colour for each repeat without a single fault. More lines would hide each other."""
+
+_WIDE: Final = 5
+"""The pixels of the line without faults, which thus shows on both sides of an equal run."""
+
+
+class _Panel(NamedTuple):
+    """One figure of one stream."""
+
+    stream: Effect
+    figure: _Figure
 
 
 def impact_chart(impact: Impact) -> Chart:
-    """Return latency and failures over time, for the run and for each counterfactual."""
-    title = "The run, and its repeat without each fault"
+    """Return each harm to each stream over time, beside the repeat without any fault.
+
+    Faults that acted together also get the repeat without each, where it differs from the run.
+    """
+    title = "The run, and its repeat without faults"
     if not impact.effects:
         return empty_chart(title, repr(impact))
-    effects = [effect for each in impact.episodes for effect in each.episode.effects]
-    worst = max(effects, key=lambda each: each.severity).of_kind
-    kind, run = worst.kind, worst.after
-    counterfactuals = {
-        f"{number}: without {each.fault.name}": effect.of_kind.before
-        for number, each in enumerate(impact.effects, 1)
-        for effect in each.finding.episode.effects
-        if effect.of_kind.kind.name == kind.name
-    }
+    every = _panels(impact)
+    panels = _those_that_fit(every)
     timeline = Timeline(impact.recording)
-    width = window_for(len(run), timeline.span)
-    drawn = dict(list(counterfactuals.items())[: len(_COUNTERFACTUAL_COLOURS)])
-    colours = [*_COUNTERFACTUAL_COLOURS[: len(drawn)], BLACK]
-    if len(counterfactuals) > 1:
-        drawn["without any fault"] = worst.before
-        colours.insert(-1, GREY)
-    drawn["the run"] = run
-    series = {name: _over_time(rows.ended_rows(), timeline, width) for name, rows in drawn.items()}
-
-    every = pl.concat(series.values())
-    unit = unit_of(every.select(pl.col("p95").max().fill_null(0)).item())
-    panels = {
-        f"p95 latency of successful {kind.plural} ({unit.symbol})": pl.col("p95") / unit.seconds
-    }
-    if every["failed"].sum():
-        panels[f"failed {kind.plural} per second"] = pl.col("failed")
-    else:
-        panels[f"successful {kind.plural} per second"] = pl.col("rate")
-    canvas = Canvas(title, timeline, Axis(from_zero=True), headings=list(panels), panel_height=190)
-    for (name, windows), colour in zip(series.items(), colours, strict=True):
-        for panel, column in enumerate(panels.values()):
-            values = windows.select(column).to_series()
-            line = Line(
-                shortened(name),
-                timeline.at(windows["middle"]),
-                values.to_numpy(),
-                colour,
-                marker=Marker(marker_sizes(values)),
-                panel=panel,
-            )
-            canvas.add(line)
+    fewest = min(
+        max(len(stream.pair.whole.after), len(stream.pair.whole.before)) for stream, _ in panels
+    )
+    width = window_for(fewest, timeline.span)
+    canvas = Canvas(
+        title,
+        timeline,
+        Axis(from_zero=True),
+        headings=[""] * len(panels),
+        panel_height=190 if len(panels) <= 2 else 125,
+    )
+    canvas.finding = _finding(impact)
     canvas.notes.append(f"in windows of {duration_text(width)}")
-    if len(counterfactuals) > len(_COUNTERFACTUAL_COLOURS):
-        canvas.notes.append(
-            f"the first {len(_COUNTERFACTUAL_COLOURS)} of {len(counterfactuals):,} faults"
-        )
+    if left_out := [panel for panel in every if not any(panel is shown for shown in panels)]:
+        canvas.notes.append(f"not drawn: {', '.join(map(_heading, left_out))}")
+    if (shared := len(_acting_together(impact))) > len(_COLOURS_OF_FAULTS):
+        canvas.notes.append(f"single faults: the first {len(_COLOURS_OF_FAULTS)} of {shared:,}")
+    for place, panel in enumerate(panels):
+        lines = _lines(impact, panel, timeline, width)
+        unit = f" ({lines[0].unit})" if lines[0].unit else ""
+        canvas.set_heading(place, _heading(panel) + unit)
+        for line in lines:
+            canvas.add(replace(line, panel=place))
     return canvas.finish(has_joint_tooltip=True)
 
 
-def _over_time(ended: pl.DataFrame, timeline: Timeline, width: float) -> pl.DataFrame:
-    """Return windows of the work that ended, with `rate` and `p95` of successes, and `failed`."""
-    succeeded = pl.col("outcome") == "ok"
-    failures = windows_of(ended.filter(~succeeded), timeline, width)["rate"]
-    successes = windows_of(ended.filter(succeeded), timeline, width, "duration")
-    return successes.select("middle", "rate", "p95", failed=failures)
+def _panels(impact: Impact) -> list[_Panel]:
+    """Return a panel for each harm, stream by stream; without a harm, two for the main work."""
+    streams: dict[tuple[str, str | None], list[Effect]] = {}
+    for finding in impact.episodes:
+        for effect in finding.episode.harmed_streams:
+            streams.setdefault((effect.pair.kind.name, effect.group), []).append(effect)
+    if not streams:
+        work = impact.episodes[0].episode.effects[0]
+        return [
+            _Panel(work, "mean"),
+            _Panel(work, "failed" if work.pair.whole.after.is_failed.any() else "begun"),
+        ]
+    panels = []
+    for effects in streams.values():
+        harmed = {measure for effect in effects for measure in effect.harmed}
+        figures = dict.fromkeys(figure for name, figure in _FIGURES.items() if name in harmed)
+        panels += [_Panel(effects[0], figure) for figure in figures]
+    return panels
+
+
+def _those_that_fit(panels: list[_Panel]) -> list[_Panel]:
+    """Return the panels in their order; no stream gets a second one before each has its first."""
+    names = [(stream.pair.kind.name, stream.group) for stream, _ in panels]
+    by_turn = sorted(range(len(panels)), key=lambda place: names[:place].count(names[place]))
+    return [panels[place] for place in sorted(by_turn[:_MOST_PANELS])]
+
+
+def _heading(panel: _Panel) -> str:
+    return f"{stream_words(panel.stream.pair.kind, panel.stream.group)}: {_HEADINGS[panel.figure]}"
+
+
+def _finding(impact: Impact) -> str:
+    """Return which faults harmed which streams; of more than two episodes, only the streams."""
+
+    def victims(effects: list[Effect]) -> str:
+        names = (effect.group or f"the {effect.words}" for effect in effects)
+        return joined([shortened(name) for name in dict.fromkeys(names)])
+
+    harmful = [finding.episode for finding in impact.episodes if finding.episode.harms]
+    if not harmful:
+        faults = [fault for finding in impact.episodes for fault in finding.episode.faults]
+        return as_title(f"{named(faults)} did no clear harm")
+    if len(harmful) > 2:
+        effects = [effect for episode in harmful for effect in episode.harmed_streams]
+        return f"The faults harmed {victims(effects)}"
+    clauses = (f"{named(one.faults)} harmed {victims(one.harmed_streams)}" for one in harmful)
+    return as_title("; ".join(dict.fromkeys(clauses)))
+
+
+def _acting_together(impact: Impact) -> dict[str, dict[str, Pieces]]:
+    """Return the work by kind without each fault whose effect no episode shows on its own."""
+    alone = {finding.episode.faults for finding in impact.episodes}
+    return {
+        f"{number}: without {shortened(added.fault.name)}": {
+            effect.pair.kind.name: effect.of_kind.before for effect in added.finding.episode.effects
+        }
+        for number, added in enumerate(impact.effects, 1)
+        if len(impact.effects) > 1 and added.finding.episode.faults not in alone
+    }
+
+
+def _lines(impact: Impact, panel: _Panel, timeline: Timeline, width: float) -> list[Line]:
+    """Return the lines of a panel, from the back to the front."""
+    pair = panel.stream.pair.whole
+
+    def line(name: str, pieces: Pieces, colour: str) -> Line:
+        middles, values = _over_time(pieces, panel.figure, timeline, width)
+        return Line(name, timeline.at(middles), values, colour)
+
+    usual = replace(line("without any fault", pair.before, SKY), width=_WIDE)
+    run = line("the run", pair.after, BLACK)
+    lines = [usual, run]
+    for (name, work), colour in zip(
+        _acting_together(impact).items(), _COLOURS_OF_FAULTS, strict=False
+    ):
+        if (pieces := work.get(pair.kind.name)) is not None:
+            single = line(
+                name, pieces if pair.group is None else pieces.of_group(pair.group), colour
+            )
+            lines += _where_visible(replace(single, dash="dash"), lines[1:])
+
+    symbol, size = "", 1.0
+    if panel.figure == "mean":
+        symbol, size = unit_of(max(np.nan_to_num(one.y).max() for one in lines))
+    return [
+        replace(
+            one,
+            y=np.divide(one.y, size),
+            unit=symbol,
+            marker=Marker(marker_sizes(pl.Series(one.y, nan_to_null=True))),
+        )
+        for one in lines
+    ]
+
+
+def _where_visible(line: Line, others: list[Line]) -> list[Line]:
+    """Return the stretches in which a line differs from all others; no line if there are none."""
+    differs = ~np.any([np.isclose(line.y, other.y, equal_nan=True) for other in others], axis=0)
+    beside = np.pad(differs, 1)
+    is_drawn = differs | beside[:-2] | beside[2:]  # a stretch begins and ends on another line
+    return [replace(line, y=np.where(is_drawn, line.y, np.nan))] if differs.any() else []
+
+
+def _over_time(
+    pieces: Pieces, figure: _Figure, timeline: Timeline, width: float
+) -> tuple[pl.Series, np.ndarray]:
+    """Return the middles of the windows, and a figure of some work in each."""
+    if figure in {"begun", "open"}:
+        windows = windows_of(pl.DataFrame({"time": pieces.start}), timeline, width)
+        values = windows["rate"].to_numpy()
+        if figure == "open":
+            ends, middles = np.sort(pieces.end[~pieces.is_open]), windows["middle"].to_numpy()
+            values = pieces.start.searchsorted(middles, "right") - ends.searchsorted(
+                middles, "right"
+            )
+    elif figure == "failed":
+        windows = windows_of(pieces.ended_rows().filter(outcome="error"), timeline, width)
+        values = windows["rate"].to_numpy()
+    else:
+        windows = windows_of(pieces.ended_rows().filter(outcome="ok"), timeline, width, "duration")
+        values = windows["mean"].to_numpy()
+    return windows["middle"], values.astype(np.float64)

@@ -13,7 +13,7 @@ from foundation_lab.recording.dates import dates
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Chart, Margins
 from foundation_lab.reporting.drawing.marks import Bars, Line, Marker, Points, Symbol, period
-from foundation_lab.reporting.drawing.texts import LONGEST_ROW_NAME, LONGEST_TITLE, shortened
+from foundation_lab.reporting.drawing.texts import LONGEST_ROW_NAME, shortened
 from foundation_lab.reporting.drawing.timeline import TimeColumn
 from foundation_lab.reporting.palette import (
     ALERT_COLOUR,
@@ -73,7 +73,7 @@ def investigation(found: Investigation) -> Chart:
         headings.append("own time per request and own errors")
     moments = dates(requests["time"], found.clock)
     time = TimeColumn(moments)
-    title = shortened(_title(found), LONGEST_TITLE)
+    title = _title(found)
     canvas = Canvas(
         title, time.axis, Axis(from_zero=True), headings=headings, panel_height=210, gap=125
     )
@@ -105,7 +105,7 @@ def _of_clues(found: Investigation) -> Chart:
     ]
     longest = max(clues["strength"])
     canvas = Canvas(
-        shortened(_title(found), LONGEST_TITLE),
+        _title(found),
         Axis("strength of the clue (2 is notable, 4 strong)", range=(0, _ROOM_FOR_CLUES * longest)),
         Axis(scale="category", is_reversed=True),
     )

@@ -9,7 +9,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.frames import require_recording
-from foundation_lab.formatting import duration_text
+from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
@@ -70,9 +70,16 @@ def queue_depth(recording: Recording, *, wall_clock: bool | None = None) -> Char
     timeline = Timeline(recording, wall_clock=wall_clock)
     canvas = Canvas(title, timeline, Axis("messages", from_zero=True), panel_height=180)
     canvas.notes.append("published, and not yet acknowledged or removed")
+    peaks = []
     for name, own, colour in _services(rows, canvas):
         depths = own["value"].cum_sum().clip(0)
+        deepest = depths.arg_max() or 0
+        peaks.append((depths[deepest], name, own["time"][deepest]))
         canvas.add(Steps(name, *_to_the_end(own["time"], depths, timeline), colour))
+    depth, name, time = max(peaks)
+    canvas.finding = (
+        f"The queue {name} held up to {count_text(depth, 'message')}, at {timeline.text(time)}"
+    )
     return canvas.finish(has_joint_tooltip=True)
 
 

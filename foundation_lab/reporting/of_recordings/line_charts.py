@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 from typing import Final
 
 import numpy as np
@@ -12,7 +13,7 @@ from foundation_lab._keywords import older_keywords
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.errors import UnknownName
-from foundation_lab.formatting import duration_text, unit_of
+from foundation_lab.formatting import count_text, duration_text, unit_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
@@ -36,6 +37,9 @@ from foundation_lab.summary.spans import (
     waiting_owners,
 )
 
+MAX_CLIENTS = 5
+"""The largest number of clients whose latencies get a panel each."""
+
 MAX_POOLS = 4
 """The largest number of pools in a chart."""
 
@@ -58,7 +62,8 @@ def latency(
 
     Args:
         recording: The recording.
-        client: Only requests of this client; by default those of all clients.
+        client: Only requests of this client; by default those of all clients. Up to 5 clients of
+            a simulation get a panel each, since their mix alone can move a percentile.
         outcome: Only requests with this outcome; ``None`` for all. The default excludes failures,
             since requests that are rejected immediately have a latency of 0 and would make an
             outage look fast.
@@ -89,15 +94,23 @@ def latency(
             return empty_chart(title, f"No request finished with the outcome {outcome!r}.")
     timeline = Timeline(recording, wall_clock=wall_clock)
     window = timeline.window(window)
-    windows = windows_of(finished, timeline, window, "duration")
-    lines = percentile_lines(windows, timeline, _PERCENTILE_DASHES)
-    if not lines:
+    clients = finished["client"].unique().sort().to_list()
+    is_split = 1 < len(clients) <= MAX_CLIENTS and not recording.facts.files
+    parts = {name: finished.filter(client=name) for name in clients} if is_split else {"": finished}
+    windows = {name: windows_of(own, timeline, window, "duration") for name, own in parts.items()}
+    panels = [percentile_lines(own, timeline, _PERCENTILE_DASHES) for own in windows.values()]
+    if not all(panels):
         return empty_chart(title, "The requests were logged without durations.")
-    canvas = Canvas(title, timeline, Axis(f"latency ({lines[0].unit})", from_zero=True))
-    for line in lines:
-        canvas.add(line)
+    canvas = Canvas(title, timeline, headings=list(parts), panel_height=150 if is_split else 260)
+    for panel, lines in enumerate(panels):
+        canvas.set_axes(panel, y=Axis(f"latency ({lines[0].unit})", from_zero=True))
+        for line in lines:
+            canvas.add(replace(line, panel=panel))
     which = {None: "all outcomes", "ok": "successful requests"}.get(outcome, f"outcome {outcome}")
     canvas.notes.append(f"percentiles of {which}, in windows of {duration_text(window)}")
+    if len(clients) > 1 and not is_split:
+        canvas.notes.append(f"{len(clients):,} clients together")
+    canvas.finding = _highest_p99(windows, timeline)
     return canvas.finish(has_joint_tooltip=True)
 
 
@@ -128,6 +141,10 @@ def throughput(
     canvas = Canvas(title, timeline, Axis("requests per second", from_zero=True))
     for bars in outcome_bars(finished, recording.facts, timeline, window):
         canvas.add(bars)
+    failed = len(finished.filter(pl.col("outcome").ne_missing("ok")))
+    canvas.finding = f"{count_text(len(finished), 'request')} finished" + (
+        f", of which {failed:,} failed" if failed else ""
+    )
     canvas.notes.append(f"by outcome, in windows of {duration_text(window)}")
     return canvas.finish(has_joint_tooltip=True)
 
@@ -254,6 +271,15 @@ def outcome_bars(
                 unit="per second",
                 panel=panel,
             )
+
+
+def _highest_p99(windows: dict[str, pl.DataFrame], timeline: Timeline) -> str:
+    """Return a sentence on the highest p99 in the windows of some clients."""
+    every = pl.concat(own.with_columns(client=pl.lit(name)) for name, own in windows.items())
+    peak = every.row(every["p99"].arg_max() or 0, named=True)
+    whose = f" of {shortened(peak['client'])}" if peak["client"] else ""
+    when = timeline.text(peak["start"])
+    return f"The p99{whose} peaked at {duration_text(peak['p99'])}, in the window from {when}"
 
 
 def _rates(name: str, rows: pl.DataFrame, timeline: Timeline, width: float, colour: str) -> Line:

@@ -1,43 +1,147 @@
-"""The picture on the first screen of a report: how long the main work took, and how it ended."""
+"""The picture on the first screen of a report: how long the work took, and how it ended.
+
+Streams are not pooled: while the slow requests of one client fail, the percentiles of all fall.
+"""
 
 from __future__ import annotations
 
-from typing import Final
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-import polars as pl
-
+from foundation_lab.analytics.named_series.streams import streams_of
 from foundation_lab.formatting import duration_text, window_for
-from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.kinds import Kind
+from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS, work_named
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Chart
+from foundation_lab.reporting.drawing.texts import as_title, some_names, stream_words
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.of_recordings.comparison import windows_of
 from foundation_lab.reporting.of_recordings.line_charts import outcome_bars, percentile_lines
 
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    import polars as pl
+
+    from foundation_lab.analytics.replays.episodes import Effect
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.work.kinds import Kind
+    from foundation_lab.reporting.drawing.marks import Mark
+
 _PERCENTILES: Final = ("p50", "p99")
 """The picture shows the same percentiles as the key figures above it."""
 
+_MOST_STREAMS: Final = 5
+"""The panels of more streams would push the findings off the next screen, too."""
 
-def overview(recording: Recording, kind: Kind, ended: pl.DataFrame) -> Chart:
-    """Return the latency above the outcomes of some work, given `time`, `outcome` and `duration`.
+
+class Shown(NamedTuple):
+    """Some work in the picture.
+
+    Attributes:
+        kind: Its kind.
+        group: Its client, queue or protocol; ``None`` for all work of the kind.
+        ended: Its `time`, `outcome` and `duration`.
+        has_latency: Whether it gets a panel of latencies.
+        has_outcomes: Whether it gets a panel of outcomes.
+    """
+
+    kind: Kind
+    group: str | None
+    ended: pl.DataFrame
+    has_latency: bool = True
+    has_outcomes: bool = True
+
+    @property
+    def words(self) -> str:
+        """The work in a heading, such as ``requests of web``."""
+        return stream_words(self.kind, self.group)
+
+
+def harmed_streams(recording: Recording, harms: Sequence[Effect]) -> list[Shown]:
+    """Return the harmed streams in which work ended. Only the first shows more than its harm."""
+    measures: dict[tuple[Kind, str | None], set[str]] = {}
+    for effect in harms:
+        if effect.pair.kind not in OF_SIMPY_MODELS:  # these have a figure of their own
+            measures.setdefault((effect.pair.kind, effect.group), set()).update(effect.harmed)
+    shown = []
+    for (kind, group), harmed in measures.items():
+        ended = work_named(recording, kind.name).timings
+        ended = ended if group is None else ended.filter(group=group)
+        is_slow, is_lost = (
+            bool(harmed & {"wait", "latency"}),
+            bool(harmed & {"errors", "unfinished"}),
+        )
+        if len(ended) and shown:
+            # Work that only began less often mostly follows a failure that has a panel already.
+            shown.append(Shown(kind, group, ended, is_slow, is_lost or not is_slow))
+        elif len(ended):
+            shown.append(Shown(kind, group, ended))
+    return shown
+
+
+def streams_of_kind(recording: Recording, kind: Kind, ended: pl.DataFrame) -> list[Shown]:
+    """Return the streams of some work in a simulation, first those with failures, then the busiest.
+
+    The clients of an import are whatever its files name, so its work stays together.
+    """
+    streams = [] if recording.facts.files else streams_of(recording)
+    if sum(stream.kind.name == kind.name for stream in streams) <= 1:
+        return [Shown(kind, None, ended)]
+    parts = work_named(recording, kind.name).timings.partition_by("group", as_dict=True)
+    failed = {key: int(rows["outcome"].ne_missing("ok").sum()) for key, rows in parts.items()}
+    order = sorted(parts, key=lambda key: (-failed[key], -len(parts[key]), str(key)))
+    return [
+        Shown(kind, str(key[0]), parts[key], has_outcomes=key == order[0] or failed[key] > 0)
+        for key in order
+    ] or [Shown(kind, None, ended)]
+
+
+def overview(recording: Recording, streams: Sequence[Shown]) -> Chart:
+    """Return the latency above the outcomes of each stream.
 
     Work without durations, or without a success, has only the panel of outcomes.
     """
+    shown, others = streams[:_MOST_STREAMS], streams[_MOST_STREAMS:]
     timeline = Timeline(recording, wall_clock=False)  # the page labels the axis by its clock
-    width = window_for(len(ended), timeline.span)
-    rows = ended.select("time", "outcome", "duration")
-    successful = windows_of(rows.filter(outcome="ok"), timeline, width, "duration")
-    lines = percentile_lines(successful, timeline, _PERCENTILES)
-
-    measure = "latency" if (rows["outcome"] == "ok").all() else "latency of the successful ones"
-    headings = [f"{measure} ({lines[0].unit})"] if lines else []
-    headings.append(f"{kind.plural} per second")
-    title = f"{kind.plural[0].upper()}{kind.plural[1:]} over time"
-    canvas = Canvas(title, timeline, Axis(from_zero=True), headings=headings)
-    for line in lines:
-        canvas.add(line)
-    for bars in outcome_bars(rows, recording.facts, timeline, width, panel=len(headings) - 1):
-        canvas.add(bars)
+    width = window_for(len(shown[0].ended), timeline.span)
+    panels = [
+        panel
+        for stream in shown
+        for panel in _panels(stream, timeline, width, is_named=len(shown) > 1)
+    ]
+    subject = shown[0].words
+    if len(shown) > 1:
+        subject = shown[0].kind.plural if len({stream.kind for stream in shown}) == 1 else "work"
+    headings = [heading for heading, _ in panels]
+    canvas = Canvas(
+        f"{as_title(subject)} over time", timeline, Axis(from_zero=True), headings=headings
+    )
+    for place, (_, marks) in enumerate(panels):
+        for mark in marks:
+            canvas.add(replace(mark, panel=place))
     canvas.notes.append(f"in windows of {duration_text(width)}")
+    if others:
+        canvas.notes.append(f"not drawn: {some_names(stream.words for stream in others)}")
     return canvas.finish(has_joint_tooltip=True)
+
+
+def _panels(
+    stream: Shown, timeline: Timeline, width: float, *, is_named: bool
+) -> list[tuple[str, Sequence[Mark]]]:
+    """Return the heading and the marks of each panel of a stream."""
+    rows = stream.ended.select("time", "outcome", "duration")
+    panels: list[tuple[str, Sequence[Mark]]] = []
+    if stream.has_latency:
+        successful = windows_of(rows.filter(outcome="ok"), timeline, width, "duration")
+        if lines := percentile_lines(successful, timeline, _PERCENTILES):
+            measure = (
+                "latency" if (rows["outcome"] == "ok").all() else "latency of the successful ones"
+            )
+            whose = f"{stream.words}: " if is_named else ""
+            panels.append((f"{whose}{measure} ({lines[0].unit})", lines))
+    if stream.has_outcomes or not panels:
+        bars = list(outcome_bars(rows, timeline.recording.facts, timeline, width))
+        heading = f"{stream.words}: ended" if is_named else stream.kind.plural
+        panels.append((f"{heading} per second", bars))
+    return panels

@@ -11,34 +11,36 @@ import polars as pl
 
 from foundation_lab.analytics.display import About, about_of
 from foundation_lab.analytics.frames import in_order
+from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.runs import RUN
-from foundation_lab.formatting import duration_text, number_text
+from foundation_lab.formatting import count_text, value_text
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import (
     Heat,
     Intervals,
-    Line,
     Marker,
     Points,
     Steps,
     vertical_rule,
 )
-from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.drawing.texts import shortened, some_names
 from foundation_lab.reporting.drawing.thinning import shape_of
 from foundation_lab.reporting.of_results.parts import (
     MOST_ROWS,
     PANEL_HEIGHT,
+    SETTING,
     ValueAxis,
     add_line,
     floats,
     group_name,
     groups_of,
     in_rows,
+    line_of_windows,
     over_time,
     parts_of,
 )
-from foundation_lab.reporting.palette import BLACK, BLUE, GREY, RED, SERIES_COLOURS, translucent
+from foundation_lab.reporting.palette import BLACK, BLUE, GREY, RED, ordered_colours, translucent
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -64,6 +66,9 @@ _VISIBLE: Final = 0.01
 _WIDE: Final = 100
 """The ratio of values at which the smallest one lies within a marker's width of 0."""
 
+_BESIDE_DOTS: Final = 0.04
+"""The room at each end of an axis of dots, as a share of its length."""
+
 _COUNT_COLOURS: Final = ((0, translucent(BLUE, 0.08)), (1, BLUE))
 """Even the lowest count has some colour, to set it apart from an empty cell."""
 
@@ -84,25 +89,47 @@ def windows(rows: pl.DataFrame, about: About) -> Chart:
 
 def percentiles(rows: pl.DataFrame, about: About) -> Chart:
     """Return the percentiles of each group, stream or series, with their intervals."""
+    streams: list[str] = []
     if about.parts and RUN not in about.groups:
         if not all(_about(part).is_seconds for part in about.parts.values()) and _are_series(about):
             return _percentiles_of_series(about.parts)
+        streams = [] if about.groups else list(about.parts)
         rows, about = _by_stream(rows, about)
     rows, about = _with_runs_adjacent(rows, about)
     measures = _measures(rows)
+    single = rows.filter(pl.col("stream").is_in(streams)) if streams else rows
+    if _are_names(rows, about.groups):
+        together = rows.slice(len(single))  # the row of all streams stays the last
+        highest_first = single.sort(
+            measures[-1], descending=True, nulls_last=True, maintain_order=True
+        )
+        rows = pl.concat([highest_first, together])
     shown = rows.head(MOST_ROWS)
-    x = ValueAxis(about, *shown.select(measures))
-    axis = _axis_of_percentiles(x, shown)
+    x, axis = _axis_of_percentiles(about, shown)
     is_single = len(rows) == 1 and not about.groups
     if is_single:
         canvas, names = in_rows("Percentiles", axis, measures, row_height=40), measures
     else:
         canvas, names, shown = _canvas_of_rows("Percentiles", axis, rows, about.groups)
+    canvas.finding = _finding_of_percentiles(single, about)
+    at_zero = [
+        name for name, row in zip(names, shown.select(measures).rows(), strict=False) if 0 in row
+    ]
+    if axis.scale == "log" and at_zero and not is_single:
+        canvas.notes.append(f"percentiles of 0 are not drawn: {some_names(at_zero)}")
+        shown = shown.with_columns(pl.when(pl.col(name) > 0).then(name) for name in measures)
     for points in _marks_of_percentiles(shown, x, names):
         if is_single:
-            label = (duration_text if about.is_seconds else number_text)(shown[points.name][0])
+            label = value_text(shown[points.name][0], is_seconds=about.is_seconds)
             canvas.add(
-                replace(points, y=[points.name], colour=BLUE, labels=[label], in_legend=False)
+                replace(
+                    points,
+                    y=[points.name],
+                    colour=BLUE,
+                    marker=_ESTIMATE,
+                    labels=[label],
+                    in_legend=False,
+                )
             )
         else:
             canvas.add(points)
@@ -152,7 +179,7 @@ def heat_map(cells: pl.DataFrame, about: About) -> Chart:
         Axis(y.title, _scale(cells)),
         headings=[name for name, _ in shown],
         panel_height=PANEL_HEIGHT if len(shown) == 1 else PANEL_HEIGHT // 2,
-        in_model_time=about.in_model_time,
+        about=about,
     )
     if len(shown) < len(parts):
         canvas.notes.append(f"the first {len(shown)} of {len(parts)} groups")
@@ -196,7 +223,14 @@ def trends(rows: pl.DataFrame, about: About) -> Chart:
     rows = rows.with_columns(per_period, estimate=pl.col("slope_per_second") * about.period.seconds)
     x = ValueAxis(about, *rows.select(_ENDS), name=f"change per {about.period.name}")
     is_significant = [each and each != "none" for each in rows["direction"]]
-    return _effects("Trends", rows, about.groups, x, is_significant)
+    chart = _effects("Trends", rows, about.groups, x, is_significant)
+    found, tested = is_significant.count(True), len(rows) - is_significant.count(None)
+    if RUN in about.groups or not about.groups or about.outcome is Outcome.UNDECIDED or not tested:
+        return chart
+    verb = "has" if found <= 1 else "have"
+    return replace(
+        chart, finding=f"{found or 'None'} of {count_text(tested, 'group')} {verb} a steady trend"
+    )
 
 
 def means(rows: pl.DataFrame, about: About) -> Chart:
@@ -237,11 +271,12 @@ def _percentiles_of_series(parts: Mapping[str, pl.DataFrame]) -> Chart:
     shown = list(parts.items())[:_MOST_SERIES]
     canvas = Canvas("Percentiles", headings=[""] * len(shown), panel_height=_STRIP, gap=_STRIP // 2)
     for panel, (name, row) in enumerate(shown):
-        x, names = ValueAxis(_about(row), *row.select(_measures(row))), [shortened(name)]
+        (x, axis), names = _axis_of_percentiles(_about(row), row), [shortened(name)]
         if x.unit:
             names = [f"{names[0]} ({x.unit})"]
-        axis = replace(_axis_of_percentiles(x, row), title="")
-        canvas.set_axes(panel, x=axis, y=Axis(scale="category", categories=names))
+        canvas.set_axes(
+            panel, x=replace(axis, title=""), y=Axis(scale="category", categories=names)
+        )
         for points in _marks_of_percentiles(row, x, names):
             canvas.add(replace(points, panel=panel))
     if len(shown) < len(parts):
@@ -249,14 +284,70 @@ def _percentiles_of_series(parts: Mapping[str, pl.DataFrame]) -> Chart:
     return canvas.finish()
 
 
-def _axis_of_percentiles(x: ValueAxis, rows: pl.DataFrame) -> Axis:
-    values = np.concatenate([floats(rows[measure]) for measure in _measures(rows)])
-    return Axis(x.title, "log") if _is_wide(values) else Axis(x.title, from_zero=True)
+def _are_names(rows: pl.DataFrame, groups: Sequence[str]) -> bool:
+    """Return whether groups have no order of their own, as runs, numbers and dates have."""
+    are_texts = all(rows.schema[name] == pl.String for name in groups)
+    return bool(groups) and are_texts and not {RUN, SETTING} & set(groups)
+
+
+def _finding_of_percentiles(rows: pl.DataFrame, about: About) -> str:
+    """Return the range of one row's percentiles; of several rows, which reach highest."""
+    first, last = _measures(rows)[0], _measures(rows)[-1]
+    known = rows.drop_nulls([first, last]).sort(last, descending=True, maintain_order=True)
+
+    def figure(measure: str, row: int) -> str:
+        return value_text(known[measure][row], is_seconds=about.is_seconds)
+
+    def name(row: int) -> str:
+        return group_name(known.select(about.groups).row(row))
+
+    if known.is_empty():
+        return ""
+    if len(known) == 1:
+        whose = f" of {name(0)}" if about.groups else ""
+        second = f", and the {last} is {figure(last, 0)}" if last != first else ""
+        return f"The {first}{whose} is {figure(first, 0)}{second}"
+    if figure(last, 0) == figure(last, -1):
+        return f"The {last} is {figure(last, 0)} throughout"
+    if figure(last, 0) == figure(last, 1):
+        return f"The highest {last} is {figure(last, 0)}"
+    highest, second = (f"{name(row)} ({figure(last, row)})" for row in (0, 1))
+    return f"The {last} is highest for {highest}, followed by {second}"
+
+
+def _axis_of_percentiles(about: About, rows: pl.DataFrame) -> tuple[ValueAxis, Axis]:
+    """Return an axis on which the dots lie apart, and clear of the names of their rows."""
+    columns = [
+        name
+        for name in rows.columns
+        if name.removesuffix("_low").removesuffix("_high") in _measures(rows)
+    ]
+    estimates, every = (
+        np.concatenate([floats(rows[name]) for name in names])
+        for names in (_measures(rows), columns)
+    )
+    positive = estimates[estimates > 0]
+    # A breaker refuses in no time. Such a 0 must not squeeze all other rows against the axis.
+    is_log = _is_wide(positive) and not (estimates < 0).any()
+    x = ValueAxis(about, pl.Series([np.median(positive)] if is_log else estimates))
+    drawn = x.at(pl.Series(every[np.isfinite(every)]))
+    if is_log:
+        low, high = drawn[drawn > 0].min(), drawn.max()
+        room = (high / low) ** _BESIDE_DOTS
+        return x, Axis(x.title, "log", range=(low / room, high * room))
+    low, high = drawn.min(initial=0), drawn.max(initial=0)
+    room = _BESIDE_DOTS * (high - low)
+    return x, Axis(
+        x.title, from_zero=True, range=(low - room, high + room) if room else (None, None)
+    )
 
 
 def _marks_of_percentiles(rows: pl.DataFrame, x: ValueAxis, names: list[str]) -> Iterator[Points]:
-    for measure, colour in zip(_measures(rows), SERIES_COLOURS, strict=False):
-        points = Points(measure, x.at(rows[measure]), names, colour, marker=_ESTIMATE)
+    """Yield ever darker and smaller dots, so that equal percentiles do not hide each other."""
+    measures = _measures(rows)
+    sizes = np.linspace(14, 7, len(measures)) if len(measures) > 1 else [_ESTIMATE.size]
+    for measure, colour, size in zip(measures, ordered_colours(len(measures)), sizes, strict=True):
+        points = Points(measure, x.at(rows[measure]), names, colour, marker=Marker(size))
         if f"{measure}_low" in rows.columns:
             ends = (x.at(rows[f"{measure}_{end}"]) for end in ("low", "high"))
             points = replace(points, x_intervals=Intervals(*ends))
@@ -281,7 +372,8 @@ def _is_quantile(name: str) -> bool:
 
 def _measures(rows: pl.DataFrame) -> list[str]:
     """Return the columns with percentiles, or else the one with the mean."""
-    return [name for name in rows.columns if _is_quantile(name)] or ["mean"]
+    quantiles = filter(_is_quantile, rows.columns)
+    return sorted(quantiles, key=lambda name: float(name[1:].replace("_", ".", 1))) or ["mean"]
 
 
 def _in_fewer_windows(cells: pl.DataFrame, groups: Sequence[str]) -> tuple[pl.DataFrame, int]:
@@ -321,13 +413,13 @@ def _panels_of_lines(title: str, rows: pl.DataFrame, about: About, counts: dict[
         Axis(next(iter(counts)) if len(panels) == 1 else "", from_zero=True),
         headings=[""] if len(panels) == 1 else list(panels),
         panel_height=max(PANEL_HEIGHT // len(panels), 130),
-        in_model_time=about.in_model_time,
+        about=about,
     )
     for name, part, colour in groups_of(canvas, rows, about.groups):
         for panel, columns in enumerate(panels.values()):
-            for column, own in zip(columns, SERIES_COLOURS, strict=False):
+            for column, own in zip(columns, ordered_colours(len(columns)), strict=True):
                 is_measure = column in measures
-                line = Line(
+                line = line_of_windows(about)(
                     name or column,
                     time.at(part[about.time]),
                     y.at(part[column]) if is_measure else floats(part[column]),

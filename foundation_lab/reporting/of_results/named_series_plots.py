@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
@@ -10,13 +11,13 @@ from foundation_lab.analytics.named_series.grid import SECONDS, SHARE
 from foundation_lab.analytics.runs import RUN
 from foundation_lab.formatting import unit_of
 from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.marks import Line
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.of_results.parts import (
     MOST_LINES,
     PANEL_HEIGHT,
     add_line,
     floats,
+    line_of_windows,
     over_time,
 )
 from foundation_lab.reporting.palette import SERIES_COLOURS
@@ -85,12 +86,13 @@ def _in_panels(
     *,
     has_legend: bool = True,
 ) -> Chart:
+    in_model_time = about.in_model_time or any(map(_is_in_model_time, panels.values()))
     canvas, time = over_time(
         title,
         pl.concat(rows["time"] for rows in panels.values()),
         headings=list(panels),
         panel_height={1: PANEL_HEIGHT, 2: _HALF_PANEL}.get(len(panels), _SMALL_PANEL),
-        in_model_time=about.in_model_time or any(map(_is_in_model_time, panels.values())),
+        about=replace(about, in_model_time=in_model_time),
     )
     canvas.notes += notes
     colours = dict(zip(names, SERIES_COLOURS, strict=False))
@@ -100,7 +102,7 @@ def _in_panels(
         canvas.set_axes(panel, y=Axis(symbol, from_zero=bool(symbol)))
         for (name,), own in rows.group_by(_LINE, maintain_order=True):
             points = time.at(own["time"]), floats(own["value"]) / size
-            line = Line(
+            line = line_of_windows(about)(
                 shortened(name),
                 *points,
                 colours[name],

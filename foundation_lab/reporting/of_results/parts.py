@@ -11,8 +11,8 @@ import polars as pl
 from foundation_lab.formatting import unit_of
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.marks import Line, Marker, Points
-from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
+from foundation_lab.reporting.drawing.marks import Line, Marker, Points, Steps
+from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import TimeColumn
 from foundation_lab.reporting.palette import SERIES_COLOURS
 
@@ -32,6 +32,9 @@ MOST_ROWS: Final = 30
 
 PANEL_HEIGHT: Final = 300
 """The height in pixels of a single panel."""
+
+SETTING: Final = "__setting"
+"""The column in which plots of a sweep keep the name of each row's setting."""
 
 _PLAIN_AXIS: Final = Axis()
 
@@ -116,20 +119,32 @@ def over_time(
     times: pl.Series,
     y: Axis = _PLAIN_AXIS,
     *,
+    about: About,
     headings: Sequence[str] = ("",),
     panel_height: int = PANEL_HEIGHT,
-    in_model_time: bool = False,
 ) -> tuple[Canvas, TimeColumn]:
-    """Return a canvas whose panels share the axis of a time column, and that axis."""
-    time = TimeColumn(times, in_model_time=in_model_time)
-    title = shortened(title, LONGEST_TITLE)
-    return Canvas(title, time.axis, y, headings=headings, panel_height=panel_height), time
+    """Return a canvas whose panels share the axis of a time column, and that axis.
+
+    If the times are those of a run, the canvas shows its faults.
+    """
+    time = TimeColumn(
+        times, in_model_time=about.in_model_time, backdrop=about.backdrop, start=about.start
+    )
+    return Canvas(title, time, y, headings=headings, panel_height=panel_height), time
 
 
 def in_rows(title: str, x: Axis, names: Sequence[str], row_height: int = 26) -> Canvas:
     """Return a canvas with a row for each name, from top to bottom."""
     rows = Axis(scale="category", categories=list(dict.fromkeys(names)), is_reversed=True)
     return Canvas(title, x, rows, panel_height=60 + row_height * len(names))
+
+
+def line_of_windows(about: About) -> type[Line]:
+    """Return the mark for values that stand at the starts of their windows.
+
+    A straight line would rise a window early, before the band of the fault that makes it rise.
+    """
+    return Steps if about.backdrop is not None and about.backdrop.injected else Line
 
 
 def add_line(canvas: Canvas, line: Line) -> None:
@@ -139,6 +154,9 @@ def add_line(canvas: Canvas, line: Line) -> None:
     if not has_fixed_interval(x):  # the rows without a value may be those of other columns
         x, y = x[~np.isnan(y)], y[~np.isnan(y)]
     steps = np.diff(x).astype(np.float64)
+    if isinstance(line, Steps) and (steps > 0).any():
+        canvas.add(_held_to_their_ends(replace(line, x=x, y=y)))
+        return
     if (steps > 0).any():
         usual, long = np.quantile(steps[steps > 0], [0.5, 0.9], method="lower")
         longest = _MISSED_SAMPLE * usual if has_fixed_interval(x) else _PAUSE * long
@@ -150,6 +168,19 @@ def add_line(canvas: Canvas, line: Line) -> None:
     if len(x) > 1 and is_alone.any():
         dots = Points(line.name, x[is_alone], y[is_alone], line.colour, marker=Marker(4))
         canvas.add(replace(dots, panel=line.panel, group=line.group, in_legend=False))
+
+
+def _held_to_their_ends(windows: Steps) -> Steps:
+    """Return the values of windows with a further point where a gap or the end follows one."""
+    x, y = np.asarray(windows.x), np.asarray(windows.y)
+    steps = np.diff(x)
+    length = steps[steps.astype(np.float64) > 0].min()
+    is_followed = np.append(~np.isnan(y[1:]) & (steps < _MISSED_SAMPLE * length), [False])
+    last = np.flatnonzero(~np.isnan(y) & ~is_followed)
+    ends = np.repeat(x[last] + length, 2)
+    values = np.column_stack([y[last], np.full(len(last), np.nan)]).ravel()
+    places = np.repeat(last + 1, 2)
+    return replace(windows, x=np.insert(x, places, ends), y=np.insert(y, places, values))
 
 
 def uncovered(chart: Chart) -> Chart:

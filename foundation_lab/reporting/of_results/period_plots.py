@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from itertools import product
 from typing import Any, Final
@@ -27,7 +28,7 @@ from foundation_lab.reporting.drawing.marks import (
     Share,
     period,
 )
-from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.drawing.texts import shortened, some_names
 from foundation_lab.reporting.drawing.timeline import TimeColumn
 from foundation_lab.reporting.of_results.parts import (
     MOST_LINES,
@@ -40,7 +41,7 @@ from foundation_lab.reporting.of_results.parts import (
     over_time,
     parts_of,
 )
-from foundation_lab.reporting.palette import BLACK, BLUE, FAULT_COLOUR, GREY, RED, translucent
+from foundation_lab.reporting.palette import BLACK, BLUE, GREY, RED, UNUSUAL_COLOUR, translucent
 
 _MOST_WINDOWS: Final = 100
 """The windows of a line, which are then still several pixels wide."""
@@ -51,8 +52,15 @@ _IN_WINDOW: Final = 20
 _LABEL_WIDTH: Final = 0.2
 """The share of the chart's width that a label may need."""
 
-_SHADE: Final = translucent(FAULT_COLOUR, 0.2)
+_SHADE: Final = translucent(UNUSUAL_COLOUR, 0.2)
 _HEIGHT: Final = 360
+_LEAST_HEIGHT: Final = 130
+
+_MOST_PANELS: Final = 8
+"""More panels do not fit on a screen."""
+
+_STRIP: Final = 0.05
+"""The share of a panel's height that marks a period in front of the bands of faults."""
 
 _BAR: Final = 0.5
 """The share of its row that the bar of a period fills."""
@@ -72,6 +80,15 @@ def unusual_periods(found: pl.DataFrame, about: About) -> Chart:
         else:
             about, found = replace(about, groups=(STREAM,)), _as_their_streams(found)
     windows = found if calls is None else _summarise(calls, found, about)
+    if about.groups == (STREAM,) and _are_of_several_streams(found, windows):
+        return _of_streams(found, windows, about)
+    return _together(found, calls, windows, about)
+
+
+def _together(
+    found: pl.DataFrame, calls: pl.DataFrame | None, windows: pl.DataFrame, about: About
+) -> Chart:
+    """Return a panel of durations and one of failures, with a line for each group."""
     most_failed = 100 * float(floats(windows["error_ratio"]).max())
     are_runs = RUN in about.groups
     panels = range(1 + bool(most_failed) + are_runs)
@@ -81,7 +98,7 @@ def unusual_periods(found: pl.DataFrame, about: About) -> Chart:
         times,
         headings=[""] * len(panels),
         panel_height=_HEIGHT // min(len(panels), 2),
-        in_model_time=about.in_model_time,
+        about=about,
     )
     y = ValueAxis(about, windows["duration"], name="duration")
     canvas.set_axes(0, y=Axis(y.title, "log"))
@@ -108,6 +125,55 @@ def unusual_periods(found: pl.DataFrame, about: About) -> Chart:
     elif len(found) or are_runs or about.outcome != Outcome.UNDECIDED:
         canvas.notes.append(count_text(len(found), "unusual period"))
     return canvas.finish()
+
+
+def _are_of_several_streams(found: pl.DataFrame, windows: pl.DataFrame) -> bool:
+    """Return whether there are periods, each of which belongs to one of several streams."""
+    has_streams = STREAM in found.columns and len(found) > 0 and not found[STREAM].null_count()
+    return has_streams and windows[STREAM].n_unique() > 1
+
+
+def _of_streams(found: pl.DataFrame, windows: pl.DataFrame, about: About) -> Chart:
+    """Return panels with the failures of failing streams, and the durations of slow ones."""
+    by_stream = dict(parts_of(windows, [STREAM]))
+    clearest = found.sort("score", descending=True, maintain_order=True).head(_MOST_PERIODS)
+    every = [
+        (name, finding, own)
+        for name, periods in parts_of(clearest.sort("time"), [STREAM])
+        for finding in ("failing", "slow")
+        if name in by_stream and len(own := periods.filter(pl.col("finding").str.contains(finding)))
+    ]
+    panels = every[:_MOST_PANELS]
+    times = pl.concat([windows["time"], found["end"].cast(windows["time"].dtype)])
+    height = max(_HEIGHT // max(len(panels), 2), _LEAST_HEIGHT)
+    canvas, time = over_time(
+        "Unusual periods",
+        times,
+        Axis(from_zero=True),
+        about=about,
+        headings=[""] * len(panels),
+        panel_height=height,
+    )
+    for panel, (name, finding, periods) in enumerate(panels):
+        rows = by_stream[name]
+        if finding == "failing":
+            canvas.set_heading(panel, f"{name}: failed (%)")
+            line = Line(
+                "failed", time.at(rows["time"]), 100 * floats(rows["error_ratio"]), RED, unit="%"
+            )
+        else:
+            y = ValueAxis(about, rows["duration"], name="median duration")
+            canvas.set_heading(panel, f"{name}: {y.title}")
+            line = Line("median", time.at(rows["time"]), y.at(rows["duration"]), unit=y.unit)
+        add_line(canvas, replace(line, panel=panel, width=2))
+        _shade_periods(canvas, time, periods, [panel])
+    canvas.notes.append(count_text(len(found), "unusual period"))
+    if len(panels) < len(every):
+        canvas.notes.append(f"not drawn: {some_names(name for name, _, _ in every[len(panels) :])}")
+    harmed = {name for name, _ in parts_of(found, [STREAM])}
+    if others := [name for name in by_stream if name not in harmed]:
+        canvas.notes.append(f"not drawn, without a period of their own: {some_names(others)}")
+    return canvas.finish(has_joint_tooltip=True)
 
 
 def _as_their_streams(found: pl.DataFrame) -> pl.DataFrame:
@@ -177,7 +243,9 @@ def _periods_in_rows(
             canvas.annotate(Box(*corners, colour, outline=colour, panel=panel))
 
 
-def _shade_periods(canvas: Canvas, time: TimeColumn, found: pl.DataFrame, panels: range) -> None:
+def _shade_periods(
+    canvas: Canvas, time: TimeColumn, found: pl.DataFrame, panels: Sequence[int]
+) -> None:
     """Add a box to each panel for each period; periods of several groups may share one."""
     spans: list[list[Any]] = []
     for start, end in sorted(zip(time.at(found["time"]), time.at(found["end"]), strict=True)):
@@ -187,6 +255,9 @@ def _shade_periods(canvas: Canvas, time: TimeColumn, found: pl.DataFrame, panels
             spans.append([start, end])
     for (start, end), panel in product(spans, panels):
         box = period(start, end, _SHADE, outline=_SHADE, panel=panel)
+        if time.backdrop is not None and time.backdrop.injected:  # two shades would mix to brown
+            strip = Position(start, Share(1 - _STRIP))
+            box = replace(box, start=strip, colour=UNUSUAL_COLOUR, outline=UNUSUAL_COLOUR)
         canvas.annotate(replace(box, name="unusual period"))
 
 

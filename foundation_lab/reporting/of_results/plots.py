@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, replace
-from textwrap import shorten
 from typing import Any, Final, TypeVar
 
 import polars as pl
@@ -36,7 +35,7 @@ from foundation_lab.recording.work.kinds import REQUESTS, main_work
 from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.drawing.marks import Points
-from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
+from foundation_lab.reporting.drawing.texts import LONGEST_TOOLTIP, shortened
 from foundation_lab.reporting.impact.result import Impact
 from foundation_lab.reporting.of_recordings.comparison import comparison
 from foundation_lab.reporting.of_recordings.impact_chart import impact_chart
@@ -44,6 +43,7 @@ from foundation_lab.reporting.of_recordings.investigation_chart import investiga
 from foundation_lab.reporting.of_results import (
     change_plots,
     distribution_plots,
+    findings,
     inference,
     last_window,
     named_series_plots,
@@ -52,6 +52,7 @@ from foundation_lab.reporting.of_results import (
     seed_plots,
     series_plots,
     service_map,
+    stream_plots,
     usage_plots,
 )
 from foundation_lab.reporting.of_results.parts import uncovered
@@ -96,9 +97,6 @@ _OF_SERIES: Final[dict[str, Callable[[pl.DataFrame, About], Chart]]] = {
 }
 """The figures that show one column over time, by analysis. All other frames are drawn as lines."""
 
-_LONGEST_LIST: Final = 100
-"""The characters of a subtitle that fit into the width of a notebook."""
-
 _TIMES: Final = {"time", "start", "end", "low", "high"}
 """The columns of results in which durations are times since the start."""
 
@@ -110,6 +108,7 @@ def plot(
     *,
     by: str | Sequence[str] | None = None,
     time: str = "time",
+    title: str | None = None,
 ) -> Chart:
     """Return the figure of a result of `foundation_lab.analytics`, or of any series.
 
@@ -122,26 +121,43 @@ def plot(
             drawn as lines. A dict of runs gives their rates and latencies over time, and a dict
             of results is drawn as the result for a dict of runs.
         series: The frame that was analysed, as background of `change_points`, `anomalies` and
-            `trend`.
+            `trend`. After a recording, the name of one of its streams or services, which is then
+            drawn alone.
         column: The column that was analysed; needed if there are several numeric columns and none
             is called `value` or `duration`. For a result with one row per window, it selects the
             column to draw.
         by: The columns to group by; each group gets its own line. This applies to series, averages,
             scores and anomalies. The default is the frame's text column, if it has exactly one.
         time: The time column.
+        title: Your own title. The default states the finding, which then goes into the subtitle.
 
     Raises:
         ValueError: A column is unknown or must be given, or the series of a trend is missing.
+        UnknownName: The recording has no stream or service with that name.
         TypeError: `result` is neither a frame nor a result that has a figure.
 
     Examples:
         >>> from foundation_lab import analytics, lab
         >>> from foundation_lab.reporting import charts
         >>> recording = lab.run("first_run", until=1)
-        >>> charts.plot(analytics.percentiles(recording, by="service")).layout.title.text
-        'Percentiles of duration by service'
+        >>> figure = charts.plot(analytics.percentiles(recording, by="service"), title="Latency")
+        >>> figure.layout.title.text
+        'Latency'
+        >>> charts.plot(recording, "shop").layout.title.subtitle.text.split(" · ")[0]
+        'Series of shop'
     """
     column = None if column is None else dataframes.column_name(column)
+    chart = _of_anything(result, series, column, by, time)
+    if title is None:
+        return chart
+    # Some titles are the finding itself, which a title of the user's must not hide.
+    notes = (chart.finding or chart.title, *chart.notes)
+    return replace(chart, title=shortened(str(title), LONGEST_TOOLTIP), finding="", notes=notes)
+
+
+def _of_anything(
+    result: Any, series: Any, column: str | None, by: str | Sequence[str] | None, time: str
+) -> Chart:
     if isinstance(result, Mapping):
         return _of_runs(result, column, by, time)
     if isinstance(result, Investigation):
@@ -150,11 +166,11 @@ def plot(
         return impact_chart(result)
     if isinstance(result, Changes):
         return change_plots.changes(result)
-    if isinstance(result, Recording) and isinstance(series, Recording):
-        warn("only the first run is drawn; for both, give {'before': first, 'after': second}")
-    has_only_metrics = isinstance(result, Recording) and holds_series(result)
-    result = time_series(result) if has_only_metrics else result
+    sample = text_of_sample_rate(dataframes.sample_rate_of(result))
     about = about_of(result) or About()
+    if isinstance(result, Recording):
+        result, about = _of_run(result, series, is_whole=(column, by, time) == (None, None, "time"))
+        series = None if isinstance(series, str) else series
     if isinstance(result, Trend) or _has_trends_of_parts(about):
         chart = _of_trend(result, about, series, column, time)
     elif isinstance(result, QuantileDifference):
@@ -168,13 +184,21 @@ def plot(
         refuse_several(result)
         remedy = "call its method plot()" if hasattr(result, "plot") else "show it as it is"
         raise TypeError(f"{type(result).__name__} is not a frame, and has no figure; {remedy}")
-    sample = text_of_sample_rate(dataframes.sample_rate_of(result))
-    # The subtitle is one line, which may be cut off at its end, so cautions come first.
     cautions = [caution.partition(";")[0] for caution in about.cautions]
-    if RUN in about.groups:  # the list of the runs must not push the other notes out of sight
-        notes = [sample, *chart.notes, shorten(about.rows, _LONGEST_LIST, placeholder=" …")]
-        return replace(chart, notes=(*cautions, *filter(None, notes)))
-    return replace(chart, notes=(*cautions, *filter(None, [sample, about.rows]), *chart.notes))
+    notes = (*cautions, *filter(None, [sample, about.rows]), *chart.notes)
+    return findings.with_finding(replace(chart, notes=notes), about)
+
+
+def _of_run(run: Recording, series: Any, *, is_whole: bool) -> tuple[Any, About]:
+    """Return the rows that a figure shows of a run; the run itself stands for its main work."""
+    if isinstance(series, Recording):
+        warn("only the first run is drawn; for both, give {'before': first, 'after': second}")
+    if isinstance(series, str):
+        return stream_plots.series_named(run, series)
+    if holds_series(run):
+        metrics = time_series(run)
+        return metrics, about_of(metrics) or About()
+    return (is_whole and stream_plots.work_of_streams(run)) or (run, About())
 
 
 def _of_runs(
@@ -210,7 +234,9 @@ def _of_frame(result: Any, about: About, series: Any, column: str | None, time: 
         return seed_plots.plot(rows, about)
     if column is None and seed_plots.are_series(rows):
         return seed_plots.series(rows)
-    about = replace(about, in_model_time=in_model_time(result, rows))
+    backdrop = about.backdrop or dataframes.backdrop_of(result if series is None else series)
+    is_unitless = about.in_model_time or in_model_time(result, rows)
+    about = replace(about, in_model_time=is_unitless, backdrop=backdrop)
     if rows.is_empty() and series is None and (about.series is None or about.series.is_empty()):
         return _without_values(about, "The result has no rows.")
     if time == "time" and not has_time(rows) and (index := time_index(rows, result)):
@@ -323,7 +349,7 @@ def _groups(result: Any, series: Any, by: str | Sequence[str]) -> tuple[str, ...
 
 
 def _titled(chart: Chart, about: About) -> Chart:
-    return replace(chart, title=shortened(about.title or chart.title, LONGEST_TITLE))
+    return replace(chart, title=about.title or chart.title)
 
 
 def _timed(frame: Any, time: str) -> tuple[pl.DataFrame, str]:

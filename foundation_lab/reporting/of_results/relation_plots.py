@@ -15,11 +15,12 @@ from foundation_lab.analytics.relations.pairs import as_stated
 from foundation_lab.analytics.relations.what_users_see import IS_OF_A_STREAM
 from foundation_lab.analytics.runs import RUN
 from foundation_lab.formatting import (
+    count_text,
     duration_text,
     event_text,
     unit_of,
 )
-from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas
+from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import (
     Bars,
@@ -27,8 +28,9 @@ from foundation_lab.reporting.drawing.marks import (
     Line,
     Marker,
     Points,
+    vertical_rule,
 )
-from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, call_name, shortened
+from foundation_lab.reporting.drawing.texts import call_name, shortened
 from foundation_lab.reporting.drawing.timeline import TimeColumn
 from foundation_lab.reporting.of_results.named_series_plots import one_above_another
 from foundation_lab.reporting.of_results.parts import (
@@ -40,6 +42,7 @@ from foundation_lab.reporting.of_results.parts import (
 )
 from foundation_lab.reporting.palette import (
     BLUE,
+    GREY,
     ORANGE,
     OUTCOME_COLOURS,
     translucent,
@@ -54,16 +57,28 @@ _CORRELATION_COLOURS: Final = (
 """Even the strongest colours are pale enough for the numbers on them."""
 
 
+_MOST_BY_CHANCE: Final = 8
+"""A few pairs show how strong chance alone makes a correlation."""
+
+
 def correlations(pairs: pl.DataFrame, about: About) -> Chart:
-    """Return the leading pair over time; without one, the matrix of all correlations."""
+    """Return the leading pair over time; without one, the matrix of all correlations.
+
+    If no pair is significant, the matrix would have no colour. The strongest pairs are shown then.
+    """
     if RUN not in pairs.columns and about.series is not None:
         finding = About(lead=about.lead[:1]).caption.removesuffix(".")
         return one_above_another(finding, about.series, about)
     if len(of_streams := pairs.filter(IS_OF_A_STREAM)):
         pairs = of_streams
-    draw = _correlations_by_run if RUN in pairs.columns else _matrix
-    chart = draw(as_stated(pairs), about)
-    return replace(chart, title=shortened(about.title or chart.title, LONGEST_TITLE))
+    pairs = as_stated(pairs)
+    if RUN in pairs.columns:
+        chart = _correlations_by_run(pairs, about)
+    elif (pairs["p_value"] < SIGNIFICANT).any():
+        chart = _matrix(pairs, about)
+    else:
+        chart = _strongest_by_chance(pairs, about)
+    return replace(chart, title=about.title or chart.title)
 
 
 def lags(rows: pl.DataFrame, about: About) -> Chart:
@@ -159,6 +174,31 @@ def _matrix(pairs: pl.DataFrame, about: About) -> Chart:
         cells[places[second], places[first]] = _cell(mirrored, about)
     shown = [shortened(name) for name in names]
     return _grid(pairs, shown, shown, cells).finish()
+
+
+def _strongest_by_chance(pairs: pl.DataFrame, about: About) -> Chart:
+    """Return the strongest of some pairs of which none is significant."""
+    known = pairs.drop_nulls("correlation")
+    if known.is_empty():
+        reason = About(lead=about.lead[:1]).caption or "No pair has enough values that vary."
+        return empty_chart("Correlations", reason)
+    shown = known.sort(pl.col("correlation").abs(), descending=True, maintain_order=True).head(
+        _MOST_BY_CHANCE
+    )
+    names = [" with ".join(map(shortened, pair)) for pair in shown.select("first", "second").rows()]
+    canvas = in_rows("Correlations", Axis("correlation", range=(-1.05, 1.05)), names)
+    if not about.lead:  # otherwise the analysis has its own words
+        canvas.finding = "No pair moves together more than by chance"
+    strongest = f"the strongest {len(shown)} of " if len(shown) < len(known) else ""
+    canvas.notes.append(
+        f"{strongest}{count_text(len(known), 'pair')}; each may be chance (p ≥ {SIGNIFICANT})"
+    )
+    tooltips = [_cell(pair, about).tooltip for pair in shown.iter_rows(named=True)]
+    canvas.add(
+        Points("", floats(shown["correlation"]), names, GREY, marker=Marker(9), texts=tooltips)
+    )
+    canvas.annotate(vertical_rule(0, GREY))
+    return canvas.finish()
 
 
 def _correlations_by_run(pairs: pl.DataFrame, about: About) -> Chart:

@@ -23,18 +23,19 @@ from foundation_lab.reporting.drawing.marks import (
     period,
     vertical_rule,
 )
-from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
+from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, as_title, shortened
 from foundation_lab.reporting.of_results import distribution_plots
 from foundation_lab.reporting.of_results.parts import (
     MOST_LINES,
     MOST_ROWS,
     PANEL_HEIGHT,
+    SETTING,
     ValueAxis,
     floats,
     in_rows,
     over_time,
 )
-from foundation_lab.reporting.palette import BLUE, FAULT_COLOUR, GREY, SERIES_COLOURS, translucent
+from foundation_lab.reporting.palette import BLUE, GREY, SERIES_COLOURS, UNUSUAL_COLOUR, translucent
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.runs import AcrossSeeds
@@ -48,7 +49,6 @@ _MOST_PANELS: Final = 8
 _LEAST_HEIGHT: Final = 130
 _OPACITY: Final = 0.2
 BANDS: Final = "lines are means across seeds, and bands their intervals"
-_SETTING: Final = "__setting"
 
 _DETAILS: Final = re.compile(r" \((?=slope|-?\d)|, on average|; ")
 """Where the intervals and the examples of a finding begin."""
@@ -59,15 +59,15 @@ _OF_SERIES: Final = {"time", "series", "unit", "value", "low", "high", "seeds"}
 
 def plot(rows: pl.DataFrame, about: AcrossSeeds) -> Chart:
     """Return the figure of what an analysis found across seeds."""
-    rows = rows.with_columns(pl.Series(_SETTING, about.settings, pl.String))
+    rows = rows.with_columns(pl.Series(SETTING, about.settings, pl.String))
     if about.analysis == "percentiles" and len(rows):
-        groups = (*about.groups, _SETTING) if any(about.settings) else about.groups
+        groups = (*about.groups, SETTING) if any(about.settings) else about.groups
         chart = distribution_plots.percentiles(rows, replace(about, groups=groups))
-        return replace(chart, title=about.title)
+        return replace(chart, title=about.title, finding="")  # a rank of means may be chance
     if about.analysis == "correlations" and len(rows):
         return _correlations(rows, about)
     if about.analysis == "time_series":
-        return _lines(rows.with_columns(setting=_SETTING), about)
+        return _lines(rows.with_columns(setting=SETTING), about)
     if about.lines is None:
         return empty_chart(about.title, "The result has no values.")
     return _lines(about.lines, about, rows if "group" in about.lines.columns else None)
@@ -100,9 +100,9 @@ def _lines(lines: pl.DataFrame, about: About, findings: pl.DataFrame | None = No
     canvas, time = over_time(
         about.title,
         lines["time"],
-        headings=[""] * len(shown),
+        headings=[own["series"][0] for own in shown],
         panel_height=max(PANEL_HEIGHT // len(shown), _LEAST_HEIGHT),
-        in_model_time=about.in_model_time,
+        about=about,
     )
     canvas.notes.append(BANDS)
     if len(shown) < len(panels):
@@ -128,15 +128,9 @@ def _lines(lines: pl.DataFrame, about: About, findings: pl.DataFrame | None = No
         if findings is not None:
             for row in findings.drop_nulls("time").iter_rows(named=True):
                 if " ".join(str(row[name]) for name in about.groups) == own["group"][0]:
-                    colour = colours.get(row[_SETTING], GREY) if row[_SETTING] else FAULT_COLOUR
+                    colour = colours.get(row[SETTING], GREY) if row[SETTING] else UNUSUAL_COLOUR
                     canvas.annotate(_shade(row, time, colour, panel))
-    chart = canvas.finish()
-    # The name of a series is longer than the headings of a canvas may be.
-    headed = [
-        replace(panel, heading=shortened(own["series"][0], LONGEST_TITLE))
-        for panel, own in zip(chart.panels, shown, strict=True)
-    ]
-    return _with_finding(replace(chart, panels=headed), about)
+    return _with_finding(canvas.finish(), about)
 
 
 def _shade(finding: dict[str, Any], time: TimeColumn, colour: str, panel: int) -> Box:
@@ -174,13 +168,10 @@ def _axis_title(unit: str, drawn_unit: str) -> str:
 
 
 def _with_finding(chart: Chart, about: About) -> Chart:
-    """Return a chart with the main finding as its title, or below it if that is too long."""
+    """Return a chart with the main finding as its title."""
     if not about.lead:
         return chart
-    finding = _DETAILS.split(about.lead[0])[0]
-    if len(finding) > LONGEST_TITLE:
-        return replace(chart, notes=(finding, *chart.notes))
-    return replace(chart, title=f"{finding[0].upper()}{finding[1:]}")
+    return replace(chart, title=as_title(_DETAILS.split(about.lead[0])[0]))
 
 
 def _correlations(rows: pl.DataFrame, about: About) -> Chart:
@@ -188,14 +179,14 @@ def _correlations(rows: pl.DataFrame, about: About) -> Chart:
     pairs = rows.drop_nulls("correlation").with_columns(
         __pair=pl.format("{} with {}", "first", "second")
     )
-    settings = pairs[_SETTING].unique(maintain_order=True)[:MOST_LINES]
+    settings = pairs[SETTING].unique(maintain_order=True)[:MOST_LINES]
     shown = pairs.filter(
-        pl.col(_SETTING).is_in(settings.implode()),
-        pl.int_range(pl.len()).over(_SETTING) < MOST_ROWS // 2 // max(len(settings), 1),
+        pl.col(SETTING).is_in(settings.implode()),
+        pl.int_range(pl.len()).over(SETTING) < MOST_ROWS // 2 // max(len(settings), 1),
     )
     names = [
         f"{shortened(pair, LONGEST_TITLE)}{f', {setting}' if setting else ''}"
-        for pair, setting in shown.select("__pair", _SETTING).rows()
+        for pair, setting in shown.select("__pair", SETTING).rows()
     ]
     canvas = in_rows(about.title, Axis("correlation", range=(-1.05, 1.05)), names)
     canvas.annotate(vertical_rule(0, GREY))

@@ -11,21 +11,25 @@ import polars as pl
 from foundation_lab.analytics.detection.sources import STREAM
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.series.slopes import course_of, course_text, evidence_text
+from foundation_lab.analytics.series.slopes import course_of, course_text
 from foundation_lab.analytics.subjects import are_named_series
-from foundation_lab.formatting import count_text
+from foundation_lab.formatting import count_text, duration_text, value_text
+from foundation_lab.recording.work.kinds import kind_of_rows
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import (
     Band,
+    Label,
     Line,
     Marker,
     Points,
+    Position,
+    Share,
     Steps,
     horizontal_rule,
     period,
 )
-from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
+from foundation_lab.reporting.drawing.texts import as_title, shortened
 from foundation_lab.reporting.drawing.thinning import shape_of
 from foundation_lab.reporting.of_results.parts import (
     MOST_LINES,
@@ -46,6 +50,8 @@ from foundation_lab.reporting.palette import (
     ORANGE,
     RED,
     SERIES_COLOURS,
+    SOFT,
+    WHITE,
     translucent,
 )
 
@@ -102,7 +108,7 @@ def lines(rows: pl.DataFrame, about: About, columns: Sequence[str]) -> Chart:
             times,
             headings=[""] * len(columns),
             panel_height=height,
-            in_model_time=about.in_model_time,
+            about=about,
         )
         groups = groups_of(canvas, rows, about.groups)
         for panel, column in enumerate(columns):
@@ -113,9 +119,7 @@ def lines(rows: pl.DataFrame, about: About, columns: Sequence[str]) -> Chart:
                 add_line(canvas, Line(name, *points, colour, panel=panel, unit=y.unit))
         return canvas.finish(has_joint_tooltip=True)
     y = axis_of(columns)
-    canvas, time = over_time(
-        title, times, Axis(y.title, from_zero=is_aligned), in_model_time=about.in_model_time
-    )
+    canvas, time = over_time(title, times, Axis(y.title, from_zero=is_aligned), about=about)
     for name, colour in zip(columns, SERIES_COLOURS, strict=False):
         line = Line(shortened(name), time.at(times), y.at(rows[name]), colour, unit=y.unit)
         add_line(canvas, replace(line, in_legend=len(columns) > 1 or is_aligned))
@@ -129,6 +133,8 @@ def values(rows: pl.DataFrame, about: About) -> Chart:
     plot, groups = _in_panels(f"{about.column.capitalize()} over time", rows, about)
     for panel, group in enumerate(groups):
         plot.add_values(group._replace(colour=BLUE), panel)
+    if about.column == "duration" and about.is_seconds:
+        plot.canvas.finding = _failed_and_slowest(rows, about)
     return plot.canvas.finish()
 
 
@@ -236,7 +242,8 @@ def trend(found: Trend, series: pl.DataFrame, about: About) -> Chart:
     known = _known(series, about.column)
     plot = _Plot(course_text(found, about), known, about)
     _add_trend(plot, found, known, about.column, 0)
-    plot.canvas.notes.insert(0, evidence_text(found, about))
+    chance = "p < 0.001" if found.p_value < 0.001 else f"p = {found.p_value:.2g}"
+    plot.canvas.notes.insert(0, f"{_interval_of_slope(found, about)}, {chance}")
     return plot.canvas.finish()
 
 
@@ -249,22 +256,22 @@ def trends_of_parts(parts: Sequence[tuple[Trend, About]]) -> Chart:
     every = [_known(cast("pl.DataFrame", about.series), about.column) for _, about in shown]
     headings = [f"{about.title} {course_of(found, about)}" for found, about in shown]
     first = replace(shown[0][1], time="time")
-    title = headings[0][0].upper() + headings[0][1:]
+    title = as_title(headings[0])
     if first.outcome is Outcome.NOT_FOUND:
         title = f"No steady trend in any of {len(parts):,} series"
     rows = pl.concat([known.select("time", pl.lit(0.0).alias(first.column)) for known in every])
-    plot = _Plot(title, rows, first, [""] * len(shown))
+    plot = _Plot(title, rows, first, headings)
     for panel, ((found, about), known) in enumerate(zip(shown, every, strict=True)):
         plot.set_unit(replace(about, time="time"), known, panel)
         _add_trend(plot, found, known, about.column, panel)
+        corner = Position(Share(0), Share(1), right=4)
+        interval = Label(
+            _interval_of_slope(found, about), corner, SOFT, size=11, side="left", edge="top"
+        )
+        plot.canvas.annotate(replace(interval, background=WHITE, panel=panel))
     if len(shown) < len(parts):
         plot.canvas.notes.append(f"{len(shown)} of {len(parts)} series")
-    chart = plot.canvas.finish()
-    panels = [  # these headings are sentences, and longer than the names of groups may be
-        replace(panel, heading=shortened(heading, LONGEST_TITLE))
-        for panel, heading in zip(chart.panels, headings, strict=True)
-    ]
-    return replace(chart, panels=panels)
+    return plot.canvas.finish()
 
 
 # -- private ---------------------------------------------------------------------------------------
@@ -291,7 +298,7 @@ class _Plot:
             self._axis,
             headings=headings,
             panel_height=max(PANEL_HEIGHT // len(headings), _SMALL_PANEL),
-            in_model_time=about.in_model_time,
+            about=about,
         )
 
     def set_unit(self, about: About, rows: pl.DataFrame, panel: int) -> None:
@@ -361,6 +368,35 @@ class _Plot:
             line = self.line("unusual", shown, self._about.column, RED)
             rings = Points(line.name, line.x, line.y, RED, marker=Marker(8, "circle-open"))
             self.canvas.add(replace(rings, panel=panel, unit=line.unit))
+
+
+def _failed_and_slowest(rows: pl.DataFrame, about: About) -> str:
+    """Return how much of the group with the most failures failed, and the longest duration."""
+    kind = kind_of_rows(rows)
+    plural = "calls" if kind is None else kind.plural
+    groups = {
+        name if about.groups == (STREAM,) else f"{plural} of {name}" if name else plural: own
+        for name, own in parts_of(rows.drop_nulls("duration"), about.groups)
+        if len(own)
+    }
+    if not groups:
+        return ""
+    failed = {name: int(_have_failed(own).sum()) for name, own in groups.items()}
+    longest = {name: float(floats(own["duration"]).max()) for name, own in groups.items()}
+    worst, slowest = max(failed, key=failed.__getitem__), max(longest, key=longest.__getitem__)
+    clauses = (
+        [f"{failed[worst]:,} of {len(groups[worst]):,} {worst} failed"] if failed[worst] else []
+    )
+    subject = "the slowest" if clauses and worst == slowest else f"the slowest of the {slowest}"
+    return as_title("; ".join([*clauses, f"{subject} took {duration_text(longest[slowest])}"]))
+
+
+def _interval_of_slope(found: Trend, about: About) -> str:
+    low, high = (
+        value_text(end * about.period.seconds, is_seconds=about.is_seconds)
+        for end in (found.low, found.high)
+    )
+    return f"interval of the slope: {low} to {high} per {about.period.name}"
 
 
 def _known(series: pl.DataFrame, column: str) -> pl.DataFrame:

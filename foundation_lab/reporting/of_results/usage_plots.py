@@ -61,7 +61,7 @@ def resource_usage(usage: pl.DataFrame, about: About) -> Chart:
     is_seconds = is_of_services or "mean_wait" in about.seconds
     usage = _with_items_as_waiters(usage)
     if "time" in usage.columns:
-        return _usage_over_time(usage, is_seconds=is_seconds)
+        return _usage_over_time(usage, replace(about, in_model_time=not is_seconds))
     longest = usage.select(pl.max_horizontal("mean_wait", "p95_wait").max()).item() or 0
     unit, size = unit_of(longest) if is_seconds else ("units of model time", 1)
     waits = {
@@ -101,13 +101,13 @@ def _with_items_as_waiters(usage: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def _usage_over_time(usage: pl.DataFrame, *, is_seconds: bool) -> Chart:
+def _usage_over_time(usage: pl.DataFrame, about: About) -> Chart:
     canvas, time = over_time(
         TITLE,
         usage["time"],
         headings=[""] * len(PANELS),
         panel_height=PANEL_HEIGHT,
-        in_model_time=not is_seconds,
+        about=about,
     )
     keys = [name for name in ("run", "resource") if name in usage.columns]
     rows = usage.with_columns(name=pl.concat_str(keys, separator=", "))
@@ -117,7 +117,7 @@ def _usage_over_time(usage: pl.DataFrame, *, is_seconds: bool) -> Chart:
     for name in means["name"].gather(chosen):
         own = rows.filter(name=name).sort("time")
         lines[name] = {"time": time.at(own["time"])} | {each: floats(own[each]) for each in PANELS}
-    return with_lines(canvas, lines, wait_unit=None if is_seconds else "model units")
+    return with_lines(canvas, lines, wait_unit="model units" if about.in_model_time else None)
 
 
 def worker_pools(pools: pl.DataFrame, _about: About) -> Chart:
@@ -160,13 +160,15 @@ def model_usage(usage: pl.DataFrame, _about: About) -> Chart:
     return _bars("Use of language models", usage, groups, [(Axis("tokens"), tokens)], "stack")
 
 
-def messages(rows: pl.DataFrame, _about: About) -> Chart:
+def messages(rows: pl.DataFrame, about: About) -> Chart:
     """Return the number of messages in each window of time, by outcome."""
     sent = rows.select("outcome", time="sent")
     length = round_window(sent)
     middles = sent.with_columns(((pl.col("time") / length).floor() + 0.5) * length)
     counts = middles.group_by("outcome", "time").len().sort("time")
-    canvas, time = over_time("Messages", counts["time"], Axis(f"sent in {window_text(length)}"))
+    canvas, time = over_time(
+        "Messages", counts["time"], Axis(f"sent in {window_text(length)}"), about=about
+    )
     (width,) = time.at(pl.Series([_BAR_WIDTH * length]))
     for outcome, colour in _MESSAGE_COLOURS.items():
         if len(own := counts.filter(outcome=outcome)):

@@ -5,11 +5,13 @@ from __future__ import annotations
 import html
 import math
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any, Final, TypeAlias, assert_never
 
 import numpy as np
 
 from foundation_lab.reporting.drawing.chart import USUAL_MARGINS, Axis, Chart, Panel
+from foundation_lab.reporting.drawing.heading import SUBTITLE_SIZE, TITLE_SIZE, with_heading_wrapped
 from foundation_lab.reporting.drawing.incidents import with_incidents_drawn
 from foundation_lab.reporting.drawing.marks import (
     Arrow,
@@ -39,14 +41,22 @@ Attributes: TypeAlias = dict[str, Any]
 _OVERLAY: Final = 99
 """The number of an overlay's axis. It is high, so that it leaves the usual numbers to users."""
 
-_TITLE_FROM_TOP: Final = 32
+_TOOLS: Final = 14
+"""The pixels by which a figure moves down, so that plotly's buttons do not cover its title."""
+
+_TITLE_FROM_TOP: Final = 18 + _TOOLS
+_CAPITALS: Final = 0.7
+"""The height of capital letters as a share of the font's size, as plotly assumes it."""
+
 _NO_NAME: Final = "<extra></extra>"
 """Ends a tooltip that plotly should not follow with the name of the trace."""
 
 
 def to_plotly(chart: Chart) -> tuple[list[Attributes], Attributes]:
     """Return the traces and the layout of a chart."""
-    chart = with_incidents_drawn(chart)
+    chart = with_incidents_drawn(with_heading_wrapped(chart))
+    below_tools = chart.margins._replace(top=chart.margins.top + _TOOLS)
+    chart = replace(chart, height=chart.height + _TOOLS, margins=below_tools)
     traces = [trace for mark in chart.marks for trace in _traces(mark, chart)]
     layout = base_layout(escaped(chart.title), [escaped(chart.subtitle)], chart.height)
     layout |= _axes(chart) | _guides(chart)
@@ -55,9 +65,21 @@ def to_plotly(chart: Chart) -> tuple[list[Attributes], Attributes]:
     layout["barmode"] = chart.bars
     if chart.has_joint_tooltip:
         layout["hovermode"] = "x unified"
-    if chart.margins.top > USUAL_MARGINS.top:  # plotly would put the title in the margin's middle
-        layout["title"] |= {"yref": "container", "y": 1 - _TITLE_FROM_TOP / chart.height}
+    # plotly would put the title in the middle of the margin, and behind long names of rows.
+    layout["title"] |= {
+        "xref": "container",
+        "yref": "container",
+        "y": 1,
+        "xanchor": "left",
+        "yanchor": "top",
+        "pad": {"l": min(chart.margins.left, USUAL_MARGINS.left), "t": _above_title(chart.title)},
+    }
     return traces, layout
+
+
+def _above_title(title: str) -> int:
+    """Return the padding; plotly measures it to the baseline if a title has several lines."""
+    return _TITLE_FROM_TOP + (round(_CAPITALS * TITLE_SIZE) if "\n" in title else 0)
 
 
 def base_layout(title: str, notes: Sequence[str], height: int) -> Attributes:
@@ -68,8 +90,8 @@ def base_layout(title: str, notes: Sequence[str], height: int) -> Attributes:
             "text": title,
             "x": 0,
             "xref": "paper",
-            "font": {"size": 18},
-            "subtitle": {"text": " · ".join(notes), "font": {"size": 12, "color": SOFT}},
+            "font": {"size": TITLE_SIZE},
+            "subtitle": {"text": " · ".join(notes), "font": {"size": SUBTITLE_SIZE, "color": SOFT}},
         },
         "font": {
             "family": "system-ui, 'Segoe UI', Roboto, 'DejaVu Sans', sans-serif",
@@ -288,8 +310,10 @@ def _axes(chart: Chart) -> Attributes:
         y = _axis(panel.y) | {"anchor": x_name, "domain": panel.upward}
         if panel.y.tick_labels or panel.y.scale == "category":
             y["automargin"] = True
-        if panel.y.scale == "log":  # with more, the labels from 500 to 1,000 overlap
-            y["nticks"] = 3
+        if panel.y.scale == "log":
+            y["nticks"] = _ticks_on_log_scale(
+                [mark for mark in chart.marks if mark.panel == number]
+            )
         if panel.follows is not None:
             x["matches"], below = _axis_names(chart, panel.follows)
             if panel.is_overlay:
@@ -298,6 +322,17 @@ def _axes(chart: Chart) -> Attributes:
             layout[f"xaxis{x_name[1:]}"] = x
         layout[f"yaxis{y_name[1:]}"] = y
     return layout
+
+
+def _ticks_on_log_scale(marks: Sequence[Mark]) -> int:
+    """Return a number of ticks at which plotly labels each power of ten, but not each digit.
+
+    With more, the labels from 500 to 1,000 overlap. With fewer, only one label may remain.
+    """
+    heights = [np.array(mark.y, dtype=float) for mark in marks if isinstance(mark, Series)]
+    values = np.concatenate([[], *heights])
+    decades = np.log10(values[np.isfinite(values) & (values > 0)])
+    return int(np.clip(np.ceil(1.2 * np.ptp(decades)), 3, 6)) if len(decades) else 3
 
 
 def _axis(axis: Axis) -> Attributes:
@@ -324,8 +359,8 @@ def _axis(axis: Axis) -> Attributes:
 def _number_formats(axis: Axis) -> Attributes:
     if axis.scale == "log":
         return {"tickformat": ",.4~r"}  # without a format, plotly labels 200 and 500 as 2 and 5
-    if axis.is_timeline and axis.scale == "linear":
-        return {"hoverformat": ".6~g"}
+    if axis.scale == "linear" and axis.title.endswith("time (s)"):  # sentences have no "20k s"
+        return {"hoverformat": ",.3~f", "exponentformat": "none", "separatethousands": True}
     return {}
 
 
@@ -383,9 +418,9 @@ def _heading(panel: Panel) -> Attributes:
         "text": escaped(panel.heading),
         "xref": "paper",
         "yref": "paper",
-        "x": sum(panel.across) / 2,
+        "x": panel.across[0],
         "y": panel.upward[1],
-        "xanchor": "center",
+        "xanchor": "left",
         "yanchor": "bottom",
         "showarrow": False,
         "font": {"size": 13},

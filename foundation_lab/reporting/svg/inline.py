@@ -11,7 +11,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 import numpy as np
 
+from foundation_lab.reporting.drawing.incidents import fault_name
 from foundation_lab.reporting.drawing.marks import Bars, Line, Points, Steps
+from foundation_lab.reporting.drawing.texts import some_names
 from foundation_lab.reporting.palette import (
     ALERT_COLOUR,
     FAULT_COLOUR,
@@ -25,9 +27,7 @@ from foundation_lab.reporting.svg.placing import plots_of
 from foundation_lab.reporting.views.drawing import (
     Windows,
     safe,
-    some_names,
     stripe,
-    words,
     x_axis,
     y_axis,
 )
@@ -178,7 +178,7 @@ def _incidents(chart: Chart, scale: Scale) -> str:
 
 
 def _fault_text(fault: Fault) -> str:
-    return f"{words(fault.kind)} of {fault.service}"
+    return fault_name(fault.kind, fault.service)
 
 
 # -- Legend ----------------------------------------------------------------------------------------

@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from foundation_lab.reporting.drawing.chart import USUAL_MARGINS, Chart, Panel
+from foundation_lab.reporting.drawing.heading import TITLE_SIZE, with_heading_wrapped
 from foundation_lab.reporting.drawing.incidents import with_incidents_drawn
-from foundation_lab.reporting.drawing.texts import shortened, text_width
+from foundation_lab.reporting.drawing.texts import shortened, text_height, text_width
 from foundation_lab.reporting.palette import SOFT, WHITE
 from foundation_lab.reporting.svg import elements
 from foundation_lab.reporting.svg.elements import text
@@ -19,8 +20,7 @@ _X_TICKS: Final = 8
 _Y_TICKS: Final = 6
 
 # Distances in pixels
-_TITLE_Y: Final = 24
-_SUBTITLE_Y: Final = 46
+_TITLE_TOP: Final = 12
 _Y_TITLE_X: Final = 14
 _Y_TITLE_ROOM: Final = 22
 _BESIDE_AXIS: Final = 6
@@ -78,18 +78,19 @@ class Area(NamedTuple):
 
 def picture(chart: Chart) -> str:
     """Return a chart as an SVG document. It is dark where a dark colour scheme is preferred."""
-    chart = with_incidents_drawn(chart)
+    chart = with_incidents_drawn(with_heading_wrapped(chart))
     plots = plots_of(chart)
     width = chart.width or PICTURE_WIDTH
     whole = _area_of_panels(chart, plots, width)
     legend, height = _legend(chart, width, whole.bottom + _LEGEND_BELOW)
     title_x = min(whole.left, USUAL_MARGINS.left)
+    subtitle_top = _TITLE_TOP + text_height(chart.title, TITLE_SIZE) + 2
     dark_theme = f".themed{{color-scheme:dark}}{elements.theme_rules()}"
     parts = [
         f"<style>@media (prefers-color-scheme:dark){{{dark_theme}}}</style>",
         elements.area(elements.rectangle((0, width), (0, height)), WHITE),
-        text(chart.title, title_x, _TITLE_Y, "left", size=18),
-        text(chart.subtitle, title_x, _SUBTITLE_Y, "left", colour=SOFT),
+        text(chart.title, title_x, _TITLE_TOP, "left", "top", size=TITLE_SIZE),
+        text(chart.subtitle, title_x, subtitle_top, "left", "top", colour=SOFT),
         _panels(chart, plots, whole),
         legend,
     ]
@@ -127,9 +128,7 @@ def _panels(chart: Chart, plots: list[Plot], whole: Area) -> str:
             axes.append(area.filled(frame.grid(plot.x.ticks(_X_TICKS), plot.y.ticks(_Y_TICKS))))
             axes.append(_x_labels(panel, plot, area))
         axes.append(_y_labels(panel, plot, area))
-        axes.append(
-            text(panel.heading, area.left + area.width / 2, area.top, edge="bottom", size=13)
-        )
+        axes.append(text(panel.heading, area.left, area.top, "left", "bottom", size=13))
         contents.append(area.clipped(frame.content(guides)))
         remarks.append(area.filled(frame.remarks(guides)))
     over_all = Frame(plots[0], whole.width, whole.height)

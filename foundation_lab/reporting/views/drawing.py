@@ -14,8 +14,9 @@ import numpy as np
 
 from foundation_lab.formatting import nice_width
 from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.incidents import fault_name
 from foundation_lab.reporting.drawing.scales import Scale, Tick, round_step
-from foundation_lab.reporting.drawing.texts import text_width
+from foundation_lab.reporting.drawing.texts import some_names, text_width
 from foundation_lab.summary.spans import fault_spans, merge_spans
 
 if TYPE_CHECKING:
@@ -29,9 +30,6 @@ Row: TypeAlias = dict[str, Any]
 
 MOST_FAULTS: Final = 60
 """The most bands on a time axis. More would cover it, and make the page large."""
-
-_MOST_NAMES: Final = 3
-"""The faults, or alert rules, that fit into one line of a legend."""
 
 _LONGEST_KEY: Final = 120
 """The characters that fit into one line of a legend."""
@@ -91,6 +89,8 @@ class Windows:
             step = nice_width(self.span, most + 1)  # such labels are plain numbers of seconds
         late = 0 if start is None else start.microsecond / 1e6  # the start after a full second
         seconds = Scale(Axis(range=(ends[0] + late, ends[1] + late), step=step))
+        if start is None:  # a sentence rounds, which would give ticks within a second one label
+            return x_axis(seconds.ticks(most, lambda time: f"{time:,.10g} s"))
         return x_axis(seconds.ticks(most, lambda time: self.text(time - late)))
 
     def band(self, start: float, end: float, title: str, style: str = "band") -> str:
@@ -108,7 +108,7 @@ class Windows:
 
         faults = []
         for row in by_start.to_dicts():
-            text = f"{words(row['kind'])} of {row['service']}"
+            text = fault_name(row["kind"], row["service"])
             faults.append(row | {"text": text})
         return faults
 
@@ -195,14 +195,6 @@ def fault_legend(faults: list[Row]) -> list[tuple[str, str]]:
     """Return the entry of a legend that names the first faults, if there are any."""
     names = some_names(each["text"] for each in faults)
     return [("var(--band)", f"fault on: {names}")] if faults else []
-
-
-def some_names(names: Iterable[str]) -> str:
-    """Return the first distinct names, and the number of the others."""
-    distinct = list(dict.fromkeys(names))
-    listed = ", ".join(distinct[:_MOST_NAMES])
-    others = len(distinct) - _MOST_NAMES
-    return f"{listed} and {others} more" if others > 0 else listed
 
 
 def _labels(ticks: Iterable[Tick], side: str) -> str:

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.investigation.timeline import describe_cause
 from foundation_lab.formatting import window_text
-from foundation_lab.reporting.views.drawing import Windows, legend, safe, some_names
+from foundation_lab.reporting.drawing.texts import some_names
+from foundation_lab.reporting.views.drawing import Windows, legend, safe
 from foundation_lab.reporting.views.view import View
 
 if TYPE_CHECKING:

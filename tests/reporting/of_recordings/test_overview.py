@@ -3,9 +3,15 @@
 import polars as pl
 import pytest
 
+import foundation_lab as fl
+from foundation_lab import lab
 from foundation_lab.formatting import window_for
 from foundation_lab.recording.work.kinds import MESSAGES
-from foundation_lab.reporting.of_recordings.overview import overview
+from foundation_lab.reporting.of_recordings.overview import Shown, overview
+from foundation_lab.reporting.report import _picture
+from foundation_lab.reporting.views.evidence import Evidence
+from tests.food_delivery import food_delivery
+from tests.reporting.drawn import InReport
 from tests.reporting.worlds import play
 
 
@@ -16,7 +22,7 @@ def chart(*outcomes):
         for second in range(20)
         for each in outcomes
     ]
-    return overview(play([], until=20), MESSAGES, pl.DataFrame(rows))
+    return overview(play([], until=20), [Shown(MESSAGES, None, pl.DataFrame(rows))])
 
 
 def test_latency_of_successes_stands_above_the_rate_of_each_outcome():
@@ -52,6 +58,50 @@ def test_headings_follow_the_outcomes():
     failed = chart("error")
     assert [each.heading for each in failed.panels] == ["messages per second"]
     assert [each.panel for each in failed.marks] == [0]
+
+
+def first_picture(run):
+    """Return the first picture of a report, and the headings of its panels."""
+    (section,) = _picture(Evidence(run), run.clock)
+    start, end = section.html.index('<div class="chart '), section.html.index('<div class="legend')
+    drawn = InReport(section.html[start:end])
+    return drawn, [heading.text for heading in drawn.root.iter("small")]
+
+
+def test_each_harmed_stream_has_panels_and_the_others_do_not_lower_its_latency():
+    run = food_delivery()
+    drawn, headings = first_picture(run)
+    assert headings == [
+        "requests of orders: latency of the successful ones (s)",
+        "requests of orders: ended per second",
+        "tenders of contract_net: latency (s)",
+        "messages of dispatch_jobs: latency (s)",
+    ]
+    orders = run.requests.filter(client="orders")
+    lowest = min(height for shape in drawn.shapes("p99") for _, height in shape)
+    assert lowest >= orders.filter(outcome="ok")["duration"].min() > 0.05  # menus take less
+    failed = sum((right - left) * (top - low) for left, right, low, top in drawn.boxes("error", 1))
+    assert failed == pytest.approx(len(orders.filter(outcome="error")), rel=0.03)
+    slowest = max(height for shape in drawn.shapes("p99", 3) for _, height in shape)
+    assert slowest == pytest.approx(run.work("messages")["duration"].max(), rel=0.05)
+
+
+def test_clients_of_a_run_without_faults_are_not_pooled_either():
+    def shop(seed=1):
+        sim = fl.Simulation(seed)
+        for name, rate, seconds in (("reads", 4, 0.01), ("writes", 2, 0.2)):
+            server = fl.Backend(sim, f"{name}_db", service_time=seconds)
+            fl.Workload(sim, name, fl.constant_rate(rate), server.request)
+        return sim
+
+    drawn, headings = first_picture(lab.run(shop, until=20))
+    assert headings == [
+        "requests of reads: latency (ms)",
+        "requests of reads: ended per second",
+        "requests of writes: latency (ms)",
+    ]
+    medians = [drawn.shapes("p50", panel)[0][0][1] for panel in (0, 2)]
+    assert medians == pytest.approx([10, 200], rel=0.02)
 
 
 @pytest.mark.parametrize(

@@ -51,7 +51,7 @@ def test_lines_events_and_lags_name_the_unit_of_time(in_model_time, unit):
 
 
 def test_times_are_seconds_unless_they_are_those_of_a_simpy_model():
-    assert over_time("", pl.Series([1.0, 2.0]))[1].axis.title == "time (s)"
+    assert over_time("", pl.Series([1.0, 2.0]), about=About())[1].axis.title == "time (s)"
 
 
 def test_groups_get_a_low_panel_for_each_column_and_only_counts_begin_at_zero():

@@ -53,13 +53,20 @@ RESULTS = {
 }
 
 
+FINDINGS = {
+    "Percentiles": "The p99 is 0.056 throughout",
+    "Trends": "None of 2 groups has a steady trend",
+}
+
+
 @pytest.mark.parametrize("title", RESULTS)
 def test_result_of_calls_is_recognised_by_its_columns(calls, title):
     result = RESULTS[title](calls)
     assert charts.plot(result).data
     for each in (result.clone(), result.lazy(), result.to_pandas()):  # these have only columns
         figure = charts.plot(each)
-        assert figure.layout.title.text == title
+        assert figure.layout.title.text == FINDINGS.get(title, title)
+        assert title in {figure.layout.title.text, figure.layout.title.subtitle.text}
         assert figure.data
     assert f">{title}</text>" in figure.svg()
 

@@ -1,0 +1,92 @@
+"""Plots of a run by its names: all its streams, or one stream or service."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+from foundation_lab.analytics.display import About, about_of
+from foundation_lab.analytics.named_series.grid import SECONDS, SHARE
+from foundation_lab.analytics.named_series.streams import streams_of
+from foundation_lab.analytics.named_series.table import time_series
+from foundation_lab.analytics.subjects import note_on_overdue
+from foundation_lab.errors import UnknownName
+from foundation_lab.formatting import duration_text, number_text, share_text
+from foundation_lab.recording.dataframes import backdrop_of
+from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS
+from foundation_lab.reporting.drawing.texts import shortened
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+_TELLING: Final = ("failures", "errors", "losses", "refusals", "latency", "own time")
+"""The measures of which a title states the peak: the first that is not 0 throughout."""
+
+
+def work_of_streams(run: Recording) -> tuple[pl.DataFrame, About] | None:
+    """Return the ended work of each stream, if a simulation has several kinds of work.
+
+    The rows of its main work would then leave out its queues or its agents.
+    """
+    streams = [] if run.facts.files else streams_of(run)
+    kinds = {stream.kind.name for stream in streams if not stream.pieces.is_open.all()}
+    if len(kinds) <= 1 or any(stream.kind in OF_SIMPY_MODELS for stream in streams):
+        return None
+    rows = pl.concat(
+        stream.pieces.ended_rows().with_columns(stream=pl.lit(stream.words)) for stream in streams
+    )
+    about = About(
+        "calls",
+        "Duration over time",
+        column="duration",
+        is_seconds=True,
+        groups=("stream",),
+        start=run.facts.start,
+        backdrop=backdrop_of(run),
+        cautions=tuple(note_on_overdue(run)),
+    )
+    return rows, about
+
+
+def series_named(run: Recording, name: str) -> tuple[pl.DataFrame, About]:
+    """Return the series of a stream or a service, or the one series with a name.
+
+    Raises:
+        UnknownName: The run has none of these with that name.
+    """
+    every = time_series(run)
+    # A stream whose name another kind of work shares is called "jobs (messages)".
+    names = [name, *(stream.name for stream in streams_of(run) if stream.group == name)]
+    rows = every.filter(pl.col("subject").is_in(names) | (pl.col("series") == name))
+    if rows.is_empty():
+        subjects = every.select(pl.coalesce(pl.col("subject").replace("", None), "series"))
+        raise UnknownName.among(
+            "stream or service", name, subjects.to_series().unique(maintain_order=True)
+        )
+    about = about_of(every) or About()
+    return rows, replace(
+        about,
+        title=f"Series of {shortened(name)}",
+        rows=about.rows.rpartition("; ")[2],
+        lead=_peak(rows, run),
+        cautions=tuple(note_on_overdue(run)),
+    )
+
+
+def _peak(rows: pl.DataFrame, run: Recording) -> tuple[str, ...]:
+    """Return a sentence on the highest value of the most telling measure, if there is one."""
+    for measure in _TELLING:
+        if len(own := rows.filter(pl.col("value") > 0, measure=measure)):
+            peak = own.sort("value", descending=True, maintain_order=True).row(0, named=True)
+            if peak["unit"] == SECONDS:
+                name, value = f"mean {peak['series']}", duration_text(peak["value"])
+            elif peak["unit"] == SHARE:
+                name, value = peak["series"], share_text(peak["value"])
+            else:
+                name, value = peak["series"], f"{number_text(peak['value'])} ({peak['unit']})"
+            return (
+                f"the {name} peaked at {value}, in the window from {run.clock.text(peak['time'])}",
+            )
+    return ()
