@@ -62,8 +62,8 @@ def addition(finding: Finding, clock: Clock) -> str:
     fault = named_with_times(episode.faults, clock)
     if episode.harms:
         return f"With {fault}, {harm(episode, clock)}."
-    differs = _has_effect(episode)
-    return f"{capitalised(fault)} added {'no clear harm' if differs else 'nothing'}."
+    added = "no clear harm" if _has_effect(episode) else f"{_nearly(episode)}nothing"
+    return f"{capitalised(fault)} added {added}."
 
 
 def harm(episode: Episode, clock: Clock) -> str:
@@ -80,7 +80,9 @@ def lack_of_harm(finding: Finding) -> str:
         return "a fallback hid the failures"
     if _has_effect(finding.episode):
         return "there was no clear harm"
-    return "nothing was struck" if _struck_nothing(finding) else "there was no effect"
+    if _struck_nothing(finding):
+        return "nothing was struck"
+    return f"there was {_nearly(finding.episode)}no effect"
 
 
 def observed(episode: Episode) -> str:
@@ -176,7 +178,8 @@ def _harmless(finding: Finding, faults: str, clock: Clock) -> str:
         return f"{capitalised(faults)} did no clear harm{change}."
     kinds = {each.kind for each in episode.faults}
     if not _struck_nothing(finding):
-        return f"{capitalised(faults)} had no effect on {_subjects(episode.effects, ' or ')}."
+        work = _subjects(episode.effects, " or ")
+        return f"{capitalised(faults)} had {_nearly(episode)}no effect on {work}."
     has_agents = {SESSIONS.name, AGENT_MESSAGES.name} & {
         each.pair.kind.name for each in episode.effects
     }
@@ -186,6 +189,11 @@ def _harmless(finding: Finding, faults: str, clock: Clock) -> str:
 
 def _has_effect(episode: Episode) -> bool:
     return not all(effect.is_negligible for effect in (*episode.effects, *episode.of_pairs))
+
+
+def _nearly(episode: Episode) -> str:
+    """Return the words before "no effect" for work that differs, but by too little to matter."""
+    return "next to " * any(effect.pair.differs for effect in episode.effects)
 
 
 def _struck_nothing(finding: Finding) -> bool:
@@ -211,7 +219,7 @@ def _facts(effect: Effect, period: Period, clock: Clock) -> list[str]:
     has_more = {"errors": failed > usual.is_failed.sum(), "unfinished": True}
     losses = [measure for measure in order if measure in effect.harmed and has_more[measure]]
 
-    further = []
+    further: list[str] = []
     if "wait" in effect.harmed and "unfinished" not in effect.harmed:
         further += filter(None, [_other_waits(effect) if losses else _waits(effect, effect.words)])
         left, usually_left = (int(each.is_open.sum()) for each in (affected, usual))

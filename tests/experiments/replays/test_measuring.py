@@ -110,7 +110,7 @@ def test_a_small_effect_in_a_closed_loop_cannot_be_told_from_drift(delay, is_cle
 
     found = impact_of(staff, until=90)
     assert found.frame["is_clear"].item() is is_clear
-    assert ("did no clear harm" in found.sentences[0]) is not is_clear
+    assert ("had next to no effect" in found.sentences[0]) is not is_clear
 
 
 def test_a_partition_of_a_network_is_measured_on_votes():

@@ -105,7 +105,7 @@ def test_an_observation_claims_only_a_time(found, start):
     ("found", "words", "in_short"),
     [
         (finding(UNCHANGED), "no effect on requests", "no effect"),
-        (finding(effect_of(work(0.333), work(0.334))), "no effect on requests", "no effect"),
+        (finding(effect_of(work(0.333), work(0.334))), "had next to no effect", "next to no"),
         (finding(UNCHANGED, has_struck=False), "struck nothing", "nothing was struck"),
         (finding(effect_of(work(), work(1.1))), "instead of 1 s.", "no clear harm"),
         (
