@@ -56,6 +56,12 @@ def views(notebook: nbformat.NotebookNode) -> list[str]:
     return [re.sub("<.*?>", "", b64decode(each).decode()) for each in pictures]
 
 
+def cells(bundle: dict[str, object]) -> list[list[str]]:
+    """Return the texts in the rows of a table, with the units that a notebook shows."""
+    rows = re.findall("<tr>(.*?)</tr>", str(bundle["text/html"]))
+    return [re.findall("<td[^>]*>(.*?)</td>", row) for row in rows[1:]]
+
+
 def check_real_telemetry(notebook: nbformat.NotebookNode) -> None:
     assert "The cause is probably stock" in str(displayed(notebook))
     assert "waits for stock" in views(notebook)[0]
@@ -97,8 +103,9 @@ def check_what_if(notebook: nbformat.NotebookNode) -> None:
         "short_line",
         "drop_the_expired",
     }
-    table = str(displayed(notebook)[-1]["text/html"])
-    assert re.findall(r"<td>(\d)</td></tr>", table) == ["0", "0", "3"], "runs that recover"
+    sizes = cells(displayed(notebook)[-1])
+    assert [row[-1] for row in sizes] == ["0", "0", "3"], "runs that recover"
+    assert all(row[1].endswith(" %") for row in sizes)
     under_slider = [each[FIGURE] for each in displayed(notebook) if FIGURE in each][-1]
     assert {"no limit", "at most 20 wait"} <= {trace.get("name") for trace in under_slider["data"]}
 
@@ -115,13 +122,13 @@ def check_tests_without_sleep(notebook: nbformat.NotebookNode) -> None:
 
 
 def check_agents_under_failure(notebook: nbformat.NotebookNode) -> None:
-    """Only the patient team finishes all tasks."""
-    shown = displayed(notebook)
-    summary = str(shown[0]["text/plain"])
-    for policy, success in (("no retry", "0.5"), ("impatient", "0.3"), ("patient", "1.0")):
-        (line,) = [line for line in summary.splitlines() if f" {policy} " in line]
-        assert success in line
-    assert FIGURE in shown[-1]
+    """Either remedy ends the backlog of orders; only the patient team finishes all tasks."""
+    *_, waits, policies = shown = displayed(notebook)
+    assert "dispatch_jobs" in str(shown[0]["text/html"])
+    assert sum(FIGURE in bundle for bundle in shown) == 2
+    assert [row[2] for row in cells(waits)] == ["6.87 s", "416 ms", "0 s"], "p95 of the waits"
+    done = re.findall(r"│ ([a-z ]+?) +┆ (\d+) ", str(policies["text/plain"]))
+    assert done == [("no retry", "5"), ("impatient", "3"), ("patient", "10")]
 
 
 def check_alert_rules(notebook: nbformat.NotebookNode) -> None:
@@ -168,7 +175,7 @@ def check_stale_reads(notebook: nbformat.NotebookNode) -> None:
     ssd, disk = re.findall(r"┆ ([\d.]+) +┆ ([\d.]+) +│", str(table["text/plain"]))
     assert float(ssd[0]) < 0.974 < float(ssd[1])
     assert float(disk[0]) < 0.439 < float(disk[1])
-    assert majorities["text/plain"] == "{'fresh': 1.0}"
+    assert majorities["text/plain"] == "{'fresh_share': 1.0}"
 
 
 CHECKS = {
