@@ -1,8 +1,8 @@
 """What a result knows about itself, so that a notebook, `plot` and a report need nothing else.
 
 A result stays a plain frame of numbers, with an `About` attached. Only the result itself has it: a
-frame that is derived from it, or changed in place, may hold other rows and units, and is shown as
-its library shows it.
+frame that is derived from it, or changed in place, may hold other rows, and has no caption.
+`kept_units` says which units a derived frame keeps.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 import polars as pl
 
 from foundation_lab._suggestions import explains_keywords, unknown_attribute
+from foundation_lab.analytics.kept_units import Units, hand_on
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.recording import dataframes, overview
 
@@ -225,6 +226,8 @@ def described(result: Result, about: About) -> Result:
     # Unlike a subclass, an attribute changes neither the type nor what is pickled or derived.
     object.__setattr__(frame, "_about", if_unchanged)
     object.__setattr__(frame, "_repr_html_", as_html)
+    if isinstance(frame, pl.DataFrame):
+        hand_on(frame, Units(computed, kinds))
     if about.cautions:
         _print_cautions_of(frame.__class__)
     return result

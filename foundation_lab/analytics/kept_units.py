@@ -132,15 +132,12 @@ def _kinds_of_cells(frame: pl.DataFrame, name: str, units: Units) -> list[str] |
     is_empty = frame[name].is_null()
     shown = [cell for cell, skip in zip(cells(frame), is_empty, strict=True) if not skip]
     choices = [possible.get(cell, set()) for cell in shown]
-    if not choices or not all(choices):
+    # A new value has no unit, and one such as 1 may have had two: 100 % and 1 s.
+    if not choices or any(len(choice) != 1 for choice in choices):
         return None
-    # A value such as 0 may occur with several units. If one unit fits all values, that is meant.
-    if len(common := set.intersection(*choices)) == 1:
-        return [*common] * frame.height
-    if any(len(choice) > 1 for choice in choices):
-        return None
-    decided = iter([kind for (kind,) in choices])
-    return ["number" if skip else next(decided) for skip in is_empty]
+    decided = [kind for (kind,) in choices]
+    in_order = iter(decided)
+    return [decided[0] if skip else next(in_order) for skip in is_empty]
 
 
 def _text(value: float | None, kind: str) -> str | None:

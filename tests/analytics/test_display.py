@@ -25,7 +25,7 @@ def test_a_result_shows_units_and_stays_a_plain_frame(calls):
     assert type(result) is type(calls)
     assert result["p50"][0] == 1.31
     assert pickle.loads(pickle.dumps(result)).equals(result)
-    assert "1.31 s" not in shown(result.head())
+    assert ("1.31 s" in shown(result.head())) == isinstance(calls, pl.DataFrame)
 
 
 def test_timedeltas_are_shown_as_durations():
