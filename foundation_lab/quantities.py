@@ -246,6 +246,8 @@ def many(name: str, value: int, least: int = 1, most: int = MOST_OBJECTS) -> int
 
 def positive(name: str, value: float, *, zero: bool = False, infinity: bool = False) -> float:
     """Return `value` if it is a finite number above zero, or zero or infinity where allowed."""
+    if type(value) is float and 0 < value < math.inf:
+        return value
     value = plain(value)
     good = isinstance(value, int | float) and (math.isfinite(value) or infinity)
     if not good or not value >= 0 or (value == 0 and not zero):

@@ -1,22 +1,62 @@
-/* `Environment.schedule_at`, and `gather` and `_is_cancelled` of `kernel/event_queue.py`. */
+/* `Environment.schedule_at`, `Timer.cancel`, `Changes.notify`, and `gather` and `_is_cancelled` of
+ * `kernel/event_queue.py`. */
 #include "scope.h"
 
-/* The usual case: a float in the future, and the normal priority. */
+/* The usual case: a float in the future, and a priority that is at most 1 from the normal one. */
 static PyObject *schedule_at(PARAMETERS)
 {
     ENTER(s);
-    if (!HAS_ARGUMENTS(3) || !PyFloat_CheckExact(args[2]))
+    long long priority = 1; /* NORMAL */
+    int is_usual = HAS_ARGUMENTS(3) || (HAS_ARGUMENTS(4) && as_integer(args[3], &priority));
+    if (!is_usual || priority < 0 || priority > 2 || !PyFloat_CheckExact(args[2]))
         return LEAVE_TO_PYTHON(s);
     PyObject *env = args[0], *time = args[2], *now = attribute(s, env, N__now);
     if (!PyFloat_CheckExact(now) || PyFloat_AS_DOUBLE(time) == PyFloat_AS_DOUBLE(now))
         return LEAVE_TO_PYTHON(s);
     PyObject *later = attribute(s, env, N__later), *ranks = attribute(s, env, N__eid);
     PyObject *rank = OBJECT(s, next_rank(ranks));
+    if (priority != 1) {
+        PyObject *step = constants_of(self)[0];
+        rank = OBJECT(s, priority ? PyNumber_Add(rank, step) : PyNumber_Subtract(rank, step));
+    }
     STATUS(s, heap_push(later, time, rank, args[1]));
     return leave(s, Py_None);
 }
 
-const Definition schedule_at_definition = {"schedule_at", schedule_at, {NULL}};
+const Definition schedule_at_definition = {"schedule_at", schedule_at, {"PRIORITY"}};
+
+static PyObject *cancel(PARAMETERS)
+{
+    ENTER(s);
+    if (!HAS_ARGUMENTS(1))
+        return LEAVE_TO_PYTHON(s);
+    if (attribute(s, args[0], N__waiter) == Py_False) /* GONE */
+        return leave(s, Py_None);
+    assign(s, args[0], N__waiter, Py_False);
+    PyObject *queue = attribute(s, attribute(s, args[0], N_env), N__queue);
+    PyObject *later = attribute(s, queue, N_later);
+    long long cancelled = 0, tolerated = 0;
+    if (STATUS(s, get_integer(queue, N_cancelled, &cancelled)) && PyList_CheckExact(later)
+        && as_integer(constants_of(self)[0], &tolerated)
+        && (cancelled < tolerated || 2 * (cancelled + 1) <= PyList_GET_SIZE(later)))
+        STATUS(s, set_integer(queue, N_cancelled, cancelled + 1));
+    else
+        METHOD(s, N_count_cancelled, queue); /* it cleans the heap */
+    return leave(s, Py_None);
+}
+
+const Definition cancel_definition = {"cancel", cancel, {"FEW_CANCELLED"}};
+
+/* The usual case: no process waits. */
+static PyObject *notify(PARAMETERS)
+{
+    ENTER(s);
+    if (!HAS_ARGUMENTS(1) || flag(s, args[0], N__waiting))
+        return LEAVE_TO_PYTHON(s);
+    return leave(s, Py_None);
+}
+
+const Definition notify_definition = {"notify", notify, {NULL}};
 
 /* -- EventQueue.gather ----------------------------------------------------------------------- */
 

@@ -179,7 +179,7 @@ class Workload(Sender):
             call = partial(over, line, self.sim, call, self._delays)
         sim, ledger = self.sim, self._ledger
         process = sim.process(entered(ledger, call), name=self.name)
-        process.context = Context(self._node, sim.telemetry.new_id())
+        process._context = Context(self._node, sim.telemetry.new_id())  # it has not emitted yet
         process.cause = NO_CAUSE
         ledger.sent += 1
 

@@ -67,6 +67,8 @@ class PlainRows:
             place = STAMPS.index(field)
             return list(dict.fromkeys(self._stamps(row)[place] for row in self._sequences(name)))
         column = self._tables[name].columns[field]
+        if column.kind in {"float", "int"} and not column.optional and not column.missing:
+            return list(dict.fromkeys(_numbers(column.values)))  # each stands for itself
         stored = dict.fromkeys(_stored(column, range(len(column))))
         return [self._value(column, number) for number in stored]
 

@@ -12,6 +12,7 @@ from sys import getrefcount
 from typing import Any, Final
 
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Wait, trigger
 
 _FEW_JOBS: Final = 200
@@ -72,7 +73,8 @@ class Jobs:
         job = Job(self, size, body)
         self.arrivals += 1
         self.open[job] = None
-        self._announce(job)
+        if self._watchers or self._backlogs:
+            self._announce(job)
         return job
 
     def remove(self, job: Job) -> bool:
@@ -80,7 +82,8 @@ class Jobs:
         if job not in self.open:
             return False
         del self.open[job]
-        self._announce(job)
+        if self._watchers or self._backlogs:
+            self._announce(job)
         return True
 
     def listed(self) -> list[Job]:
@@ -103,7 +106,7 @@ class Jobs:
     def wait_for_change(self, until: float = math.inf) -> Generator[Any, Any, None]:
         """Wait until a job arrives or leaves, at most until a virtual time (``yield from``)."""
         change = Wait(self.sim, self._awaited_change)
-        timer = None if until == math.inf else self.sim.call_at(until, partial(trigger, change))
+        timer = None if until == math.inf else Timer(self.sim, until, partial(trigger, change))
         self._watchers.append(change)
         try:
             yield change

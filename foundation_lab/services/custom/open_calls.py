@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
+from types import GeneratorType
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -14,7 +15,7 @@ from simpy.events import Condition
 from foundation_lab.errors import BackendError, ServiceDown
 from foundation_lab.faults import Crash, Fault, Impairments, Outage
 from foundation_lab.faults.fault import Injection
-from foundation_lab.simulation.invocation import error_name, ignore_failure, invoke
+from foundation_lab.simulation.invocation import error_name, ignore_failure, waiting_for
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.withdrawal import withdraw
@@ -120,7 +121,10 @@ class OpenCalls:
                         self._drop([call], "is down")
                     elif impairments.active:
                         yield from service._record_transit(impairments.hang())
-                    result = yield from invoke(work)
+                    steps = work()
+                    result = yield from (
+                        steps if steps.__class__ is GeneratorType else waiting_for(steps)
+                    )
                 except Dropped as dropped:
                     raise self.failure(dropped) or dropped from None
                 else:

@@ -3,29 +3,73 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from heapq import heappop
 from types import MethodType
 from typing import TYPE_CHECKING
 
+from simpy.events import PENDING
+
+from foundation_lab._core import accelerated
 from foundation_lab.instants import reached
 from foundation_lab.services.queue.message import Delivery
 from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.kernel.timer import AFTER_ALL, Timer
 from foundation_lab.simulation.kernel.waiting import Wait
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.context import Context
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.errors import ServiceError
     from foundation_lab.services.queue.dead_letters import DeadLetterPolicy
-    from foundation_lab.services.queue.message import MessageEvents
+    from foundation_lab.services.queue.message import Message, MessageEvents
     from foundation_lab.services.queue.message_store import MessageStore
     from foundation_lab.services.queue.queue import Queue
+    from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
 
 
-@dataclass(eq=False)
+class PendingReceive(Wait):
+    """The event that a message is delivered to a waiting receiver.
+
+    Attributes:
+        deliveries: Those of the queue.
+        consumer: The receiver's name in events.
+    """
+
+    __slots__ = ("consumer", "deliveries")
+
+    deliveries: Deliveries
+    consumer: str
+
+    __init__ = object.__init__  # `Deliveries.join` sets the attributes
+
+    @property
+    def description(self) -> str:  # type: ignore[override]
+        """What the receiver waits for."""
+        return self.deliveries.awaited
+
+
+class _VisibilityTimeout(Timer):
+    """Takes a message back at a time; an acknowledgement at that instant still counts."""
+
+    __slots__ = ()
+
+    def __init__(self, delivery: Delivery, time: float) -> None:
+        self.env = sim = delivery.queue.sim
+        self._value = None
+        # Cancelling drops this reference, so the delivery leaves no cycle to the garbage collector.
+        self._waiter = MethodType(_time_out, delivery)
+        sim.schedule_at(self, time, AFTER_ALL)
+
+
+def _time_out(delivery: Delivery, _timer: Timer) -> None:
+    delivery.queue.deliveries.take_back(delivery, "visibility_timeout")
+
+
+@dataclass(eq=False, slots=True)
 class Deliveries:
     """Delivers messages to receivers, and ends the deliveries.
 
@@ -43,15 +87,32 @@ class Deliveries:
     policy: DeadLetterPolicy
     message_events: MessageEvents
     answered: Callable[[], object]
+    receivers: dict[Process, PendingReceive] = field(init=False, default_factory=dict)
+    awaited: str = field(init=False)
+    acknowledged: int = field(init=False, default=0)
+    _sim: Simulation = field(init=False)
+    _acknowledges: Callable[..., int] = field(init=False)
+    _rejects: Callable[..., int] = field(init=False)
 
     def __post_init__(self) -> None:
-        self.acknowledged = 0
         self._sim = self.queue.sim
-        self.receivers: dict[Process, PendingReceive] = {}
         self.awaited = f"a message of queue {self.queue.name}"
         self._acknowledges = self._sim.telemetry.emitting(events.queue.Acknowledged)
         self._rejects = self._sim.telemetry.emitting(events.queue.Rejected)
 
+    @accelerated(PendingReceive=PendingReceive, PENDING=PENDING)
+    def join(self, process: Process, consumer: str) -> PendingReceive:
+        """Add a process to the receivers, and return the event of its delivery."""
+        pending = self.receivers[process] = PendingReceive()
+        pending.env, pending._waiter, pending._value = self._sim, None, PENDING
+        pending.deliveries, pending.consumer = self, consumer
+        return pending
+
+    @accelerated(
+        heappop=heappop, WAITING="waiting", IN_FLIGHT="in_flight", Delivery=Delivery,
+        VisibilityTimeout=_VisibilityTimeout, time_out=_time_out, AFTER_ALL=AFTER_ALL,
+        Context=Context, PENDING=PENDING,
+    )  # fmt: skip
     def dispatch(self) -> None:
         """Deliver all messages that can be delivered; the caller emits the events."""
         queue, store, receivers = self.queue, self.store, self.receivers
@@ -59,13 +120,11 @@ class Deliveries:
             message = store.ready.take()
             if message is None:
                 return
-            now = self._sim.now
             if message.expiry is not None or store.room is not None:
                 store.stop_waiting(message)
-            if message.expires_at < math.inf and reached(message.expires_at, now):
-                self.policy.expire(message)
+            if message.expires_at < math.inf and self._expires(message):
                 continue
-            pending = receivers.pop(next(iter(receivers)))
+            now, pending = self._sim.now, receivers.pop(next(iter(receivers)))
             message.state = "in_flight"
             number = message.deliveries = message.deliveries + 1
             store.in_flight += 1
@@ -85,6 +144,7 @@ class Deliveries:
 
     # -- end of a delivery ---------------------------------------------------------------------
 
+    @accelerated(OUT="out", DONE="done")
     def acknowledge(self, delivery: Delivery) -> bool:
         """Acknowledge and remove a message; return false if the delivery had already ended."""
         message, now = delivery.message, self._sim.now
@@ -167,6 +227,12 @@ class Deliveries:
 
     # -- private -------------------------------------------------------------------------------
 
+    def _expires(self, message: Message) -> bool:
+        """Expire a message if its time has come, and return whether it has."""
+        if has_expired := reached(message.expires_at, self._sim.now):
+            self.policy.expire(message)
+        return has_expired
+
     def _emit_late(self, delivery: Delivery) -> None:
         late, since = events.queue.Late, self._sim.now - delivery.since
         message, name = delivery.message, self.queue.name
@@ -178,41 +244,3 @@ class Deliveries:
     def _dispatch_and_emit(self) -> None:
         self.dispatch()
         self.message_events.flush()
-
-
-class PendingReceive(Wait):
-    """The event that a message is delivered to a waiting receiver.
-
-    Attributes:
-        deliveries: Those of the queue.
-        consumer: The receiver's name in events.
-    """
-
-    __slots__ = ("consumer", "deliveries")
-
-    deliveries: Deliveries
-    consumer: str
-
-    __init__ = object.__init__  # `Queue.receive` sets the attributes
-
-    @property
-    def description(self) -> str:  # type: ignore[override]
-        """What the receiver waits for."""
-        return self.deliveries.awaited
-
-
-class _VisibilityTimeout(Timer):
-    """Takes a message back at a time; an acknowledgement at that instant still counts."""
-
-    __slots__ = ()
-
-    def __init__(self, delivery: Delivery, time: float) -> None:
-        self.env = sim = delivery.queue.sim
-        self._value = None
-        # Cancelling drops this reference, so the delivery leaves no cycle to the garbage collector.
-        self._waiter = MethodType(_time_out, delivery)
-        sim.schedule_at(self, time, AFTER_ALL)
-
-
-def _time_out(delivery: Delivery, _timer: Timer) -> None:
-    delivery.queue.deliveries.take_back(delivery, "visibility_timeout")

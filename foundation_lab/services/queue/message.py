@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from foundation_lab._core import accelerated
 from foundation_lab.quantities import Seconds
 from foundation_lab.services.service import Outbox, Service
 from foundation_lab.simulation.kernel.timer import Timer
@@ -173,6 +174,7 @@ def _(delivery: Delivery) -> bool:
 # -- Acting on behalf of a publisher ---------------------------------------------------------------
 
 
+@accelerated(Context=Context)
 def begin_on_behalf(
     telemetry: Telemetry, message: Message, cause: int
 ) -> tuple[Emitter, Context, int, int]:
@@ -195,6 +197,7 @@ def begin_on_behalf(
     return before
 
 
+@accelerated()
 def end_on_behalf(telemetry: Telemetry, before: tuple[Emitter, Context, int, int]) -> None:
     """Undo `begin_on_behalf`."""
     emitter, context, emitter.cause, handled = before
@@ -236,6 +239,16 @@ class MessageEvents:
         outbox: The events that wait.
         displaces: Whether a new message may remove an older one, here or among the dead letters.
     """
+
+    __slots__ = (
+        "_always_waits",
+        "_delivers",
+        "_emit",
+        "_telemetry",
+        "displaces",
+        "flush",
+        "outbox",
+    )
 
     def __init__(
         self, sim: Simulation, dead_letters: MessageEvents | None, *, drops_oldest: bool

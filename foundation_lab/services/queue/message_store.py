@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, field
 from heapq import heappop, heappush
 from itertools import count
 from typing import TYPE_CHECKING
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 
-@dataclass(eq=False)
+@dataclass(eq=False, slots=True)
 class MessageStore:
     """Stores messages, and runs the timers for their delays and expiry.
 
@@ -46,17 +46,19 @@ class MessageStore:
     on_due: Callable[[], object]
     on_expiry: Callable[[Message], object]
     on_removal: Callable[[], object]
+    ready: ReadyMessages = field(init=False)
+    room: Slots | None = field(init=False, default=None)
+    usage: UsageLog = field(init=False)
+    delayed: int = field(init=False, default=0)
+    in_flight: int = field(init=False, default=0)
+    _kept: dict[int, Message] = field(init=False, default_factory=dict)
 
     def __post_init__(self) -> None:
-        self._kept: dict[int, Message] = {}
         self.ready = ReadyMessages()
-        self.room: Slots | None = None
         if self.capacity is not None:
             capacity = whole("capacity", self.capacity)
             self.room = Slots(self.sim, capacity, f"room in queue {self.name!r}")
         self.usage = UsageLog(self.sim, "consumers", self.name, 0)
-        self.delayed = 0
-        self.in_flight = 0
 
     def __len__(self) -> int:
         """Return the number of messages."""
@@ -176,6 +178,8 @@ class ReadyMessages:
     Attributes:
         candidates: Heap of the messages that can be delivered, and of some that no longer wait.
     """
+
+    __slots__ = ("_key_queues", "_ranks", "_waiting", "candidates")
 
     def __init__(self) -> None:
         self._waiting = 0

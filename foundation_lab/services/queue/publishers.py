@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, field
 from functools import partial
+from heapq import heappush
 from typing import TYPE_CHECKING, Any, NoReturn
 
+from foundation_lab._core import accelerated
 from foundation_lab.errors import QueueFull, ServiceDown, ServiceError
 from foundation_lab.simulation.invocation import error_name
 from foundation_lab.telemetry import events
@@ -17,13 +19,15 @@ if TYPE_CHECKING:
     from foundation_lab.services.queue.message import Fields, Message, MessageEvents
     from foundation_lab.services.queue.message_store import MessageStore
     from foundation_lab.services.queue.queue import Queue
+    from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.simulation.queues.slots import Slots
     from foundation_lab.telemetry.event import Event
 
 
 OVERFLOWS = ("reject", "block", "drop_oldest")
 
 
-@dataclass(eq=False)
+@dataclass(eq=False, slots=True)
 class PublisherSide:
     """The publisher side of a queue; `on_published` delivers each accepted message.
 
@@ -38,11 +42,14 @@ class PublisherSide:
     _: KW_ONLY
     overflow: str
     on_published: Callable[[], object]
+    published: int = field(init=False, default=0)
+    _sim: Simulation = field(init=False)
+    _room: Slots | None = field(init=False)
+    _publishes: Callable[..., int] = field(init=False)
 
     def __post_init__(self) -> None:
         if self.overflow not in OVERFLOWS:
             raise ValueError(f"overflow={self.overflow!r}; use one of {', '.join(OVERFLOWS)}")
-        self.published = 0
         self._sim = self.queue.sim
         self._room = self.store.room
         self._publishes = self._sim.telemetry.emitting(events.queue.Published)
@@ -86,6 +93,7 @@ class PublisherSide:
             self._refused(error, 0.0)
             raise
 
+    @accelerated(heappush=heappush, WAITING="waiting", DASH="-")
     def accept(self, message: Message, delay: float, ttl: float | None, waited: float) -> Message:
         """Accept a message of the running process, for which room is reserved."""
         message_events = self.message_events

@@ -10,13 +10,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
-from simpy.events import PENDING
-
+from foundation_lab._core import accelerated
 from foundation_lab.errors import ServiceDown
 from foundation_lab.instants import reached
 from foundation_lab.quantities import PositiveSeconds, Seconds, Whole, converts_arguments, plain
 from foundation_lab.services.queue.dead_letters import DeadLetterPolicy, Redrive
-from foundation_lab.services.queue.deliveries import Deliveries, PendingReceive
+from foundation_lab.services.queue.deliveries import Deliveries
 from foundation_lab.services.queue.message import Delivery, Message, MessageEvents
 from foundation_lab.services.queue.message_store import MessageStore
 from foundation_lab.services.queue.publishers import PublisherSide
@@ -234,6 +233,7 @@ class Queue(Service):
         return self.up and not self.stopping and self._publisher_side.takes_more
 
     @property
+    @accelerated()
     def delivers(self) -> bool:
         """Whether messages are delivered: the queue is up, and neither paused nor stopping."""
         return self.up and not self.paused and self._winding_down is None
@@ -339,9 +339,7 @@ class Queue(Service):
         deliveries, process = self.deliveries, self.sim._active_proc
         if process.__class__ is not Process:
             process = self.sim.running_process(deliveries.awaited)
-        pending = deliveries.receivers[process] = PendingReceive()
-        pending.env, pending._waiter, pending._value = self.sim, None, PENDING
-        pending.deliveries, pending.consumer = deliveries, consumer or process.name
+        pending = deliveries.join(process, consumer or process.name)
         try:
             if self._store.ready.candidates:
                 deliveries.dispatch()

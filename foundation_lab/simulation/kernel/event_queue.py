@@ -23,7 +23,7 @@ from foundation_lab.simulation.kernel.events import (
     SimPyEntry,
 )
 from foundation_lab.simulation.kernel.process import Process, ProcessTimeout
-from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.kernel.timer import FEW_CANCELLED, Timer
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.environment import Environment
@@ -53,6 +53,8 @@ class EventQueue(Sequence[tuple[float, int, int, Any]]):
         prioritized: Heap of those with another priority: rank and event.
         cancelled: Number of cancelled entries in `later`.
     """
+
+    __slots__ = ("_env", "cancelled", "later", "prioritized", "ready", "urgent")
 
     def __init__(self, env: Environment) -> None:
         self._env = env
@@ -90,7 +92,7 @@ class EventQueue(Sequence[tuple[float, int, int, Any]]):
     def count_cancelled(self) -> None:
         """Count a cancelled event; clean the heap when most of its entries are cancelled."""
         self.cancelled += 1
-        if self.cancelled > 64 and 2 * self.cancelled > len(self.later):
+        if self.cancelled > FEW_CANCELLED and 2 * self.cancelled > len(self.later):
             self.later[:] = filterfalse(_is_cancelled, self.later)
             heapify(self.later)
             self.cancelled = 0

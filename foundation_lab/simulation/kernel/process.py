@@ -7,7 +7,7 @@ from types import GeneratorType, TracebackType
 from typing import TYPE_CHECKING, Any, Final
 
 import simpy
-from simpy.events import PENDING
+from simpy.events import NORMAL, PENDING
 
 from foundation_lab._core import accelerated
 from foundation_lab.errors import SchedulingError
@@ -272,19 +272,23 @@ class Process(Event, simpy.Process):
             self.env._active_proc = None
             raise error
 
-    def _wait_for(self, target: Any) -> Any:
+    def _wait_for(self, target: Any) -> Any:  # noqa: C901  (a branch for each kind of value)
         """Make the process wait for the value that it yielded.
 
         Returns:
             The event if it was already processed, and the process can resume at once.
         """
         if isinstance(target, Event):
-            if target._waiter is GONE:
+            waiter = target._waiter
+            if waiter is GONE:
                 return target
-            if target._waiter is None:
+            if waiter is None:
                 target._waiter = self
             else:
-                target.callbacks.append(self._resume)
+                (waiter if waiter.__class__ is list else target.callbacks).append(self._resume)
+        elif target.__class__ is float and target > 0:
+            target = ProcessTimeout.due(self.env, target, self)
+            self.env.schedule(target, NORMAL, target._delay)
         elif isinstance(target, Real) and not isinstance(target, bool):
             seconds = target if isinstance(target, int) else float(target)
             try:

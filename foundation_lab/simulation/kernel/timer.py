@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, Self
 import simpy
 from simpy.events import URGENT
 
+from foundation_lab._core import accelerated
 from foundation_lab.errors import DeadlinePassed, TimedOut
 from foundation_lab.quantities import seconds
 from foundation_lab.simulation.kernel.events import GONE, Event, possible_delay
@@ -23,6 +24,9 @@ if TYPE_CHECKING:
 
 AFTER_ALL: Final = 2
 """Priority of events that come after all others of their instant."""
+
+FEW_CANCELLED: Final = 64
+"""Up to this many cancelled entries stay in the event queue, however short it is."""
 
 
 class Timer(Event):
@@ -73,6 +77,7 @@ class Timer(Event):
         """Whether the timer has neither fired nor been cancelled."""
         return self._waiter is not GONE
 
+    @accelerated(FEW_CANCELLED=FEW_CANCELLED)
     def cancel(self) -> None:
         """Cancel the call; has no effect after the timer has fired."""
         if self._waiter is not GONE:  # as the engine's `cancel`, but creates no list of callbacks

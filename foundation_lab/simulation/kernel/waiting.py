@@ -10,6 +10,7 @@ from simpy.events import PENDING, Condition, Initialize, Process, Timeout
 from simpy.resources.base import BaseResource, Get, Put
 from simpy.resources.resource import Request, Resource
 
+from foundation_lab._core import accelerated
 from foundation_lab.simulation.kernel.events import GONE, Event
 from foundation_lab.telemetry.context import MAIN
 
@@ -144,6 +145,8 @@ def _holder(request: Request) -> str:
 class Changes:
     """Lets processes wait for conditions, which are checked again after each change."""
 
+    __slots__ = ("_sim", "_waiting")
+
     def __init__(self, sim: Simulation) -> None:
         self._sim = sim
         self._waiting: list[Wait] = []
@@ -160,6 +163,7 @@ class Changes:
             self._waiting.append(change)
             yield change
 
+    @accelerated()
     def notify(self) -> None:
         """Make all waiting processes check their conditions again."""
         if self._waiting:

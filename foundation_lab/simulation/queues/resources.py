@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from simpy.core import BoundClass
 from simpy.events import PENDING
-from simpy.resources import container, resource, store
+from simpy.resources import base, container, resource, store
 
 from foundation_lab.simulation.kernel.events import GONE, Event
 
@@ -22,7 +22,31 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.environment import Environment
 
 
-class Request(resource.Request, Event):
+class _Put(base.Put[Any], Event):
+    """Begins as SimPy's puts do, in fewer calls."""
+
+    def __init__(self, resource: Any) -> None:
+        self.env = env = resource._env
+        self._value = PENDING
+        self._waiter = [resource._trigger_get]
+        self.resource, self.proc = resource, env._active_proc
+        resource.put_queue.append(self)
+        resource._trigger_put(None)
+
+
+class _Get(base.Get[Any], Event):
+    """Begins as SimPy's gets do, in fewer calls."""
+
+    def __init__(self, resource: Any) -> None:
+        self.env = env = resource._env
+        self._value = PENDING
+        self._waiter = [resource._trigger_put]
+        self.resource, self.proc = resource, env._active_proc
+        resource.get_queue.append(self)
+        resource._trigger_get(None)
+
+
+class Request(resource.Request, _Put):
     """A request for a slot; a context manager that releases the slot.
 
     Args:
@@ -77,7 +101,7 @@ class PriorityRequest(resource.PriorityRequest, Request):
     """A request with a priority; the smallest is served first."""
 
 
-class Release(resource.Release, Event):
+class Release(resource.Release, _Get):
     """The release of a slot, which happens immediately."""
 
     def __init__(self, resource: Resource, request: Request) -> None:
@@ -227,15 +251,15 @@ class PreemptiveResource(PriorityResource, resource.PreemptiveResource):
     """
 
 
-class StorePut(store.StorePut, Event):
+class StorePut(store.StorePut, _Put):
     """A request to put an item into a store."""
 
 
-class StoreGet(store.StoreGet, Event):
+class StoreGet(store.StoreGet, _Get):
     """A request for an item of a store."""
 
 
-class FilterStoreGet(store.FilterStoreGet, Event):
+class FilterStoreGet(store.FilterStoreGet, _Get):
     """A request for an item that passes a filter."""
 
 
@@ -291,11 +315,11 @@ class FilterStore(Store, store.FilterStore):
         return FilterStoreGet(self, filter)
 
 
-class ContainerPut(container.ContainerPut, Event):
+class ContainerPut(container.ContainerPut, _Put):
     """A request to put an amount into a container."""
 
 
-class ContainerGet(container.ContainerGet, Event):
+class ContainerGet(container.ContainerGet, _Get):
     """A request for an amount from a container."""
 
 

@@ -17,7 +17,7 @@ import simpy
 from simpy.resources.base import BaseResource
 
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.simpy_models.plain_events import NOT_PLAIN, Waiters
+from foundation_lab.simulation.simpy_models.plain_events import Waiters, is_plain_event
 from foundation_lab.simulation.simpy_models.run import NotRecorded, Run
 from foundation_lab.simulation.streams import replaced
 from foundation_lab.simulation.watching.names import is_of_model
@@ -130,7 +130,7 @@ def _watching(construct: Callable[..., None], kind: str) -> Callable[..., None]:
 def _noting_waits(construct: Callable[..., None]) -> Callable[..., None]:
     def constructor(event: Any, env: Any) -> None:
         construct(event, env)
-        is_plain = not isinstance(event, NOT_PLAIN) and not isinstance(env, Simulation)
+        is_plain = is_plain_event(type(event)) and not isinstance(env, Simulation)
         if is_plain and hasattr(env, "_active_proc"):
             event.callbacks = Waiters(env, _RUNS.get)
 

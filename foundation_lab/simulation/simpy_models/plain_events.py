@@ -6,7 +6,8 @@ adds itself, and when it is iterated, sees each wait without an additional callb
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any
 
 import simpy
 from simpy.resources.base import Get, Put
@@ -16,8 +17,11 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.simpy_models.run import Run
 
-NOT_PLAIN: Final = (Put, Get, simpy.events.Condition, simpy.Timeout, simpy.Process)
-"""The events whose meaning is known."""
+
+@lru_cache(maxsize=256)  # puts and gets are abstract classes, whose checks are slow
+def is_plain_event(cls: type) -> bool:
+    """Return whether the meaning of the events of a class is unknown."""
+    return not issubclass(cls, (Put, Get, simpy.events.Condition, simpy.Timeout, simpy.Process))
 
 
 class Waiters(list[Any]):

@@ -10,14 +10,15 @@ from __future__ import annotations
 import math
 import weakref
 from array import array
-from collections import Counter, deque
-from dataclasses import dataclass
+from collections import Counter, defaultdict, deque
 from typing import TYPE_CHECKING, Any, Final
 
+import msgspec
+
+from foundation_lab.simulation.simpy_models.lineage import Path
 from foundation_lab.telemetry.store_facts import POOL, QUEUE, ROLES, STOCK, StoreFacts
 
 if TYPE_CHECKING:
-    from foundation_lab.simulation.simpy_models.lineage import Path
     from foundation_lab.simulation.simpy_models.run import Run
 
 _MOST_REMEMBERED: Final = 1_000
@@ -44,8 +45,7 @@ def _is(remembered: Any, item: Any) -> bool:
     return (remembered() if type(remembered) is _Reference else remembered) is item
 
 
-@dataclass(slots=True, eq=False)
-class _Stay:
+class _Stay(msgspec.Struct, eq=False, gc=False):
     """One stay of an item in the store; see `STAY_FIELDS`.
 
     Attributes:
@@ -82,7 +82,7 @@ class Ledger:
         self._run, self._store, self._env = run, store, run.env
         self._created = run.env._now
         self._stays: list[_Stay] = []
-        self._inside: dict[int, deque[_Stay]] = {}  # by the id of the item
+        self._inside: dict[int, deque[_Stay]] = defaultdict(deque)  # by the id of the item
         self._level = 0
         self.aside: dict[_Stay, Any] = {}  # the items that a subclass keeps in another list
         self._founders: dict[int, Any] = {}  # the distinct items of the start, by their ids
@@ -107,8 +107,9 @@ class Ledger:
             self._enter(getattr(request, "item", None), number, request.proc, requester)
         elif self._inside:
             # A subclass may hand out something else than it was given.
-            key = id(request.value) if id(request.value) in self._inside else self._missing()[0]
-            self._leave(key, request.value, number, request.proc, requester)
+            item = request._value
+            key = id(item) if id(item) in self._inside else self._missing()[0]
+            self._lend(self._remove(key), item, number, request.proc, requester)
         if self._level != len(self._store.items):
             self.compare()
 
@@ -182,7 +183,7 @@ class Ledger:
             self._newcomers += 1
             stay.path = self._run.lineage.path_of_item(process, put) if put else ()
         self._stays.append(stay)
-        self._inside.setdefault(key, deque()).append(stay)
+        self._inside[key].append(stay)
         self._level += 1
 
     def _returned_stay(self, item: Any, process: Any, putter: int) -> _Stay | None:
@@ -190,7 +191,7 @@ class Ledger:
         if not self._outside:
             return None
         key = id(item)
-        same_item = self._stays_outside(item)
+        same_item = self._stays_outside(item) if key in self._outside_by_item else []
         if same_item and key in self._founders and _is(self._founders[key], item):
             return same_item[0]  # any process can return one of the first items
         for taker in (putter, *self._run.lineage.ancestors(process)):
@@ -225,7 +226,8 @@ class Ledger:
         return stay
 
     def _lend(self, stay: _Stay, item: Any, get: int, process: Any, taker: int) -> None:
-        self._resume(taker)
+        if taker in self._last_take:
+            self._resume(taker)
         stay.left, stay.get, stay.taker = self._env._now, get, taker
         stay.kind_of_taker = getattr(process, "name", None)
         self._last_take[taker] = stay

@@ -283,11 +283,6 @@ class StoreWatch(Watch):
         self._items = vars(self.resource)["items"] = _Items(self.resource.items)
         self._items.watch = self
 
-    @property
-    def has_requests(self) -> bool:
-        """Whether a put or a get is in a queue, as it is while the store serves it."""
-        return bool(self._waiting)
-
     def edit(self, method: Callable[..., Any], items: list[Any], *arguments: Any) -> Any:
         """Call a method of the list of items on behalf of the model, and return its result."""
         if method in (list.pop, list.remove) and self._is_moving_an_item():
@@ -328,19 +323,26 @@ class StoreWatch(Watch):
         self.resource.get = get
 
     def _watch_queue(self, name: str, action: str) -> None:
-        super()._watch_queue(name, action)
-        queue, waiting = self._queues[action], self._waiting
-        watched_append, watched_pop = queue.append, queue.pop
+        queue = self._replace_queue(name, action)
+        plain_pop, watched_append = partial(type(queue).pop, queue), queue.append
+        env, sim, store, waiting = self._env, self._sim, self.resource, self._waiting
 
         def append(request: Any) -> None:
             watched_append(request)
             self.ledger.asked(waiting[request][0])
 
         def pop(index: int = -1) -> Any:
-            since = waiting.get(queue[index])
-            request = watched_pop(index)
-            if since is not None and request._value is not PENDING:
-                self.ledger.granted(request, since[0], action)
+            request = plain_pop(index)
+            if request._value is PENDING:
+                self._left(request)
+            elif request in waiting:
+                number, began, owner, _ = waiting.pop(request)
+                now = sim._now = env._now
+                self.emit(
+                    self.name, "granted", action, owner, number, now - began,
+                    self.level(), len(waiting), store._capacity,
+                )  # fmt: skip
+                self.ledger.granted(request, number, action)
             return request
 
         queue.pop = pop
@@ -509,9 +511,10 @@ class _Items(list[Any]):
 def _adjusting(change: Callable[..., Any]) -> Callable[..., Any]:
     def method(items: _Items, *arguments: Any) -> Any:
         watch = items.watch
-        # A subclass may call such a step itself, without a request, and then no event follows.
+        # A subclass may call such a step itself, without a request in its queue, and then no event
+        # follows.
         is_of_simpy = sys._getframe(1).f_code.co_name in _STEPS_OF_SIMPY
-        if watch is None or (is_of_simpy and watch.has_requests):
+        if watch is None or (is_of_simpy and watch._waiting):
             return change(items, *arguments)
         return watch.edit(change, items, *arguments)
 

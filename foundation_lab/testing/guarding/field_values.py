@@ -92,7 +92,11 @@ class _Expected:
         is_closed = bool(reasons) and all(field.values for field in self._fields.values())
         if is_closed and not all(reasons):
             return None
+        # A declared whole number can be neither misspelt nor rounded, so there is nothing to read.
+        is_whole = type(self._value) is int and all(f.type is int for f in self._fields.values())
         emitted = list(filter(self._wanted.matches_name, self._subject.event_names))
+        if is_whole and reasons and not all(reasons) and self._fields.keys() >= set(emitted):
+            return None
         seen = self._subject.values(emitted, self._name)
         if _is_plain(self._value) and any(agrees(self._value, each) for each in seen):
             return None
