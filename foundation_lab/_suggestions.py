@@ -54,10 +54,15 @@ _CALLS: Final = {
         "failures failed failed_requests"
     ),
     "run.periods, which has each stream before, during and after each fault": (
-        "phases phase during before_after by_period"
+        "phases phase during before_after by_period streams"
     ),
     "analytics.critical_path(run) for the slowest request, or analytics.self_times(run) for the "
-    "time that each call spent outside its inner calls": "breakdown time_spent profile",
+    "time that each call spent outside its inner calls": ("breakdown time_spent profile slowest"),
+    "lab.impact(run), which repeats the run without each fault": "recovery harm damage",
+    "analytics.agent_activity(run), which has a row for each agent": "agents",
+    "run.work('messages') for those of queues, or analytics.messages(run) for those of agents": (
+        "messages"
+    ),
     "analytics.investigate(run)": "root_cause blame diagnose",
     "charts.waterfall(run, correlation_id), after: from foundation_lab.reporting import charts": (
         "waterfall trace gantt"
@@ -91,7 +96,7 @@ _SYNONYMS: Final = (
     "window every interval freq width",
     "start since from_ begin",
     "end until to stop",
-    "client stream workload",
+    "client workload",
     "request correlation_id sequence request_id trace_id session session_id id",
 )
 """Keywords that users write for each other. A function suggests the one that it has."""
@@ -135,6 +140,15 @@ _OTHER_FUNCTIONS: Final = {
 }
 """The keywords that users give to one function, and the function that does what they mean."""
 
+
+_OTHER_SELECTIONS: Final = {
+    **dict.fromkeys(("stream", "queue", "protocol"), "give run.work({!r}) as the rows"),
+    "service": "give run.calls.filter(service={!r}) as the rows, or by='service' for all",
+    **dict.fromkeys(
+        ("period", "phase", "fault", "during"), "give start and end; run.periods has their times"
+    ),
+}
+"""What works instead of further keywords, in an analysis that selects its rows by `client`."""
 
 _SIMILAR: Final = 0.8
 """A name is taken for a misspelling of another from this similarity on. ``swep`` and ``sweep`` have
@@ -197,7 +211,7 @@ class _Redirection(msgspec.Struct):
             for package in self.packages.split()
             for name in import_module(f"foundation_lab.{package}").__all__
         }
-        if self.packages:
+        if "reporting" in self.packages:  # the top of the package must work without polars
             paths |= _frames_of_a_run()
         paths |= {name: name for name in self.own if not name.startswith("_")}
         near = [self.name] if self.name in paths else _misspelt(self.name, paths)
@@ -290,6 +304,8 @@ def _refuse_unknown(function: str, known: Iterable[str], keywords: dict[str, Any
             remedy = f"{remedy} To {change}" if near else f"to {change}"
         if function in {"feed_events", "reproduce"} and name in _OPTIONS_OF_RUN:
             remedy = f"to replay a run with a change, call lab.run(run, {name}=...)"
+        if name in _OTHER_SELECTIONS and {"frame", "client"} <= set(known):
+            remedy = _OTHER_SELECTIONS[name].format(keywords[name])
         if (function, name) in _OTHER_FUNCTIONS:
             remedy = _OTHER_FUNCTIONS[function, name].format(keywords[name])
         message = f"{function}() got an unexpected keyword argument {name!r}; {remedy}"

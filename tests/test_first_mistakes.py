@@ -102,6 +102,8 @@ def names():
         ("run.failures", "run.requests.remove(outcome='ok')"),
         ("run.phases", "run.periods"),
         ("run.caches", "run.frame('caches')"),
+        ("analytics.attempts_per_call", "run.retries"),
+        ("run.dead_letters", "run.queues"),
         ("analytics.retries", "run.retries"),
         ("lab.circuit_breakers", "run.breakers"),
         ("analytics.breakdown", "analytics.critical_path(run)"),
@@ -175,6 +177,15 @@ def refusal(call):
     with pytest.raises((TypeError, AttributeError)) as raised:
         call()
     return str(raised.value).partition("; ")[2]
+
+
+def test_an_internal_module_that_is_called_says_what_works(names):
+    assert refusal(lambda: analytics.queues(names["run"])) == "did you mean run.queues?"
+    assert refusal(lambda: charts.usage(names["run"])).startswith("use analytics.resource_usage")
+
+
+def test_a_name_that_only_looks_like_another_is_not_taken_for_it():
+    assert refusal(lambda: lab.eventually_sequence) == refusal(lambda: analytics.readiness) == ""
 
 
 def test_a_keyword_of_a_verb_may_be_ours_or_the_models(names):

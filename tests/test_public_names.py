@@ -3,7 +3,9 @@
 import inspect
 import subprocess
 import sys
+import textwrap
 from collections import Counter, defaultdict
+from importlib import import_module
 from pathlib import Path
 from types import ModuleType, WrapperDescriptorType
 
@@ -97,6 +99,30 @@ def test_completion_of_lab_shows_the_line_of_use_and_nothing_else() -> None:
 def test_name_that_lives_in_a_subpackage_is_suggested_with_its_path(wanted, suggested) -> None:
     with pytest.raises(AttributeError, match=rf"did you mean {suggested}\b"):
         getattr(foundation_lab, wanted)
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        *(name for name in dir(foundation_lab) if name in PARTS),
+        "reporting.charts",
+        "reporting.views",
+    ],
+)
+def test_completion_of_a_module_offers_only_its_public_names(name) -> None:
+    module = import_module(f"foundation_lab.{name}")
+    inner = {"agents": {"protocols"}, "reporting": {"charts", "views"}}.get(name, set())
+    assert set(dir(module)) - inner <= set(public(module))
+    assert all(hasattr(module, offered) for offered in dir(module))
+
+
+def test_help_begins_with_an_example_that_runs(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    example = textwrap.dedent(foundation_lab.__doc__.partition("::\n")[2].partition("\n``help")[0])
+    names = {}
+    exec(example.replace('"5m"', "2").replace("4]}", "4]}, seeds=1, workers=0"), names)
+    assert len(names["run"].requests) > 5
+    assert (tmp_path / "report.html").exists()
 
 
 def test_completion_of_a_simulation_leaves_out_the_engine() -> None:

@@ -20,6 +20,19 @@ from foundation_lab.recording.traces.failures import ROOT_COLUMNS
 _ATTRIBUTES = ("route", "node")
 """The columns that `Recording.with_attributes` adds to all calls."""
 
+_ELSEWHERE: Final = {
+    **dict.fromkeys(
+        ("period", "phase", "fault", "stream"),
+        "run.periods has the figures of each stream before, during and after each fault",
+    ),
+    **dict.fromkeys(ROOT_COLUMNS, "run.requests and run.errors have it"),
+    "wait": (
+        "run.work('messages') has the waits in message queues, and analytics.resource_usage(run) "
+        "those for workers and connections"
+    ),
+}
+"""Where the columns are that users expect in the calls or the work of a recording."""
+
 _TABLES: Final = {
     "calls": "a recording, or rows of recording.calls",
     "events": "a recording, or rows of recording.events",
@@ -56,10 +69,8 @@ def require_columns(frame: pl.DataFrame, argument: str, names: Iterable[str]) ->
             hint = _other_columns(frame, argument, name)
             if name in _ATTRIBUTES and {"sequence", "operation"} <= set(frame.columns):
                 hint = "recording.with_attributes() has the requests with this column"
-            if name in {"period", "phase", "fault"} and "sequence" in frame.columns:
-                hint = "run.periods has the figures before, during and after each fault"
-            if name in ROOT_COLUMNS and "parent" in frame.columns:
-                hint = "run.requests has it"
+            if name in _ELSEWHERE and {"sequence", "outcome"} <= set(frame.columns):
+                hint = _ELSEWHERE[name]
             if name in {"agent", "agent_id"} and "sequence" in frame.columns:
                 hint = _of_agents(frame.columns) or hint
             raise ValueError(f"{argument}={name!r} is not a column of the frame; {hint}")

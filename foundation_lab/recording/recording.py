@@ -651,6 +651,7 @@ class Recording:
 
         Columns: `stream`, `outcome`, `error`, `root_error` and `root_service` as in `requests`,
         `count`, its `share` of the stream's ended work, and the times `first_at` and `last_at`.
+        The root of a message that its queue gave up is that of its last delivery.
         """
         return self.frame("errors")
 

@@ -21,9 +21,10 @@ from foundation_lab.recording.dataframes import with_facts_of
 from foundation_lab.recording.excerpt import is_period
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import shown_errors
-from foundation_lab.recording.work.kinds import Work, work_named
+from foundation_lab.recording.traces.failures import with_roots_of_messages
+from foundation_lab.recording.work.kinds import MESSAGES, Work, work_named
 from foundation_lab.reporting.tables import Table, table_of_entries
-from foundation_lab.summary.description import Column
+from foundation_lab.summary.description import Column, columns_of
 from foundation_lab.summary.incidents import FaultPlan, fault_plans
 from foundation_lab.summary.measures import QUANTILES
 from foundation_lab.summary.periods import parts_by_fault
@@ -85,20 +86,22 @@ def expression_of(name: str) -> str:
 
 
 def frames_by_guess() -> dict[str, str]:
-    """Return `expression_of` each table, by its name and by the kind of service in it."""
-    by_kind = {entry.about.kind: name for name, entry in service_kinds().items()}
-    names = by_kind | {name: name for name in table_names()}
-    names |= {name: name for name in ("calls", "sessions", "events")}
+    """Return `expression_of` each table by its name, its kind of service and its own columns."""
+    tables_with: dict[str, list[str]] = {}
+    for name, entry in _entry_types().items():
+        for column, _ in columns_of(entry, entry.about.columns):
+            tables_with.setdefault(_column_name(column.name), []).append(name)
+    # A single word, such as "lost", may mean something else to the user.
+    names = {column: of[0] for column, of in tables_with.items() if len(of) == 1 and "_" in column}
+    names |= {entry.about.kind: name for name, entry in service_kinds().items()}
+    names |= {name: name for name in (*table_names(), "calls", "sessions", "events")}
     return {guess: expression_of(name) for guess, name in names.items()}
 
 
 def frame_named(recording: Recording, name: str) -> pl.DataFrame:
     """Return a table as a frame that a notebook shows with its units."""
     table = table_named(recording, name)
-    kinds = {
-        _HEADINGS.get(heading, re.sub(r"\W+", "_", heading)): kind
-        for heading, kind in table.columns
-    }
+    kinds = {_column_name(heading): kind for heading, kind in table.columns}
     schema = {column: _TYPES.get(kind, pl.Float64) for column, kind in kinds.items()}
     rows = pl.DataFrame(table.rows, schema, orient="row", strict=False)
     notes = [table.note] if table.note else []
@@ -127,7 +130,11 @@ def table_named(recording: Recording, name: str) -> Table:
     return table_of_entries(name, _entry_types()[name], entries)
 
 
-def _entry_types() -> dict[str, type]:
+def _column_name(heading: str) -> str:
+    return _HEADINGS.get(heading, re.sub(r"\W+", "_", heading))
+
+
+def _entry_types() -> dict[str, Any]:
     """Return the fields of `Summary` that are tables, with the type of their rows."""
     return {
         field.name: entry
@@ -194,7 +201,9 @@ def _errors(recording: Recording) -> Table:
         if work.timings["outcome"].eq_missing("ok").all():
             continue
         ended = recording.work(work.kind.name)
-        if "root_error" not in ended.columns:  # only requests have calls within them
+        if work.kind == MESSAGES and not recording.facts.files:
+            ended = with_roots_of_messages(recording, ended)
+        elif "root_error" not in ended.columns:  # other work has no calls within it
             ended = ended.with_columns(root_error="error", root_service="service")
         failed = ended.with_columns(
             *(shown_errors(ended[name], recording.facts) for name in ("error", "root_error")),

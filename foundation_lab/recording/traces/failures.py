@@ -13,6 +13,7 @@ import polars as pl
 from foundation_lab.instants import latest
 from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
 from foundation_lab.recording.traces.placed import served_calls
+from foundation_lab.telemetry.events import queue
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -39,6 +40,30 @@ def with_root_errors(recording: Recording, requests: pl.DataFrame) -> pl.DataFra
     if failed["correlation_id"].count() and _may_have_inner_calls(recording):
         roots = roots.update(_roots(recording, failed), on="sequence")
     return requests.join(roots, on="sequence", how="left", maintain_order="left")
+
+
+def with_roots_of_messages(recording: Recording, messages: pl.DataFrame) -> pl.DataFrame:
+    """Return simulated messages with the `ROOT_COLUMNS`.
+
+    A queue only says that it gave a message up. If it did so when a consumer rejected the message,
+    the root is that of the consumer's call.
+    """
+    failed = messages.filter(pl.col("outcome") != "ok")
+    rejections = recording.frame(queue.Rejected).join(failed, on=["message_id", "time"], how="semi")
+    last_calls = rejections.unique("message_id", keep="last").select(
+        "sequence",
+        "message_id",
+        "correlation_id",
+        service="consumer",
+        error="reason",
+        outcome=pl.lit("error"),
+    )
+    roots = failed.select(
+        "sequence", "message_id", root_error="error", root_service="service"
+    ).update(
+        with_root_errors(recording, last_calls).select("message_id", *ROOT_COLUMNS), on="message_id"
+    )
+    return messages.join(roots.drop("message_id"), on="sequence", how="left", maintain_order="left")
 
 
 def inner_failures(calls: pl.DataFrame, *, are_simulated: bool) -> pl.DataFrame:
