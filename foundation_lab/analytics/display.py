@@ -67,6 +67,7 @@ class About:
         column: The analysed column; empty if there is none.
         is_seconds: Whether that column is known to hold seconds.
         seconds: The columns of the result that hold seconds.
+        shares: Those that hold shares, beside the ones whose names say so.
         groups: The columns of `by`.
         main_columns: Those that a notebook shows of a wide result; by default all.
         main_rows: Likewise, the condition of the rows that it shows, if any row meets it.
@@ -92,6 +93,7 @@ class About:
     column: str = ""
     is_seconds: bool = False
     seconds: Collection[str] = ()
+    shares: Collection[str] = ()
     groups: tuple[str, ...] = ()
     main_columns: tuple[str, ...] = ()
     main_rows: pl.Expr | None = field(default=None, compare=False, repr=False)
@@ -201,7 +203,8 @@ def described(result: Result, about: About) -> Result:
     frame: Any = result
     computed = frame.copy() if dataframes.is_pandas(frame) else frame.clone()
     shown = weakref.ref(frame)  # a cycle would keep large results in memory
-    kinds = dict.fromkeys(_SHARES, "share") | dict.fromkeys(about.seconds, "seconds")
+    kinds = dict.fromkeys((*_SHARES, *about.shares), "share")
+    kinds |= dict.fromkeys(about.seconds, "seconds")
     sample = overview.text_of_sample_rate(dataframes.sample_rate_of(frame))
 
     def if_unchanged() -> About | None:

@@ -8,8 +8,8 @@ or pandas. Rules for the charts of recordings:
 
 - The time axis shows wall-clock time if the recording has one, in the zone of its start. Otherwise,
   and with ``wall_clock=False``, it shows the seconds since the start, as sentences do.
-- Rates and percentiles are computed per window. The default width is 1, 2 or 5 times a power of
-  ten, such that there are 48 to 120 windows; `width` sets another one, in seconds.
+- Rates and percentiles are computed per window. The default length is 1, 2 or 5 times a power of
+  ten, such that there are 48 to 120 windows; `window` sets another one, in seconds.
 - A trace has at most 2 000 points; the subtitle says what was left out.
 - In a notebook, a figure includes a picture for exported pages; ``figure.svg()`` returns it.
 - Figures follow the dark theme of JupyterLab, and pictures that of the page or the system.
@@ -21,9 +21,9 @@ Import this module only where needed: plotly takes half a second to import.
 """
 
 from functools import wraps
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from foundation_lab._suggestions import refuse_unknown_keywords
+from foundation_lab._suggestions import refuse_calls_of_modules, refuse_unknown_keywords, unknown_attribute
 from foundation_lab.analytics.runs import Sweep
 from foundation_lab.recording.recording import opened_result
 from foundation_lab.reporting.drawing.chart import Chart
@@ -94,3 +94,14 @@ replicas = as_figure(levels.replicas)
 throughput = as_figure(line_charts.throughput)
 utilisation = as_figure(usage.utilisation)
 waterfall = as_figure(waterfall_chart.waterfall)
+
+__dir__ = __all__.copy  # completion offers only these
+
+_NEIGHBOURS = "reporting.views lab analytics"
+refuse_calls_of_modules(globals(), _NEIGHBOURS)
+
+if not TYPE_CHECKING:  # a type checker would then accept any name
+
+    def __getattr__(name: str) -> object:
+        """Refuse an unknown name, with the call that works."""
+        raise unknown_attribute(f"module {__name__!r}", name, __all__, packages=_NEIGHBOURS)

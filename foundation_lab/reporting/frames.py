@@ -62,6 +62,12 @@ _ERRORS: Final[dict[str, Kind]] = {
     "last at": "time",
 }
 
+_GROUPS: Final = {
+    "periods": ("stream", "period", "start"),
+    "errors": ("stream", "outcome", "error", "root_error", "root_service"),
+}
+"""The columns that tell the rows of a table apart, if the first does not."""
+
 _NO_WORK: Final = (0, 0, 0, None, None, None, None)
 """The count, the failed and the overdue work, the mean and the quantiles of an empty period."""
 
@@ -112,6 +118,8 @@ def frame_named(recording: Recording, name: str) -> pl.DataFrame:
         "table",
         table.title,
         seconds=[column for column, kind in kinds.items() if kind == "seconds"],
+        shares=[column for column, kind in kinds.items() if kind == "share"],
+        groups=_GROUPS.get(name, (rows.columns[0],)),
         in_model_time=is_simpy_model(recording.counts),
         notes=tuple(note.removesuffix(".") for note in notes),
     )

@@ -8,6 +8,8 @@ from typing import Any, NamedTuple, cast, overload
 
 import polars as pl
 
+from typing import Unpack
+from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import group_columns, require_confidence
 from foundation_lab.analytics.display import About, described
@@ -66,10 +68,9 @@ def trend(
 ) -> Frame: ...
 
 
-@explains_keywords
+@selects_rows
 def trend(
-    frame: Any, column: str = "value", confidence: float = 0.95, *, time: str = "time"
-) -> Any:
+    frame: Any, column: str = "value", confidence: float = 0.95, *, time: str = "time", **_: Unpack[Selection]) -> Any:
     """Test a series for a monotonic trend and estimate its slope; both are robust to outliers.
 
     The test is Mann-Kendall: Kendall's tau between value and time. The p-value is exact for small
@@ -135,15 +136,14 @@ def trend(
     return described(whole.finding.trend, _about_pooled(frame, timed, whole, confidence))
 
 
-@explains_keywords
+@selects_rows
 def trends(
     frame: Rows[Frame] | Runs[Frame] | Sweep,
     column: str = "value",
     by: str | Sequence[str] = (),
     *,
     confidence: float = 0.95,
-    time: str = "time",
-) -> Frame:
+    time: str = "time", **_: Unpack[Selection]) -> Frame:
     """Test each group for a trend, as `trend` does.
 
     At a confidence of 0.95, one healthy group in twenty shows a trend by chance. Raise `confidence`

@@ -10,6 +10,8 @@ from typing import Any, Final, Generic, cast
 import numpy as np
 import polars as pl
 
+from typing import Unpack
+from foundation_lab.analytics.selection import Selection, selects_values
 from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import group_columns, positive_seconds
 from foundation_lab.analytics.display import About, about_of
@@ -63,15 +65,14 @@ _MOST_NAMED: Final = 3
 """The streams that a caption lists."""
 
 
-@explains_keywords
+@selects_values
 def time_series(
     source: Rows[Frame] | Runs[Frame] | Sweep,
     window: float | str | None = None,
     *,
     column: str | Sequence[str] | None = None,
     by: str | Sequence[str] | None = None,
-    time: str = "time",
-) -> Frame:
+    time: str = "time", **_: Unpack[Selection]) -> Frame:
     """Return a run, a file of metrics or a frame as named series, such as "latency of orders".
 
     A *stream* is the work of one client, queue, protocol or SimPy resource. Its measures are:

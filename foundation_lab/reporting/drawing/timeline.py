@@ -95,11 +95,11 @@ class Timeline:
         """
         if width is None:
             return nice_width(self.span)
-        width = in_seconds(width, "width")
+        width = in_seconds(width, "window")
         if not width > 0 or self.span / width > MAX_WINDOWS:
             least = nice_width(self.span, MAX_WINDOWS)
             raise ValueError(
-                f"width={width!r} does not divide {self.span:g} s into 1 to {MAX_WINDOWS} windows; "
+                f"window={width!r} does not divide {self.span:g} s into 1 to {MAX_WINDOWS} windows; "
                 f"give at least {least:g}"
             )
         return width
