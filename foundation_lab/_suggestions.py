@@ -306,6 +306,8 @@ def _refuse_unknown(function: str, known: Iterable[str], keywords: dict[str, Any
             remedy = f"to replay a run with a change, call lab.run(run, {name}=...)"
         if name in _OTHER_SELECTIONS and {"frame", "client"} <= set(known):
             remedy = _OTHER_SELECTIONS[name].format(keywords[name])
+        if name in {"start", "end"} and "recording" in known and function not in _PARAMETERS:
+            remedy = "for a period, give run.between(start, end)"
         if (function, name) in _OTHER_FUNCTIONS:
             remedy = _OTHER_FUNCTIONS[function, name].format(keywords[name])
         message = f"{function}() got an unexpected keyword argument {name!r}; {remedy}"

@@ -47,10 +47,18 @@ class InPeriod(TypedDict, total=False):
     end: Moment | None
 
 
-class OfWork(OfClient, total=False):
-    """Only the work of this client, and only that with this outcome, such as ``"ok"``."""
+class WithOutcome(TypedDict, total=False):
+    """Only the work with this outcome, such as ``"ok"``."""
 
     outcome: str | None
+
+
+class OfWork(OfClient, WithOutcome, total=False):
+    """For a function whose `start` and `end` place its windows."""
+
+
+class WithOutcomeInPeriod(WithOutcome, InPeriod, total=False):
+    """For a function with a `client` of its own."""
 
 
 class OfClientInPeriod(OfClient, InPeriod, total=False):

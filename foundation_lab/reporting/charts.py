@@ -23,7 +23,11 @@ Import this module only where needed: plotly takes half a second to import.
 from functools import wraps
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab._suggestions import refuse_calls_of_modules, refuse_unknown_keywords, unknown_attribute
+from foundation_lab._suggestions import (
+    refuse_calls_of_modules,
+    refuse_unknown_keywords,
+    unknown_attribute,
+)
 from foundation_lab.analytics.runs import Sweep
 from foundation_lab.recording.recording import opened_result
 from foundation_lab.reporting.drawing.chart import Chart
@@ -87,7 +91,7 @@ incidents = as_figure(bars.incidents)
 investigation = as_figure(investigation_chart.investigation)
 latency = as_figure(line_charts.latency)
 metric = as_figure(bars.metric)
-plot = as_figure(_any_plot)
+plot = as_figure(_any_plot, checks_keywords=False)  # a sweep has keywords of its own
 pools = as_figure(line_charts.pools)
 queue_depth = as_figure(levels.queue_depth)
 replicas = as_figure(levels.replicas)

@@ -34,6 +34,9 @@ from foundation_lab.telemetry.events.simpy import is_simpy_model
 if TYPE_CHECKING:
     from foundation_lab.summary.description import Kind
 
+TABLE_OF_A_RUN: Final = "table"
+"""The `About.analysis` of these frames."""
+
 _PERIODS: Final[dict[str, Kind]] = {
     "stream": "text",
     "period": "text",
@@ -63,7 +66,7 @@ _ERRORS: Final[dict[str, Kind]] = {
 }
 
 _GROUPS: Final = {
-    "periods": ("stream", "period", "start"),
+    "periods": ("stream", "period", "fault", "start"),
     "errors": ("stream", "outcome", "error", "root_error", "root_service"),
 }
 """The columns that tell the rows of a table apart, if the first does not."""
@@ -115,7 +118,7 @@ def frame_named(recording: Recording, name: str) -> pl.DataFrame:
         period = recording.clock.period(recording.facts.since, recording.facts.until)
         notes.append(f"only the work that began in {period} counts, not what was left from before")
     about = About(
-        "table",
+        TABLE_OF_A_RUN,
         table.title,
         seconds=[column for column, kind in kinds.items() if kind == "seconds"],
         shares=[column for column, kind in kinds.items() if kind == "share"],

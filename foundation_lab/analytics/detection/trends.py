@@ -4,13 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import astuple, fields, replace
-from typing import Any, NamedTuple, cast, overload
+from typing import Any, NamedTuple, Unpack, cast, overload
 
 import polars as pl
 
-from typing import Unpack
-from foundation_lab.analytics.selection import Selection, selects_rows
-from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import group_columns, require_confidence
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, Timed, finite_rows, parts
@@ -23,6 +20,7 @@ from foundation_lab.analytics.named_series.parts import (
 )
 from foundation_lab.analytics.outcomes import Outcome, rests_on_one_run, undecided
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
+from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.series.slopes import (
     FEWEST_VALUES,
     Finding,
@@ -70,7 +68,13 @@ def trend(
 
 @selects_rows
 def trend(
-    frame: Any, column: str = "value", confidence: float = 0.95, *, time: str = "time", **_: Unpack[Selection]) -> Any:
+    frame: Any,
+    column: str = "value",
+    confidence: float = 0.95,
+    *,
+    time: str = "time",
+    **_: Unpack[Selection],
+) -> Any:
     """Test a series for a monotonic trend and estimate its slope; both are robust to outliers.
 
     The test is Mann-Kendall: Kendall's tau between value and time. The p-value is exact for small
@@ -143,7 +147,9 @@ def trends(
     by: str | Sequence[str] = (),
     *,
     confidence: float = 0.95,
-    time: str = "time", **_: Unpack[Selection]) -> Frame:
+    time: str = "time",
+    **_: Unpack[Selection],
+) -> Frame:
     """Test each group for a trend, as `trend` does.
 
     At a confidence of 0.95, one healthy group in twenty shows a trend by chance. Raise `confidence`

@@ -5,14 +5,11 @@ from __future__ import annotations
 import heapq
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Final, Generic, cast
+from typing import Any, Final, Generic, Unpack, cast
 
 import numpy as np
 import polars as pl
 
-from typing import Unpack
-from foundation_lab.analytics.selection import Selection, selects_values
-from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import group_columns, positive_seconds
 from foundation_lab.analytics.display import About, about_of
 from foundation_lab.analytics.floats import usual_step
@@ -24,6 +21,7 @@ from foundation_lab.analytics.named_series.of_work import series_of_stream
 from foundation_lab.analytics.named_series.streams import streams_of
 from foundation_lab.analytics.replays.ledger import Pieces
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
+from foundation_lab.analytics.selection import Selection, selects_values
 from foundation_lab.analytics.series.windows import round_window
 from foundation_lab.analytics.subjects import (
     are_named_series,
@@ -72,7 +70,9 @@ def time_series(
     *,
     column: str | Sequence[str] | None = None,
     by: str | Sequence[str] | None = None,
-    time: str = "time", **_: Unpack[Selection]) -> Frame:
+    time: str = "time",
+    **_: Unpack[Selection],
+) -> Frame:
     """Return a run, a file of metrics or a frame as named series, such as "latency of orders".
 
     A *stream* is the work of one client, queue, protocol or SimPy resource. Its measures are:

@@ -99,8 +99,8 @@ class Timeline:
         if not width > 0 or self.span / width > MAX_WINDOWS:
             least = nice_width(self.span, MAX_WINDOWS)
             raise ValueError(
-                f"window={width!r} does not divide {self.span:g} s into 1 to {MAX_WINDOWS} windows; "
-                f"give at least {least:g}"
+                f"window={width!r} does not divide {self.span:g} s into 1 to {MAX_WINDOWS} "
+                f"windows; give at least {least:g}"
             )
         return width
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 from dataclasses import replace
-from typing import Final
+from typing import Final, Unpack
 
 import numpy as np
 import polars as pl
@@ -12,6 +12,7 @@ import polars as pl
 from foundation_lab._keywords import older_keywords
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.frames import require_recording
+from foundation_lab.analytics.selection import InPeriod, WithOutcomeInPeriod, selects_rows
 from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import count_text, duration_text, unit_of
 from foundation_lab.recording.recording import Recording
@@ -49,6 +50,7 @@ MAX_FAMILIES = 10
 _PERCENTILE_DASHES: Final[dict[str, Dash]] = {"p50": "solid", "p95": "dash", "p99": "dot"}
 
 
+@selects_rows
 @older_keywords(width="window")
 def latency(
     recording: Calls,
@@ -57,6 +59,7 @@ def latency(
     outcome: str | None = "ok",
     window: float | str | None = None,
     wall_clock: bool | None = None,
+    **_: Unpack[InPeriod],
 ) -> Chart:
     """Return p50, p95 and p99 of the latency of finished requests over time.
 
@@ -114,6 +117,7 @@ def latency(
     return canvas.finish(has_joint_tooltip=True)
 
 
+@selects_rows
 @older_keywords(width="window")
 def throughput(
     recording: Calls,
@@ -121,6 +125,7 @@ def throughput(
     client: str | None = None,
     window: float | str | None = None,
     wall_clock: bool | None = None,
+    **_: Unpack[WithOutcomeInPeriod],
 ) -> Chart:
     """Return finished requests per second over time, stacked by outcome; see `latency`.
 

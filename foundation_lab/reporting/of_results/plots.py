@@ -36,6 +36,7 @@ from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.drawing.marks import Points
 from foundation_lab.reporting.drawing.texts import LONGEST_TOOLTIP, shortened
+from foundation_lab.reporting.frames import TABLE_OF_A_RUN
 from foundation_lab.reporting.impact.result import Impact
 from foundation_lab.reporting.of_recordings.comparison import comparison
 from foundation_lab.reporting.of_recordings.impact_chart import impact_chart
@@ -248,6 +249,7 @@ def _of_frame(result: Any, about: About, series: Any, column: str | None, time: 
     is_plain_table = not has_own_plot and _is_table_of_groups(rows, about)
     if not has_own_plot and not is_plain_table:
         about = inference.about_rows(rows, about)
+    _require_one_figure(rows, about, column)
     if is_plain_table:
         chart = _titled(usage_plots.figures_of_groups(rows, about, column), about)
     elif about.analysis in _OF_TABLES and column not in rows.columns:
@@ -260,8 +262,17 @@ def _of_frame(result: Any, about: About, series: Any, column: str | None, time: 
     return uncovered(replace(chart, notes=(*chart.notes, *notes)))
 
 
+def _require_one_figure(rows: pl.DataFrame, about: About, column: str | None) -> None:
+    """Refuse to draw a whole table of a run, which has a dozen figures."""
+    if about.analysis == TABLE_OF_A_RUN and column is None:
+        example = "count" if "count" in rows.columns else rows.columns[-1]
+        raise ValueError(f"this table has many figures; choose one, as in column={example!r}")
+
+
 def _is_table_of_groups(rows: pl.DataFrame, about: About) -> bool:
     """Return whether rows are the result of an analysis, with one for each group and no times."""
+    if about.analysis == TABLE_OF_A_RUN:  # its times are figures like the others
+        return True
     if not about.analysis or has_time(rows) or about.time in rows.columns:
         return False
     return len(rows) == (rows.n_unique(about.groups) if about.groups else 1)

@@ -12,6 +12,7 @@ from typing import Any, Final, ParamSpec
 import plotly.graph_objects as go
 from plotly.io import templates
 
+from foundation_lab._suggestions import explains_keywords
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.plotly.reading import from_plotly
 from foundation_lab.reporting.plotly.theme import notebook_style
@@ -98,12 +99,15 @@ def _set_template(figure: Figure, name: str) -> None:
     figure.layout._validate = True
 
 
-def as_figure(draw: Callable[Arguments, Chart]) -> Callable[Arguments, Figure]:
+def as_figure(
+    draw: Callable[Arguments, Chart], *, checks_keywords: bool = True
+) -> Callable[Arguments, Figure]:
     """Return the function of `reporting.charts` that returns the chart of `draw` as a figure."""
+    explaining = explains_keywords(draw) if checks_keywords else draw
 
     @wraps(draw)
     def figure(*arguments: Arguments.args, **options: Arguments.kwargs) -> Figure:
-        return figure_of(draw(*arguments, **options))
+        return figure_of(explaining(*arguments, **options))
 
     figure.__module__ = "foundation_lab.reporting.charts"  # where pickle looks for it
     figure.__signature__ = signature(draw).replace(return_annotation="go.Figure")  # type: ignore[attr-defined]

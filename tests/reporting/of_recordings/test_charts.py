@@ -118,9 +118,9 @@ def test_throughput_chart_has_one_colour_per_outcome(shop: Recording) -> None:
 def test_too_narrow_window_is_rejected_with_the_minimum(
     shop: Recording,
 ) -> None:
-    with pytest.raises(ValueError, match=r"width=0\.5 .* give at least 5"):
+    with pytest.raises(ValueError, match=r"window=0\.5 .* give at least 5"):
         charts.throughput(shop, width=0.5)
-    with pytest.raises(ValueError, match=r"width=0 "):
+    with pytest.raises(ValueError, match=r"window=0 "):
         charts.latency(shop, width=0)
 
 
