@@ -218,7 +218,8 @@ def test_groups_by_agent_are_refused_with_the_way_to_tell_agents_apart(kind, hin
 
 def test_changes_of_a_broker_are_those_of_its_messages_also_by_service():
     recording = kinds.broker()
-    assert "416 messages before" in str(analytics.what_changed(recording, recording, by="service"))
+    found = analytics.what_changed(recording, recording, by="service")
+    assert "416 messages before" in found.sentences[-1]
     with pytest.raises(ValueError, match="one side has messages, the other requests"):
         analytics.what_changed(recording, kinds.nested())
 
@@ -254,8 +255,8 @@ def test_first_other_kinds_of_work_are_named_also_for_rows_that_an_analysis_chos
         == subjects.note_on_other_work(kinds.agents())
         == []
     )
-    (*_, last) = analytics.what_changed(sim.recording, sim.recording).notes
-    assert last.startswith("Other work was compared, too: shop.a events, shop.b events")
+    compared = analytics.what_changed(sim.recording, sim.recording).streams["work"]
+    assert {"shop.a", "shop.b"} < set(compared)
 
 
 def test_broker_stands_for_its_messages_unless_they_lack_what_is_asked():

@@ -16,6 +16,7 @@ from foundation_lab.analytics.replays.comparison import MOST_GROUPS, Pair
 from foundation_lab.analytics.replays.ledger import ROUNDING, Pieces
 from foundation_lab.formatting import duration_text, nice_width, number_text, share_text
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import words_for
 
 Figure: TypeAlias = Literal["success", "p50", "p99", "throughput", "left_waiting", "mean_wait"]
 
@@ -99,7 +100,7 @@ def rows_of(pairs: Sequence[Pair], before: Recording, after: Recording) -> list[
         for stream in sorted(own, key=lambda stream: stream.name):
             first, second = (run.of_group(stream.group) for run in whole.runs)
             pair = Pair(stream.kind, stream.group, first, second, whole.horizons)
-            rows.append(Row(stream.name, stream.words, pair))
+            rows.append(Row(stream.name, words_for(stream.kind, stream.group), pair))
     return rows
 
 

@@ -116,15 +116,13 @@ def test_the_text_is_the_verdict_above_the_table():
     ]
 
 
-def test_the_cell_and_the_page_have_the_table_and_fold_the_method():
+def test_the_cell_and_the_page_have_the_table_first_and_the_method_last():
     found = replayed(slots=2)
-    for markup in (found._repr_html_(), comparison(found).body):
-        shown, _, details = markup.partition("<details>")
-        assert shown.count("<tr>") == 5
-        assert ("The comparison covers" in shown, "The comparison covers" in details) == (
-            False,
-            True,
-        )
+    for markup, divider in [(found._repr_html_(), "<details>"), (comparison(found).body, "<svg")]:
+        first, _, last = markup.partition(divider)
+        assert first.count("<tr>") == 5
+        assert "The comparison covers" in last
+        assert "The comparison covers" not in first
 
 
 def test_the_plot_draws_the_figure_of_each_statement():
