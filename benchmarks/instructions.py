@@ -1,10 +1,11 @@
 """Instructions: how many bytecodes the benchmarked models execute, whatever the clock says.
 
-Small fixed runs of the queues, the recorded queue, the emission of events and the traffic, counted
-instruction by instruction: the count is the same in every run on the same version of Python, on a
-busy machine, too. `theirs` is the count of the same job in plain SimPy. A test compares the counts
-with the budgets in `instruction_budget.json`; with `--write`, those of the running version of
-Python are written anew. The compiled core is switched off: it executes no bytecodes.
+Small fixed runs of the queues, the recorded queue, the emission of events, the traffic and the
+services, counted instruction by instruction: the count is the same in every run on the same version
+of Python, on a busy machine, too. `theirs` is the count of the same job in plain SimPy. A test
+compares the counts with the budgets in `instruction_budget.json`; with `--write`, those of the
+running version of Python are written anew. The compiled core is switched off: it executes no
+bytecodes.
 
     python benchmarks/instructions.py [--write | --counts]
 """
@@ -15,6 +16,7 @@ import gc
 import json
 import os
 import sys
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -28,6 +30,7 @@ import hour
 import program
 import queues
 import recorded_queue
+import services
 from row import Row
 
 if TYPE_CHECKING:
@@ -44,6 +47,9 @@ TOLERANCE = 0.05
 CUSTOMERS, EVENTS = 300, 1200
 SECONDS, TROUBLES = 16.0, [(3.0, 1.0, 0.95)]
 """About 800 requests: all is well, errors open the breaker, and it closes again."""
+
+SERVICE_SECONDS, SERVICE_REQUESTS = 2.5, 100
+"""The length of the models of services, and the size of the plain programs beside them."""
 
 
 def jobs() -> dict[str, tuple[Job, Job | None]]:
@@ -73,6 +79,17 @@ def jobs() -> dict[str, tuple[Job, Job | None]]:
             lambda: bookkeeping.with_tuples(drawn[1]),
         ),
     }
+    for model, twin, _ in services.MODELS.values():
+        found[f"p5_{model.__name__}"] = (
+            lambda model=model: model().run(SERVICE_SECONDS),
+            lambda twin=twin: twin().run(SERVICE_SECONDS),
+        )
+    for plain, _ in services.RECORDED.values():
+        found[f"p6_{plain.__name__}"] = (
+            partial(services.recorded, plain, SERVICE_REQUESTS),
+            partial(plain, SERVICE_REQUESTS),
+        )
+    found["p7_coroutines"] = partial(services.in_a_simulation, SERVICE_REQUESTS), None
     return dict(sorted(found.items()))
 
 

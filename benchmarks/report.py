@@ -24,6 +24,7 @@ PROGRAMS = (
     "recorded_queue",
     "emission",
     "hour",
+    "services",
     "messages",
     "observation",
     "alerts",
