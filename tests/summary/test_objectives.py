@@ -79,7 +79,7 @@ def test_run_without_a_verdict_fails_and_says_why(path: Path) -> None:
 
 def test_report_names_the_most_frequent_error(path: Path) -> None:
     page = render(lab.run(path, overrides=[outages((0, 200))]))
-    assert re.search(r"<dt>Errors</dt><dd>ServiceDown \(\d+\)", page)
+    assert re.search(r"<dt>Errors</dt><dd>ServiceDown at \w+ \(\d+\)", page)
     assert "no request succeeded" in page
     assert "<td>request.finished</td>" in page
     assert "<td>foundation." not in page

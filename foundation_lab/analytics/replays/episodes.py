@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import groupby, pairwise
 from statistics import median
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple, Self
 
 import numpy as np
 
@@ -52,8 +52,17 @@ class Occurrence(NamedTuple):
     is_open: bool
 
 
-class Effect(NamedTuple):
-    """What some faults did to some work.
+class _EffectPlaces(NamedTuple):
+    pair: Pair
+    harmed: tuple[Measure, ...]
+    recovery: Recovery
+    usual: Pieces
+    affected: Pieces
+    of_kind: Pair
+
+
+class Effect(_EffectPlaces):
+    """What some faults did to some work, as a named tuple of its first six attributes.
 
     Attributes:
         pair: The work without and with the faults.
@@ -68,15 +77,17 @@ class Effect(NamedTuple):
         served_from: If some work is lost for good: from when the rest was served as usual.
     """
 
-    pair: Pair
-    harmed: tuple[Measure, ...]
-    recovery: Recovery
-    usual: Pieces
-    affected: Pieces
-    of_kind: Pair
     group: str | None = None
     of_streams: tuple[Effect, ...] = ()
     served_from: float | None = None
+
+    def changed(self, **changes: Any) -> Self:
+        """Return a copy with other values; `_replace` knows only the places of the tuple."""
+        places = {name: value for name, value in changes.items() if name in self._fields}
+        others = {name: value for name, value in changes.items() if name not in places}
+        copy = self._replace(**places)
+        vars(copy).update(vars(self) | others)
+        return copy
 
     @property
     def words(self) -> str:
@@ -137,15 +148,19 @@ class Effect(NamedTuple):
         return bool(self.harmed) or any(each.is_clear(DEVIATIONS).item() for each in differences)
 
 
-class Episode(NamedTuple):
-    """Some faults, and their `effects` on each kind of work, the worst first.
-
-    `of_pairs` has the effect on each pair that was compared, and so also on each client.
-    """
-
+class _EpisodePlaces(NamedTuple):
     faults: tuple[Occurrence, ...]
     period: Period
     effects: tuple[Effect, ...]
+
+
+class Episode(_EpisodePlaces):
+    """Some faults, and their `effects` on each kind of work, the worst first.
+
+    `of_pairs` has the effect on each pair that was compared, and so also on each client. It is no
+    place of the tuple, which programs unpack into three names.
+    """
+
     of_pairs: tuple[Effect, ...] = ()
 
     @property
@@ -212,13 +227,15 @@ def episode_of(
     period = period_of(faults, min(next_start, pairs[0].horizons[1][1]))
     period = period._replace(is_recurring=math.isinf(next_start) and _recur(faults, period.until))
     effects = [_effect(each.between(period.start, next_start), period) for each in pairs]
-    return Episode(tuple(faults), period, by_kind(effects, period), tuple(effects))
+    episode = Episode(tuple(faults), period, by_kind(effects, period))
+    episode.of_pairs = tuple(effects)
+    return episode
 
 
 def by_kind(effects: Sequence[Effect], period: Period) -> tuple[Effect, ...]:
     """Return one effect for each kind of work, the worst first, given one for each pair."""
     named = [
-        effect._replace(group=_group_to_name(effect.pair, is_only_work=len(effects) == 1))
+        effect.changed(group=_group_to_name(effect.pair, is_only_work=len(effects) == 1))
         for effect in effects
     ]
     of_kinds = [_of_kind(period, *own) for _, own in groupby(named, lambda each: each.pair.kind)]
@@ -266,7 +283,7 @@ def _effect(pair: Pair, period: Period) -> Effect:
     if harmed := harmed_measures(pair, period):
         effect = until(recovery_of(pair, period, harmed), harmed)
         if "unfinished" in harmed:
-            return effect._replace(served_from=_recovery_of_the_rest(pair, period, harmed))
+            return effect.changed(served_from=_recovery_of_the_rest(pair, period, harmed))
         # Without noise, a few early pieces can show a delay that comes to nothing.
         if harmed != ("wait",) or not effect.is_negligible:
             return effect
@@ -325,7 +342,7 @@ def _of_kind(period: Period, whole: Effect, *groups: Effect) -> Effect:
         if effect.recovery == last:
             return effect
         usual, affected = _until_recovery(effect.pair, period, last)
-        return effect._replace(recovery=last, usual=usual, affected=affected)
+        return effect.changed(recovery=last, usual=usual, affected=affected)
 
     victims = sorted((each for each in groups if each.harmed), key=lateness)
     preferred = victims[0] if len(victims) == 1 else whole
@@ -335,8 +352,8 @@ def _of_kind(period: Period, whole: Effect, *groups: Effect) -> Effect:
     streams: tuple[Effect, ...] = ()
     if 1 < len(victims) <= _MOST_STREAMS and tell_all:
         victims[-1] = until_last(victims[-1])
-        streams = tuple(victim._replace(of_kind=whole.of_kind) for victim in victims)
-    return until_last(shown)._replace(of_kind=whole.of_kind, of_streams=streams)
+        streams = tuple(victim.changed(of_kind=whole.of_kind) for victim in victims)
+    return until_last(shown).changed(of_kind=whole.of_kind, of_streams=streams)
 
 
 def _joined(

@@ -297,7 +297,7 @@ def _other_waits(effect: Effect) -> str:
     others = affected[~affected.is_open | (affected.wait > slowest_failure)]
     if len(others) < len(affected) and not is_much_slower(others, effect.usual):
         return ""
-    return _waits(effect._replace(affected=others), "others", TOLERANCE)
+    return _waits(effect.changed(affected=others), "others", TOLERANCE)
 
 
 def _observed(effect: Effect) -> str:

@@ -66,7 +66,7 @@ def test_crashes_in_a_loop_are_one_cause_and_cost_one_repeat_for_all_reports():
         "Because of the crash of a, b and c from 20.5 s to 30.5 s, 10 of 60 votes failed. "
         "Votes recovered at 30.5 s."
     )
-    assert re.search(r'id="overview">\s*<h2>Votes over time', render(run))
+    assert re.search(r'id="overview">\s*<h2>Votes of majority_vote over time', render(run))
     assert "10 votes failed" in run._repr_html_()
     assert len(builds) == 2
 

@@ -23,7 +23,7 @@ FAILED = effect_of(work(), work(failed=[0, 1]), "errors", recovered=10)
 
 
 def of_client(name, recovered):
-    return FAILED._replace(group=name, recovery=FAILED.recovery._replace(time=recovered))
+    return FAILED.changed(group=name, recovery=FAILED.recovery._replace(time=recovered))
 
 
 def finding(*effects, faults=(OUTAGE,), reactions=(), has_struck=True):
