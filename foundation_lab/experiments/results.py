@@ -391,16 +391,19 @@ class Results:
     ) -> go.Figure:
         """Return a figure with a panel for each metric: estimates, intervals and single runs.
 
-        Single runs are left out if they would hide the estimates; their range is then given in
-        words. If runs failed or did not finish, the title begins with that.
+        A numeric parameter with three or more values gives curves, and so do `x`, `log_x` and
+        `log_y`. Otherwise, up to 16 settings give a forest plot: a row for each, marked as in
+        `view` by how it differs from the first. Single runs are left out if they would hide the
+        estimates; their range is then given in words. If runs failed or did not finish, the title
+        begins with that.
 
         Args:
-            *metrics: By default those of `summary`: first your own, and then the others unless
-                they have the same value in every run.
+            *metrics: By default your own, and those that changed most; the subtitle names the
+                others. Of several clients, those that differ are shown by name.
             x: The varied parameter on the horizontal axis; by default the first numeric one. Each
                 combination of the other parameters gets its own line.
             confidence: As for `summary`.
-            title: By default it names the model, the metrics and the parameters.
+            title: By default it states what changed most.
             labels: The titles of axes, by parameter or metric, as in ``{"n": "members"}``. Shares,
                 latencies, times and names such as ``pause_ms`` get their unit by themselves.
             log_x: Whether the horizontal axis is logarithmic. By default it is if the values span
@@ -420,8 +423,8 @@ class Results:
     ) -> View:
         """Return the settings as a view that needs no kernel; `save` writes it as a page.
 
-        It begins with a verdict in words if the settings differ in one respect, and continues with
-        `plot`, unless they are variants or a grid of more than 12. Failed runs are mentioned first.
+        It begins with a verdict in words, and continues with `plot`, unless the settings are
+        variants or a grid of more than 12. Failed runs are mentioned first.
 
         If the settings combine their values in every way, each varied name gets a slider. They
         select one of up to 400 settings, which is shown beside the baseline: its figures, a curve
@@ -433,7 +436,8 @@ class Results:
         significant, given the same metrics and baseline. A latency is labelled "lower" or "higher"
         instead if the faster of the two settings failed more than a tenth of its requests, because
         its latency then says little. "Needs more seeds" means that the interval of a difference
-        excludes 0, but that among so many comparisons this may be chance.
+        excludes 0, but that among so many comparisons this may be chance. A latency that changes by
+        less than a thousandth is never marked.
 
         Args:
             *metrics: By default those of `summary`; without sliders, mean is left out.
@@ -549,7 +553,7 @@ class Results:
         return printable(f"Results of {self.name}: {'; '.join(parts)}")
 
     def _repr_html_(self) -> str:
-        return tables.of_summary(self).html()
+        return tables.cell_of(self)
 
     # -- Private -------------------------------------------------------------------------------
 
@@ -592,10 +596,10 @@ class Results:
 
     def _chart(self, *metrics: str, **options: Any) -> Chart:
         """Return the chart of `plot`, which `lab.plot` draws, too."""
-        from foundation_lab.experiments.comparison.plot import Options, estimates_chart  # noqa: PLC0415  (slow)
+        from foundation_lab.experiments.comparison import choice, plot  # noqa: PLC0415  (slow)
 
         refuse_unknown_keywords(self.plot, options)
-        return estimates_chart(self, metrics, Options(**options))
+        return choice.chart_of(self, metrics, plot.Options(**options))
 
     @cached_property
     def _rows(self) -> list[_Run]:

@@ -62,11 +62,18 @@ class Tables(NamedTuple):
     headline: str = ""
     notes: Sequence[str] = ()
 
-    def html(self) -> str:
-        """Return the output of a notebook's cell, which begins with the headline."""
-        tables = "".join(table.html() for table in self.tables)
+    def html(self, verdict: str = "", *, is_folded: bool = False) -> str:
+        """Return the output of a notebook's cell, which begins with the verdict or the headline.
+
+        If it is folded, only the first table is seen at first.
+        """
+        tables = [table.html() for table in self.tables]
+        if is_folded and (others := tables[1:]):
+            summary = f"<summary>{count_text(len(others), 'more table')}</summary>"
+            tables = [tables[0], f"<details>{summary}{''.join(others)}</details>"]
+        opening = f'<p style="font-size:1.15em">{_escaped(verdict)}</p>' if verdict else ""
         notes = "<br>".join(map(_escaped, self.notes))
-        return f"<p>{_escaped(self.headline)}</p>{tables}<p>{notes}</p>"
+        return f"{opening}<p>{_escaped(self.headline)}</p>{''.join(tables)}<p>{notes}</p>"
 
 
 def _escaped(text: str) -> str:

@@ -1,4 +1,4 @@
-"""The verdict on settings that differ in one respect, in a few plain sentences."""
+"""The verdict on the settings of an experiment, in a few plain sentences."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from foundation_lab.experiments.cautions.broken import bad_news
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
 from foundation_lab.experiments.comparison.trends import Trend
-from foundation_lab.experiments.comparison.verdicts import FINAL_SUCCESS, SAME_RUNS
+from foundation_lab.experiments.comparison.verdicts import SAME_RUNS
 from foundation_lab.experiments.settings import printable
 from foundation_lab.formatting import count_text
 
@@ -27,7 +27,7 @@ _MOST_METRICS: Final = 3
 _MOST_NAMED: Final = 4
 """The names in a list, before the number of the others."""
 
-_LEAST_FOR_A_CURVE: Final = 3
+LEAST_FOR_A_CURVE: Final = 3
 """The settings that are described as a curve; two are better described as alternatives."""
 
 _KINDS: Final = ("better", "partly better and partly worse", "worse")
@@ -44,7 +44,7 @@ class Conclusion(NamedTuple):
 
 
 def conclusion(results: Results, columns: Sequence[Judged]) -> Conclusion:
-    """Return which runs are missing, and the verdict; none if several parameters vary.
+    """Return which runs are missing, and the verdict.
 
     The user's own measures are always mentioned, and the other metrics only if they differ.
     """
@@ -61,12 +61,41 @@ def conclusion(results: Results, columns: Sequence[Judged]) -> Conclusion:
             sentences = _of_alternatives(results, columns)
             kinds = {_kind(columns, place) for place in range(len(results.runs))}
             is_only_worse = "worse" in kinds and "better" not in kinds
+    elif any(verdict for column in columns for verdict in column.verdicts):
+        differing = [column for column in columns if column.differs]
+        sentences = [_of_extremes(results, column) for column in differing[:_MOST_FIGURES]]
+        sentences = sentences or [f"No setting differs clearly from {_labels(results)[0]}."]
+        sentences += _on_seeds(results, has_difference=bool(differing))
     broken = bad_news(results._by_label)
     if sentences and len(results.cautions) > len(broken):
         sentences.append("Mind the cautions below.")
     opening = list(filter(None, [results.shortfall, *broken]))
     text = " ".join([*map(printable, opening), *sentences])
     return Conclusion(text, bool(opening) or is_only_worse)
+
+
+def main_finding(results: Results, columns: Sequence[Judged]) -> str:
+    """Return the first clear difference as the title of a chart; empty if nothing was compared."""
+    parameters = varied(results.runs)
+    if len(parameters) == 1 and parameters[0].numbers and _is_a_curve(results):
+        trends = ((column, Trend(results, column, parameters[0]).text()) for column in columns)
+        text = next(
+            (_sentence(f"{_subject(column)} {trend}") for column, trend in trends if trend), ""
+        )
+    elif (column := next((column for column in columns if column.differs), None)) is None:
+        text = ""
+    elif are_alternatives(results.runs):
+        labels = _labels(results)
+        farthest = max(range(len(labels)), key=lambda place: _distance([column], place))
+        text = _sentence(
+            f"{_subject(column)} is {_value(column, farthest)} with {labels[farthest]}, "
+            f"and {_value(column, 0)} with {labels[0]}"
+        )
+    else:
+        text = _of_extremes(results, column)
+    if not text and any(verdict for column in columns for verdict in column.verdicts):
+        return f"No setting differs clearly from {_labels(results)[0]}"
+    return text.removesuffix(".")
 
 
 def listed(names: Sequence[str]) -> str:
@@ -81,7 +110,7 @@ def listed(names: Sequence[str]) -> str:
 
 
 def _is_a_curve(results: Results) -> bool:
-    return len(results.runs) >= _LEAST_FOR_A_CURVE
+    return len(results.runs) >= LEAST_FOR_A_CURVE
 
 
 def _of_one_setting(columns: Sequence[Judged]) -> list[str]:
@@ -113,13 +142,28 @@ def _of_a_curve(results: Results, columns: Sequence[Judged], parameter: Paramete
     return sentences + _on_seeds(results, has_difference=has_change)
 
 
-def _of_alternatives(results: Results, columns: Sequence[Judged]) -> list[str]:
-    """Return how the settings differ from the first."""
+def _of_extremes(results: Results, column: Judged) -> str:
+    """Return the settings of a grid with the lowest and the highest value of a metric."""
+    labels = _labels(results)
+    known = [place for place, row in enumerate(column.rows) if row["estimate"] is not None]
+    ends = (
+        extreme(known, key=lambda place: column.rows[place]["estimate"]) for extreme in (min, max)
+    )
+    low, high = (f"{_value(column, place)} with {labels[place]}" for place in ends)
+    return _sentence(f"{_subject(column)} ranges from {low} to {high}")
+
+
+def _labels(results: Results) -> list[str]:
+    """Return the settings as sentences name them."""
     parameters = varied(results.runs)
     if len(parameters) == 1:
-        labels = [parameters[0].label(place) for place in range(len(results.runs))]
-    else:
-        labels = [f"({each})" if ", " in each else each for each in results.labels]
+        return [parameters[0].label(place) for place in range(len(results.runs))]
+    return [f"({label})" if ", " in label else label for label in results.labels]
+
+
+def _of_alternatives(results: Results, columns: Sequence[Judged]) -> list[str]:
+    """Return how the settings differ from the first."""
+    labels = _labels(results)
     baseline, *others = labels
     own = [column for column in columns if column.metric.is_measured and any(column.verdicts)]
     usual = [column for column in columns if not column.metric.is_measured]
@@ -130,7 +174,7 @@ def _of_alternatives(results: Results, columns: Sequence[Judged]) -> list[str]:
     if not sentences:
         subject = f"{others[0]} does not differ" if len(others) == 1 else "No setting differs"
         sentences.append(f"{subject} clearly from {baseline}.")
-    has_difference = any(set(column.verdicts) - {None, "same"} for column in columns)
+    has_difference = any(column.differs for column in columns)
     return sentences + _on_seeds(results, has_difference=has_difference)
 
 
@@ -216,10 +260,7 @@ def _difference(column: Judged, place: int) -> str:
 
 def _subject(column: Judged) -> str:
     """Return a metric as the subject of a clause; the user's own names stay as they are."""
-    metric = column.metric
-    if metric.name == FINAL_SUCCESS:
-        return "the success rate in the last tenth"
-    return metric.title if metric.title == metric.name else f"the {metric.title}"
+    return column.title if column.title == column.metric.name else f"the {column.title}"
 
 
 def _value(column: Judged, place: int) -> str:

@@ -11,22 +11,18 @@ import numpy as np
 from foundation_lab.clock import Clock
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.cautions.broken import bad_news
+from foundation_lab.experiments.comparison.choice import chart_of_columns
 from foundation_lab.experiments.comparison.conclusion import conclusion
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
-from foundation_lab.experiments.comparison.plot import (
-    Options,
-    estimates_chart,
-    named,
-    shown_metrics,
-    subject_of,
-)
+from foundation_lab.experiments.comparison.plot import Options
 from foundation_lab.experiments.comparison.sliders import MOST_SETTINGS, SCRIPT, Sliders
 from foundation_lab.experiments.comparison.verdicts import (
     FINAL_SUCCESS,
     LARGE_DIFFERENCE,
     SAME_RUNS,
     TimeSeries,
+    by_stream,
     judge,
 )
 from foundation_lab.experiments.forecasts.ranges import meaning
@@ -50,9 +46,6 @@ if TYPE_CHECKING:
 
 _MOST_NAMED: Final = 6
 """The settings that a sentence names for each verdict; the rows show all of them."""
-
-_MOST_PANELS: Final = 4
-"""The metrics in the plot, which then fills about one screen."""
 
 _MOST_ROWS_BESIDE_SLIDERS: Final = 12
 """The settings of a grid that also get a row each, which then fill about one screen."""
@@ -93,14 +86,14 @@ def comparison(
         raise UnknownName.among("client", client, results.clients)
     grid = grid_of([runs.setting for runs in results.runs])
     is_too_large = grid is not None and len(results.runs) > MOST_SETTINGS
-    as_given = results
     order = sorted(range(len(results.runs)), key=lambda place: place != baseline)
     results = replace(results, runs=[results.runs[place] for place in order])
     grid = None if grid is None or is_too_large else grid.reordered(order)
     has_rows = grid is None or len(results.runs) <= _MOST_ROWS_BESIDE_SLIDERS
 
     columns = judge(results, names, client, tabulated, with_table=bool(grid) and client is None)
-    title, plot = _title_and_plot(as_given, names, client, columns)
+    main = columns if names or client else by_stream(results, columns)
+    title, plot = _title_and_plot(results, names, client, main)
     charts = _Charts(results, client)
     headings = [_heading(column, client, charts.horizons, results.consumers) for column in columns]
 
@@ -131,7 +124,7 @@ def comparison(
 
     summary = results.summary(*(tabulated or names))
     tables = [table_of(summary, "settings"), table_of(results.frame, "runs")]
-    opening = Opening(*conclusion(results, columns), tables=tables)
+    opening = Opening(*conclusion(results, main), tables=tables)
     return View(title, "".join(parts), height, data, tuple(scripts), opening)
 
 
@@ -143,19 +136,9 @@ def _title_and_plot(
     if all(each.name == VARIANT for each in parameters):
         subject = f"{results.name}, requests of {client}" if client else results.name
         return f"{subject}: which change helped?" if parameters else subject, None
-    if client is not None and not names:
-        names = [f"{client}.success", f"{client}.p99"]
-    metrics, _ = shown_metrics(results, names)
-    own = [each for each in metrics if each.is_measured]
-    if not names and (own or len(metrics) > _MOST_PANELS):
-        # The verdict is about the metrics that differ, so these must be among the few panels.
-        differing = {column.metric.name for column in columns if {*column.verdicts} & {*_MARKED}}
-        candidates = own or metrics
-        drawn = sorted(candidates, key=lambda metric: metric.name not in differing)[:_MOST_PANELS]
-        metrics = [metric for metric in candidates if metric in drawn]
-        names = [each.name for each in metrics]
-    plot = estimates_chart(results, names, Options())
-    return named(results, subject_of(metrics, parameters)), plot if plot.marks else None
+    draws_all = bool(names or results.chosen)
+    plot = chart_of_columns(results, columns, Options(), draws_all=draws_all, client=client)
+    return plot.title, plot if plot.marks else None
 
 
 def _rows(results: Results, columns: list[Judged], headings: list[str], charts: _Charts) -> str:

@@ -1,4 +1,4 @@
-"""The chart of an experiment: estimates with intervals, over the values of one parameter."""
+"""The curves of an experiment: estimates with intervals, over the values of one parameter."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.comparison.conclusion import listed
 from foundation_lab.experiments.comparison.parameters import (
@@ -15,10 +14,10 @@ from foundation_lab.experiments.comparison.parameters import (
     parameters_of,
     unit_of_parameter,
 )
-from foundation_lab.experiments.comparison.verdicts import in_order
+from foundation_lab.experiments.comparison.verdicts import title_of
 from foundation_lab.experiments.metrics import SECONDS
 from foundation_lab.formatting import count_text, unit_of
-from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
+from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Margins
 from foundation_lab.reporting.drawing.marks import Intervals, Line, Marker, Points
 from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened, text_width
@@ -102,47 +101,28 @@ class _Curve(NamedTuple):
     positions: list[float | str]
 
 
-def estimates_chart(results: Results, names: Sequence[str], options: Options) -> Chart:
-    """Return a chart with a panel for each named metric, or else for the usual ones.
-
-    Raises:
-        UnknownName: An option names a parameter or metric that the chart does not have.
-    """
-    require_confidence(options.confidence)
+def curves_chart(
+    results: Results, metrics: Sequence[Metric], title: str, options: Options
+) -> Chart:
+    """Return a chart with a panel for each metric, over the values of one parameter."""
     parameters = parameters_of(results.runs)
-    metrics, constants = shown_metrics(results, names)
-    title = options.title or named(results, subject_of(metrics, parameters))
-    if results.shortfall:
-        title = f"{_missing_runs(results)} · {title}"
-    title = shortened(title, LONGEST_TITLE)
-    if not metrics:
-        return empty_chart(title, results.shortfall or "No run is complete.")
-    known = [each.name for each in parameters] + [each.name for each in metrics + constants]
-    for name in options.labels or ():
-        if name not in known:
-            raise UnknownName.among("parameter or metric of the plot", name, known)
-
     x = on_horizontal_axis(parameters, options.x, len(results.runs))
     axis, positions = _horizontal_axis(x, results, options)
     others = [each for each in parameters if each.varies and each is not x]
     curves = _curves(x, others, positions)
-    found = [
-        [metric.estimate(runs.finished, options.confidence) for runs in results.runs]
-        for metric in metrics
-    ]
-    latency = _scale_of_latencies(metrics, found)
+    estimates = [Estimates(metric, results, options) for metric in metrics]
+    latency = _scale_of_latencies(metrics, [each.found for each in estimates])
     panels = [
-        _Panel(metric, intervals, latency, results, options)
-        for metric, intervals in zip(metrics, found, strict=True)
+        _Panel(metric, own, latency, options)
+        for metric, own in zip(metrics, estimates, strict=True)
     ]
-    headings = [panel.remark for panel in panels]
+    headings = [own.remark for own in estimates]
     height = _SINGLE_PANEL_PIXELS if len(panels) == 1 else _STACKED_PANEL_PIXELS
     canvas = Canvas(title, axis, headings=headings, panel_height=height, most_points=None)
-    canvas.notes += _notes(results, panels, options.confidence)
-    canvas.notes += [f"{each.title} always {_constant(each, results)}" for each in constants]
+    canvas.notes += notes_on_runs(results, estimates, options.confidence)
     for number, panel in enumerate(panels):
         canvas.set_axes(number, y=panel.axis)
-        for curve in curves if panel.shows_runs else ():  # first, to lie behind all estimates
+        for curve in curves if estimates[number].shows_runs else ():  # behind all estimates
             canvas.add(panel.single_runs(curve, number))
         for curve in curves:
             is_listed = 1 < len(curves) <= _MOST_KEYS
@@ -152,27 +132,9 @@ def estimates_chart(results: Results, names: Sequence[str], options: Options) ->
     return canvas.finish(margins=Margins(bottom=90))
 
 
-def shown_metrics(results: Results, names: Sequence[str]) -> tuple[list[Metric], list[Metric]]:
-    """Return the metrics that get a panel, and the usual ones that would be a flat line."""
-    metrics = results.metrics(*names)
-    if names or results.chosen:
-        return metrics, []
-    constants = [each for each in metrics if not each.is_measured and _constant(each, results)]
-    shown = in_order([each for each in metrics if each not in constants], results)
-    return (shown, constants) if shown else (metrics, [])
-
-
-def _constant(metric: Metric, results: Results) -> str | None:
-    """Return the value that a metric has in each of several complete runs, if it is the same."""
-    outcomes = (each for runs in results.runs for each in runs.finished)
-    values = [metric.value(each) for each in outcomes if not each.error]
-    is_constant = len(values) > 1 and len(set(values)) == 1 and values[0] is not None
-    return metric.text(values[0]) if is_constant else None
-
-
 def subject_of(metrics: Sequence[Metric], parameters: Sequence[Parameter]) -> str:
     """Return what a chart shows, such as ``mean latency by slots and rate``."""
-    what = listed([each.title for each in metrics]) if metrics else "results"
+    what = listed([title_of(metric) for metric in metrics]) if metrics else "results"
     varied = [each.short_name for each in parameters if each.varies]
     return f"{what} by {listed(varied)}" if varied else what
 
@@ -214,13 +176,8 @@ def _gaps(ordered: Sequence[float], *, is_log: bool) -> list[float]:
     return [(high - low) / (positions[-1] - positions[0]) for low, high in pairwise(positions)]
 
 
-def _missing_runs(results: Results) -> str:
-    planned = sum(len(runs.seeds) for runs in results.runs)
-    complete = sum(each.error is None for runs in results.runs for each in runs.finished)
-    return f"Only {complete:,} of {count_text(planned, 'run')}"
-
-
-def _notes(results: Results, panels: Sequence[_Panel], confidence: float) -> list[str]:
+def notes_on_runs(results: Results, panels: Sequence[Estimates], confidence: float) -> list[str]:
+    """Return what the points and intervals of a chart rest on."""
     notes = []
     if failed := sum(each.error is not None for runs in results.runs for each in runs.finished):
         notes.append(f"{count_text(failed, 'run')} failed")
@@ -244,7 +201,7 @@ def _horizontal_axis(
     if x.numbers is None:
         return Axis(shortened(label or x.short_name, LONGEST_TITLE), "category"), x.texts
     unit = unit_of_parameter(x, results.runs)
-    factor, title = _scaled_title(x.short_name, label, unit, x.numbers)
+    factor, title = scaled_title(x.short_name, label, unit, x.numbers)
     positions = x.numbers if factor == 1 else [factor * each for each in x.numbers]
     values = sorted(set(positions))
     is_log = calls_for_logarithms(values) if options.log_x is None else options.log_x
@@ -274,7 +231,7 @@ def _scale_of_latencies(metrics: Sequence[Metric], found: Sequence[Sequence[Inte
     return min((each for each in longest if each > 0), default=0)
 
 
-def _scaled_title(
+def scaled_title(
     name: str, label: str | None, unit: str, values: Iterable[float]
 ) -> tuple[float, str]:
     """Return the factor from values to the unit of their axis, and the title of the axis."""
@@ -309,25 +266,22 @@ def _curves(
     return curves
 
 
-class _Panel:
-    """The values of one metric in all settings, and how they are shown.
+class Estimates:
+    """The values of one metric in all settings, and which of them a panel shows.
 
     Attributes:
-        axis: The vertical axis.
+        found: The estimate of each setting, with its interval.
+        by_seed: The values of each setting's runs.
+        is_log: Whether a vertical axis for them is logarithmic.
+        ends: The estimates and the ends of their intervals that have a place on that axis.
         shows_runs: Whether single runs are drawn.
+        drawn: All numbers that are drawn.
         remark: What the panel leaves out.
     """
 
-    def __init__(
-        self,
-        metric: Metric,
-        found: Sequence[Interval],
-        latency: float,
-        results: Results,
-        options: Options,
-    ) -> None:
-        self._found = found
-        self._by_seed: list[dict[int, float]] = [
+    def __init__(self, metric: Metric, results: Results, options: Options) -> None:
+        self.found = [metric.estimate(runs.finished, options.confidence) for runs in results.runs]
+        self.by_seed: list[dict[int, float]] = [
             {
                 seed: value
                 for seed, outcome in sorted(runs.outcomes.items())
@@ -335,18 +289,18 @@ class _Panel:
             }
             for runs in results.runs
         ]
-        estimates = _finite(each.estimate for each in self._found)
-        self._is_log = calls_for_logarithms(estimates) if options.log_y is None else options.log_y
-        label = options.label(metric.name)
-        self._factor, title = _scaled_title(metric.title, label, metric.unit, [latency])
-        is_flat = len(set(estimates)) == 1
-        self.axis = Axis(shortened(title), "log" if self._is_log else "linear", from_zero=is_flat)
+        estimates = _finite(each.estimate for each in self.found)
+        self.is_log = calls_for_logarithms(estimates) if options.log_y is None else options.log_y
+        self.ends = self._on_axis(end for each in self.found for end in each[:3])
 
-        single = _finite(value for values in self._by_seed for value in values.values())
-        most = max(map(len, self._by_seed))
+        single = _finite(value for values in self.by_seed for value in values.values())
+        most = max(map(len, self.by_seed))
         are_few = most <= _MOST_SINGLE_RUNS and len(single) <= _MOST_POINTS
         add_information = most > 1 and metric.kind != "flag"
-        self.shows_runs = add_information and are_few and self._leave_room(single)
+        every = self.ends + self._on_axis(single)
+        leave_room = bool(self.ends) and self._span(self.ends) >= _LEAST_HEIGHT * self._span(every)
+        self.shows_runs = add_information and are_few and leave_room
+        self.drawn = every if self.shows_runs else self.ends
         remarks = []
         if missing := sum(metric.missing(runs.finished) for runs in results.runs):
             remarks.append(f"{count_text(missing, 'run')} without a value")
@@ -354,11 +308,28 @@ class _Panel:
             remarks.append(f"single runs: {metric.range_text(min(single), max(single))}")
         self.remark = "; ".join(remarks)
 
+    def _on_axis(self, values: Iterable[float | None]) -> list[float]:
+        return [value for value in _finite(values) if value > 0 or not self.is_log]
+
+    def _span(self, values: Sequence[float]) -> float:
+        return math.log(max(values) / min(values)) if self.is_log else max(values) - min(values)
+
+
+class _Panel:
+    """The curves of one metric, with their vertical `axis`."""
+
+    def __init__(self, metric: Metric, values: Estimates, latency: float, options: Options) -> None:
+        self._values = values
+        label = options.label(metric.name)
+        self._factor, title = scaled_title(title_of(metric), label, metric.unit, [latency])
+        is_flat = len(set(_finite(each.estimate for each in values.found))) == 1
+        self.axis = Axis(shortened(title), "log" if values.is_log else "linear", from_zero=is_flat)
+
     def single_runs(self, curve: _Curve, panel: int) -> Points:
         """Return a pale point for each run of a curve."""
         positions, values, texts = [], [], []
         for position, place in zip(curve.positions, curve.places, strict=True):
-            for seed, value in self._by_seed[place].items():
+            for seed, value in self._values.by_seed[place].items():
                 positions.append(position)
                 values.append(self._scaled(value))
                 texts.append(f"seed {seed}")
@@ -376,7 +347,7 @@ class _Panel:
 
     def estimates(self, curve: _Curve, panel: int, *, is_joined: bool, key: bool) -> Line | Points:
         """Return the estimates of a curve with their intervals; `key` puts it into the legend."""
-        found = [self._found[place] for place in curve.places]
+        found = [self._values.found[place] for place in curve.places]
         lows = [self._scaled(self._low(each)) for each in found]
         highs = [self._scaled(each.high) for each in found]
         return (Line if is_joined else Points)(
@@ -395,23 +366,9 @@ class _Panel:
 
         A logarithmic axis has no place for 0 or less, so such an interval ends below all others.
         """
-        if not self._is_log or interval.low is None or interval.low > 0:
+        if not self._values.is_log or interval.low is None or interval.low > 0:
             return interval.low
-        return min(self._ends(), default=0.0) / 2
-
-    def _ends(self) -> list[float]:
-        """Return the estimates and the ends of their intervals that have a place on the axis."""
-        ends = _finite(end for each in self._found for end in each[:3])
-        return [end for end in ends if end > 0 or not self._is_log]
-
-    def _leave_room(self, single: Sequence[float]) -> bool:
-        """Return whether an axis that holds the single runs still tells the estimates apart."""
-        ends = self._ends()
-        every = [*ends, *(each for each in single if each > 0 or not self._is_log)]
-        return bool(ends) and self._span(ends) >= _LEAST_HEIGHT * self._span(every)
-
-    def _span(self, values: Sequence[float]) -> float:
-        return math.log(max(values) / min(values)) if self._is_log else max(values) - min(values)
+        return min(self._values.ends, default=0.0) / 2
 
     def _scaled(self, value: float | None) -> float | None:
         return None if value is None else value * self._factor

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from foundation_lab.experiments.comparison.paths import Paths
 from foundation_lab.experiments.comparison.tables import difference_text, estimate_text
 from foundation_lab.experiments.comparison.time_series import WIDTH, charts_of
+from foundation_lab.experiments.comparison.verdicts import NEEDS_SEEDS, excludes_zero
 from foundation_lab.formatting import count_text
 from foundation_lab.reporting.drawing.scales import Tick
 from foundation_lab.reporting.drawing.texts import shortened
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.experiments.comparison.grid import Dimension, Grid
     from foundation_lab.experiments.comparison.time_series import Chart
-    from foundation_lab.experiments.comparison.verdicts import Judged, Row
+    from foundation_lab.experiments.comparison.verdicts import Judged
     from foundation_lab.experiments.results import Results
 
 SCRIPT: Final = "sliders.js"
@@ -191,7 +192,7 @@ class _Tile:
 
         verdict = self.column.verdicts[place]
         if verdict is None or verdict == "same":
-            mark = _Text("needs more seeds" if _excludes_zero(row) else "", "soft")
+            mark = _Text(NEEDS_SEEDS if excludes_zero(row) else "", "soft")
         else:
             mark = _Text(verdict, verdict)
         return [
@@ -229,12 +230,6 @@ class _Tile:
             f"<small>difference {difference.html('span')}</small></div>"
             f'<div class="chart">{self._paths.axis}{panel}{axes}</div></div>'
         )
-
-
-def _excludes_zero(row: Row) -> bool:
-    """Return whether a difference would be significant if it were the only one."""
-    low, high = row["difference_low"], row["difference_high"]
-    return low is not None and (low > 0 or high < 0)
 
 
 def _slider(dimension: Dimension, start: int) -> str:

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.experiments.comparison.conclusion import conclusion
 from foundation_lab.experiments.comparison.verdicts import (
     LARGE_DIFFERENCE,
     SAME_RUNS,
+    findings,
     in_order,
     is_marked,
+    is_negligible,
 )
 from foundation_lab.experiments.consumers import FROM_PUBLISHING
 from foundation_lab.experiments.forecasts.ranges import meaning, range_of
@@ -32,17 +35,26 @@ _ONE_SEED: Final = "One seed gives no interval, so a difference may be chance; g
 _MARKED_BY_SIZE: Final = f"A * marks a value that differs from the first row by {LARGE_DIFFERENCE}."
 
 
+def cell_of(results: Results) -> str:
+    """Return the output of a notebook: the verdict, the table that it rests on, and the others."""
+    columns, shown = findings(results), of_summary(results)
+    verdict = conclusion(results, columns).text
+    if results.chosen:  # the user asked for each of these tables
+        return shown.html(verdict)
+    if leading := next((column for column in columns if column.differs), None):
+        first = _table_of(results, leading.metric, leading.rows)
+        others = [table for table in shown.tables if table.title != first.title]
+        shown = shown._replace(tables=[first, *others])
+    return shown.html(verdict, is_folded=True)
+
+
 def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False) -> Tables:
     """Return a table for each metric, with a row for each setting; `cli` selects the remedies."""
     summary, metrics = results.summary(*names), results.metrics(*names)
-    tables = []
-    for metric in metrics if names or results.chosen else in_order(metrics, results):
-        rows = summary.filter(metric=metric.name).to_dicts()
-        texts = (
-            {"setting": label, **_cells(metric, row, baseline=rows[0])}
-            for label, row in zip(results.labels, rows, strict=True)
-        )
-        tables.append(Table.of(metric.name, texts))
+    tables = [
+        _table_of(results, metric, summary.filter(metric=metric.name).to_dicts())
+        for metric in (metrics if names or results.chosen else in_order(metrics, results))
+    ]
 
     if all(each.are_all_the_same for each in results.runs):
         notes, mark = [SAME_RUNS], _MARKED_BY_SIZE
@@ -153,8 +165,20 @@ def difference_text(metric: Metric, row: dict[str, Any]) -> str:
     """Return the difference from the baseline with its interval; an empty text if there is none."""
     if row["difference"] is None:
         return ""
-    ends = row["difference_low"], row["difference_high"]
-    return _interval(metric, row["difference"], *ends, signed=True)
+    difference, ends = row["difference"], (row["difference_low"], row["difference_high"])
+    if difference == 0 or not is_negligible(metric, difference, row["estimate"]):
+        return _interval(metric, difference, *ends, signed=True)
+    if all(end is None or is_negligible(metric, end, row["estimate"]) for end in ends):
+        return "about 0"
+    return f"about 0 [{', '.join(metric.text(end, signed=True) for end in ends)}]"
+
+
+def _table_of(results: Results, metric: Metric, rows: list[dict[str, Any]]) -> Table:
+    texts = (
+        {"setting": label, **_cells(metric, row, baseline=rows[0])}
+        for label, row in zip(results.labels, rows, strict=True)
+    )
+    return Table.of(metric.name, texts)
 
 
 def _single_runs(

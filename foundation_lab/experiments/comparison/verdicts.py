@@ -8,8 +8,10 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 import msgspec
 import numpy as np
 
+from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.metrics import metrics_of_other_kinds
 from foundation_lab.experiments.outcome import FINAL_WINDOWS
+from foundation_lab.recording.work.kinds import MESSAGES
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -35,7 +37,16 @@ LARGE_DIFFERENCE: Final = (
     " (other values)"
 )
 
+NEEDS_SEEDS: Final = "needs more seeds"
+"""The label of a difference that is not marked, although it `excludes_zero`."""
+
 SAME_RUNS: Final = "All seeds gave the same run, so there is no test of significance."
+
+_LEAST_SHARE_OF_A_TIME: Final = 0.001
+"""A smaller change of a latency or a wait does not show in its three digits, and is no news."""
+
+_MOST_STREAMS: Final = 5
+"""With more clients or queues, a test for each would leave little power for any of them."""
 
 _WEIGHT_OF_LATENCY: Final = 0.25
 """However much a latency changes, it counts for less than failures of this share of the work."""
@@ -89,6 +100,54 @@ class Judged(NamedTuple):
     rows: list[Row]
     verdicts: list[Verdict | None]
 
+    @property
+    def differs(self) -> bool:
+        """Whether a setting clearly differs from the baseline."""
+        return bool(set(self.verdicts) - {None, "same"})
+
+    @property
+    def title(self) -> str:
+        """The metric in words."""
+        return title_of(self.metric)
+
+
+def title_of(metric: Metric) -> str:
+    """Return `Metric.title`, also for the `FINAL_SUCCESS`."""
+    return "success rate in the last tenth" if metric.name == FINAL_SUCCESS else metric.title
+
+
+def findings(results: Results, names: Sequence[str] = ()) -> list[Judged]:
+    """Return the verdicts on which the cell and the plot of an experiment rest."""
+    is_grid = grid_of([runs.setting for runs in results.runs]) is not None
+    if names:
+        return judge(results, names, None)
+    return by_stream(results, judge(results, (), None, with_table=is_grid))
+
+
+def by_stream(results: Results, columns: list[Judged]) -> list[Judged]:
+    """Return default verdicts in which the clients and queues that differ replace their totals.
+
+    If the orders of a shop fail, the success rate of all its requests understates that.
+    """
+    if results.chosen:
+        return columns
+    clients = results.clients if len(results.clients) > 1 else []
+    streams_of = dict.fromkeys(("success", "mean", "p99"), clients)
+    streams_of[f"{MESSAGES.name}.success"] = results.consumers
+    usual = [metric.name for metric in results.metrics()]
+    chosen: dict[Metric, Judged] = {}
+    for total in columns:
+        streams = [] if total.metric.is_measured else streams_of.get(total.metric.name, [])
+        names = [f"{stream}.{total.metric.name.rpartition('.')[2]}" for stream in streams]
+        names = [name for name in names if name in results._figure_names]
+        differing = []
+        if 0 < len(names) <= _MOST_STREAMS:
+            # Once a total differs, only the choice of its streams needs a correction.
+            own = judge(results, names, None, tabulated=names if total.differs else usual)
+            differing = [column for column in own if column.differs]
+        chosen |= {column.metric: column for column in differing or [total]}
+    return _by_change(list(chosen.values()))
+
 
 def judge(
     results: Results,
@@ -117,7 +176,7 @@ def judge(
     if not (names or results.chosen):
         shown = [*(each.name for each in results.metrics() if each.is_measured), *shown]
     table = results.summary(*in_table)
-    extended = _with_final_success(results, client)
+    extended = with_final_success(results, client)
     whole = extended.summary(*in_table, *shown)
 
     judged, metrics = [], extended.metrics(*shown)
@@ -133,7 +192,7 @@ def judge(
 
 def is_marked(metric: Metric, row: Row, baseline: Row) -> bool:
     """Return whether a row of `Results.summary` gets a mark, in tables and on pages alike."""
-    if row["difference"] is None:
+    if row["difference"] is None or is_negligible(metric, row["difference"], baseline["estimate"]):
         return False
     is_repeated = (
         row["p_value"] is None
@@ -145,6 +204,18 @@ def is_marked(metric: Metric, row: Row, baseline: Row) -> bool:
     return is_large(metric, row["difference"], baseline["estimate"])
 
 
+def excludes_zero(row: Row) -> bool:
+    """Return whether a difference would be significant if it were the only one."""
+    low, high = row["difference_low"], row["difference_high"]
+    return low is not None and (low > 0 or high < 0)
+
+
+def is_negligible(metric: Metric, difference: float, baseline: float | None) -> bool:
+    """Return whether a time differs by so little that nobody would notice, however surely."""
+    is_time = metric.is_latency or metric.is_wait
+    return is_time and abs(difference) < _LEAST_SHARE_OF_A_TIME * abs(baseline or 0)
+
+
 def is_large(metric: Metric, difference: float, baseline: float) -> bool:
     """Return whether a difference between two single runs counts."""
     least = LEAST_POINTS if metric.kind == "share" else LEAST_CHANGE * abs(baseline)
@@ -153,17 +224,34 @@ def is_large(metric: Metric, difference: float, baseline: float) -> bool:
 
 def in_order(metrics: Sequence[Metric], results: Results) -> list[Metric]:
     """Return the user's own metrics first, and then those of the work that changed most."""
+    if len({metric.whose or "" for metric in metrics}) > 1:
+        tables = {
+            metric: results.summary(metric.name).to_dicts()
+            for metric in metrics
+            if metric.whose is not None
+        }
+    else:
+        tables = {}
+    return _sorted(metrics, tables)
+
+
+def _by_change(columns: list[Judged]) -> list[Judged]:
+    """Return verdicts in the order of `in_order`."""
+    column_of = {column.metric: column for column in columns}
+    tables = {column.metric: column.rows for column in columns if column.metric.whose is not None}
+    return [column_of[metric] for metric in _sorted(list(column_of), tables)]
+
+
+def _sorted(metrics: Sequence[Metric], tables: dict[Metric, list[Row]]) -> list[Metric]:
     changes = {metric.whose or "": 0.0 for metric in metrics}
-    if len(changes) > 1:
-        for metric in metrics:
-            if metric.whose is not None:
-                changes[metric.whose] = max(changes[metric.whose], _change(metric, results))
+    for metric, rows in tables.items():
+        changes[metric.whose or ""] = max(changes[metric.whose or ""], _change(metric, rows))
     return sorted(metrics, key=lambda each: (not each.is_measured, -changes[each.whose or ""]))
 
 
-def _change(metric: Metric, results: Results) -> float:
+def _change(metric: Metric, rows: list[Row]) -> float:
     """Return the largest clear change of a success rate or a latency, from 0 to 1."""
-    baseline, *others = results.summary(metric.name).to_dicts()
+    baseline, *others = rows
     marked = [row["estimate"] for row in others if is_marked(metric, row, baseline)]
     if not marked:
         return 0
@@ -183,7 +271,9 @@ def _usual_names(results: Results, client: str | None) -> list[str]:
     return [FINAL_SUCCESS, *names] if has_windows else names
 
 
-def _with_final_success(results: Results, client: str | None) -> Results:
+def with_final_success(results: Results, client: str | None) -> Results:
+    """Return results that also have the metric `FINAL_SUCCESS`, if their runs kept events."""
+
     def of_outcome(outcome: Outcome) -> Outcome:
         if not outcome.windows:
             return outcome

@@ -52,10 +52,14 @@ def test_settings_without_values_are_not_compared():
     )
 
 
-def test_settings_that_differ_in_several_respects_have_no_verdict_unless_they_are_two():
+def test_settings_that_differ_in_several_respects_get_their_extremes_unless_they_are_two():
     settings = [{"a": 1, "b": 1}, {"a": 2, "b": 2}, {"a": 1, "b": 2}]
     outcomes = [[measured(cost=cost)] for cost in (1, 2, 3)]
-    assert verdict(results_of(settings, outcomes)) == ("", False)
+    assert verdict(results_of(settings, outcomes)) == (
+        "cost ranges from 1 with (a=1, b=1) to 3 with (a=1, b=2). "
+        "With one seed, this may be chance.",
+        False,
+    )
     assert (
         text(results_of(settings[:2], outcomes[:2]))
         == "cost is 1 with (a=1, b=1), and higher with (a=2, b=2) (2)."

@@ -6,10 +6,12 @@ import pytest
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
 from foundation_lab.errors import UnknownName
+from foundation_lab.experiments.comparison import choice
+from foundation_lab.experiments.comparison.parameters import parameters_of
 from foundation_lab.experiments.comparison.plot import (
     Options,
     calls_for_logarithms,
-    estimates_chart,
+    on_horizontal_axis,
 )
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.reporting.drawing.chart import Margins
@@ -43,7 +45,9 @@ def test_plot_has_a_title_and_named_axes_with_units():
         return {"fresh_share": pause_ms / 10 + seed / 100}
 
     figure = lab.plot(sweep(pauses, {"pause_ms": [0, 1, 5]}))
-    assert figure.layout.title.text == "pauses: fresh_share by pause_ms"
+    title = figure.layout.title
+    assert title.text == "fresh_share rises from 1 % at pause_ms=0 to 51 % at pause_ms=5"
+    assert title.subtitle.text.startswith("pauses: fresh_share by pause_ms")
     assert figure.layout.xaxis.title.text == "pause (ms)"
     assert figure.layout.yaxis.title.text == "fresh_share (%)"
     assert figure.data[-1].y == pytest.approx([1, 11, 51], abs=0.1)
@@ -66,14 +70,16 @@ def test_panels_of_latencies_share_a_unit():
         Workload(sim, "web", poisson(rate), lambda: db.request(size=next(sizes)))
         return sim
 
-    figure = sweep(one_in_ten_is_slow, {"rate": [5, 6]}, seeds=1, until=20).plot("p50", "p99")
+    figure = sweep(one_in_ten_is_slow, {"rate": [5, 6]}, seeds=1, until=20).plot(
+        "p50", "p99", x="rate"
+    )
     titles = [figure.layout[axis].title.text for axis in ("yaxis", "yaxis2")]
     assert titles == ["p50 latency (ms)", "p99 latency (ms)"]
     assert figure.data[-1].y == pytest.approx([5000, 5000], rel=0.01)
 
 
 def test_many_single_runs_do_not_hide_the_means():
-    (line,) = sweep(rounds, {"n": [1, 2]}, seeds=51).plot().data
+    (line,) = sweep(rounds, {"n": [1, 2]}, seeds=51).plot(x="n").data
     assert line.y == pytest.approx([1.25, 2.25])
 
 
@@ -89,7 +95,9 @@ def test_own_measure_comes_first_and_a_constant_metric_gets_no_panel():
     results = sweep(store, {"slots": [1, 2, 4]}, measure=measure)
     assert verdict(results).startswith("waited ")
     figure = results.plot()
-    assert figure.layout.title.text == "store: waited, mean latency and p99 latency by slots"
+    assert figure.layout.title.subtitle.text.startswith(
+        "store: waited, mean latency and p99 latency by slots"
+    )
     assert "success rate always 100" in figure.svg()
 
 
@@ -121,7 +129,10 @@ def test_measured_list_named_latency_leaves_the_percentiles_of_requests_alone():
 
 
 def chart_of(results, *names, **options):
-    return estimates_chart(results, names, Options(**options))
+    """Return the curves over the first parameter, also where a forest plot is the default."""
+    parameters = parameters_of(results.runs)
+    x = on_horizontal_axis(parameters, None, len(results.runs)).name or None
+    return choice.chart_of(results, names, Options(**{"x": x} | options))
 
 
 def over(name, values):
@@ -310,11 +321,13 @@ def test_a_constant_metric_keeps_its_panel_if_it_is_named_alone_or_measured_once
 
 
 def test_a_page_plots_the_first_four_measures_and_variants_as_rows():
-    page = over_n(*(measured(a=n, b=n, c=n, d=n, e=n) for n in (1, 2))).view()
+    page = over_n(*(measured(a=n, b=n, c=n, d=n, e=n) for n in (1, 2, 3))).view()
     assert page.title == "shop: a, b, c and d by n"
     assert 'class="figure"' in page.body
     assert [each.name for each in page.opening.tables] == ["settings", "runs"]
-    assert over_n(served(own=1), served(mean=1, own=2)).view().title == "shop: own by n"
+    assert over_n(served(own=1), served(own=2)).view().title == "shop: own by n"
+    both = over_n(served(own=1), served(mean=1, own=2)).view()  # the verdict speaks of both
+    assert both.title == "shop: own and mean latency by n"
     variants = results_of([{"variant": None}, {"variant": "x"}], [[measured(a=1)]] * 2).view()
     assert variants.title == "shop: which change helped?"
     assert 'class="figure"' not in variants.body

@@ -1,0 +1,152 @@
+"""Which chart an experiment gets, and of which metrics: curves over a number, or a forest plot."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.errors import UnknownName
+from foundation_lab.experiments.comparison.conclusion import (
+    LEAST_FOR_A_CURVE,
+    listed,
+    main_finding,
+)
+from foundation_lab.experiments.comparison.forest import COLUMNS, forest_chart
+from foundation_lab.experiments.comparison.parameters import parameters_of, varied
+from foundation_lab.experiments.comparison.plot import (
+    curves_chart,
+    named,
+    subject_of,
+)
+from foundation_lab.experiments.comparison.verdicts import findings, is_large, with_final_success
+from foundation_lab.formatting import count_text
+from foundation_lab.reporting.drawing.canvas import empty_chart
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.experiments.comparison.plot import Options
+    from foundation_lab.experiments.comparison.verdicts import Judged
+    from foundation_lab.experiments.results import Results
+    from foundation_lab.reporting.drawing.chart import Chart
+
+_MOST_CURVE_PANELS: Final = 4
+"""The metrics whose curves are drawn by default, which then fill about one screen."""
+
+_MOST_ROWS: Final = 16
+"""The settings in a forest plot, which then fills about one screen."""
+
+_OF_MAIN_WORK: Final = ("success", "mean", "p99")
+"""The metrics whose value a subtitle states if it is the same in every run."""
+
+_MOST_NAMED: Final = 2
+"""The unchanged metrics that a subtitle names; more are only counted."""
+
+
+def chart_of(results: Results, names: Sequence[str], options: Options) -> Chart:
+    """Return the chart of `Results.plot`, whose title says what changed most.
+
+    Raises:
+        UnknownName: An option names a parameter or metric that the experiment does not have.
+    """
+    require_confidence(options.confidence)
+    columns = findings(results, names)
+    known = [parameter.name for parameter in parameters_of(results.runs)]
+    known += [metric.name for metric in results.metrics(*names)]
+    known += [column.metric.name for column in columns]
+    for name in options.labels or ():
+        if name not in known:
+            raise UnknownName.among("parameter or metric of the plot", name, known)
+
+    chart = chart_of_columns(results, columns, options, draws_all=bool(names or results.chosen))
+    if chart.marks and not (options.title or results.shortfall):
+        return replace(chart, finding=main_finding(results, columns))
+    return chart
+
+
+def chart_of_columns(
+    results: Results,
+    columns: Sequence[Judged],
+    options: Options,
+    *,
+    draws_all: bool,
+    client: str | None = None,
+) -> Chart:
+    """Return the chart of all columns, or of those that say most; notes name the others."""
+    results = with_final_success(results, client)
+    is_forest = _suits_a_forest(results, options)
+    most = COLUMNS if is_forest else _MOST_CURVE_PANELS
+    shown = list(columns) if draws_all else _most_telling(columns)[:most]
+    metrics = [column.metric for column in shown]
+    title = options.title or named(results, subject_of(metrics, parameters_of(results.runs)))
+    if results.shortfall:
+        title = f"{_missing_runs(results)} · {title}"
+    if not shown:
+        return empty_chart(title, results.shortfall or "No run is complete.")
+
+    if is_forest:
+        chart = forest_chart(results, shown, title, options)
+    else:
+        chart = curves_chart(results, metrics, title, options)
+    others = [column for column in columns if column.metric not in metrics]
+    return replace(chart, notes=(*chart.notes, *_notes_on(others)))
+
+
+def _suits_a_forest(results: Results, options: Options) -> bool:
+    """Return whether the settings are a few alternatives, and no option asks for two axes."""
+    asks_for_axes = any(option is not None for option in (options.x, options.log_x, options.log_y))
+    has_curve = any(
+        len(set(parameter.numbers or ())) >= LEAST_FOR_A_CURVE for parameter in varied(results.runs)
+    )
+    return 1 < len(results.runs) <= _MOST_ROWS and not has_curve and not asks_for_axes
+
+
+def _most_telling(columns: Sequence[Judged]) -> list[Judged]:
+    """Return the metrics that differ, then the user's own, then those that may differ much.
+
+    If there are none, the result is the metrics that are not the same in every run.
+    """
+    telling = [
+        column
+        for column in columns
+        if column.differs or column.metric.is_measured or _may_differ_much(column)
+    ]
+    telling.sort(key=lambda column: not column.differs)
+    varying = [column for column in columns if not _is_constant(column)]
+    return telling or varying or list(columns)
+
+
+def _may_differ_much(column: Judged) -> bool:
+    baseline, *others = column.rows
+    differences = (row["difference"] for row in others if row["difference"] is not None)
+    return any(is_large(column.metric, size, baseline["estimate"]) for size in differences)
+
+
+def _is_constant(column: Judged) -> bool:
+    values = {row[end] for row in column.rows for end in ("lowest", "highest")}
+    return len(values) == 1 and sum(row["runs"] for row in column.rows) > 1
+
+
+def _notes_on(others: Sequence[Judged]) -> list[str]:
+    """Return which metrics have no panel, and whether they differ."""
+    notes = []
+    if differing := [column.title for column in others if column.differs]:
+        notes.append(f"also different: {listed(differing)}")
+    alike = []
+    for column in others:
+        lowest = column.rows[0]["lowest"]
+        if column.metric.name in _OF_MAIN_WORK and _is_constant(column) and lowest is not None:
+            notes.append(f"{column.title} always {column.metric.text(lowest)}")
+        elif any(column.verdicts) and not column.differs:
+            alike.append(column.title)
+    if alike:
+        which = listed(alike) if len(alike) <= _MOST_NAMED else f"{len(alike)} other metrics"
+        notes.append(f"no clear difference in {which}")
+    return notes
+
+
+def _missing_runs(results: Results) -> str:
+    planned = sum(len(runs.seeds) for runs in results.runs)
+    complete = sum(outcome.error is None for runs in results.runs for outcome in runs.finished)
+    return f"Only {complete:,} of {count_text(planned, 'run')}"
