@@ -21,6 +21,7 @@ from foundation_lab.analytics.arguments import (
     require_columns,
     require_unused_names,
 )
+from foundation_lab.analytics.calls.groups import balancers, with_replicas_folded, work_of_agents
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, Timed, as_polars, holds_seconds, values_of
 from foundation_lab.analytics.quantiles import VALUE, measured, quantiles
@@ -33,6 +34,7 @@ from foundation_lab.analytics.subjects import (
     rows_of,
     rows_text,
 )
+from foundation_lab.analytics.usage.reading import overview
 from foundation_lab.errors import warn
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.calls import incoming_among, requests_among
@@ -239,6 +241,9 @@ def incoming(calls: Rows[Frame]) -> Frame:
 def service_map(calls: Rows[Frame], pools: Any = None) -> Frame:
     """Return which service calls which, how often, with which errors and how long.
 
+    The plot of a recording's result also shows what has no row: it folds the replicas behind each
+    load balancer, and adds the agents of each protocol and the largest backlog of each queue.
+
     Args:
         calls: A recording, or `Recording.calls`. Only a recording has the attributes that name the
             databases and external APIs without spans; these are then of the kind ``server``.
@@ -267,10 +272,36 @@ def service_map(calls: Rows[Frame], pools: Any = None) -> Frame:
         given = served_calls(cast("Recording", calls)).filter(~pl.col("is_setup"))
     rows, _ = _calls(given)
     warn_of_sample(sample_rate_of(calls))
-    names = rows.select("sequence", caller=pl.format("{}:{}", "kind", "service"))
+    result = _pairs(_without_unfinished(rows), rows)
+    if pools is not None:
+        pools, _ = as_polars(pools)
+        require_columns(pools, "pools", ["service", "utilisation"])
+        busy = pools.select("utilisation", service=pl.format("server:{}", "service"))
+        result = result.join(busy, on="service", how="left")
+    lack = lack_of_trees(calls) or lack_of_calls(calls)
+    notes = (lack or "durations are those of the successful calls", *note_on_overdue(calls))
+    about = About("service_map", "Which service calls which", rows_text(rows, ["kind"]))
+    if isinstance(calls, Recording) and not is_traced and not rows.is_empty():
+        about = replace(about, parts=_as_drawn(calls, rows, result))
+    return back(result.sort("caller", "service", nulls_last=False), replace(about, notes=notes))
+
+
+# -- private ---------------------------------------------------------------------------------------
+
+
+def _calls(calls: Rows[Frame], *more: str) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Frame]]:
+    """Return `as_polars` of calls that have the needed columns and `more`."""
+    rows, back = as_polars(_only_calls(calls))
+    require_columns(rows, "calls", [*_NEEDED, *more])
+    # In pandas, whole numbers with gaps are floats.
+    return rows.with_columns(pl.col("parent").cast(rows.schema["sequence"])), back
+
+
+def _pairs(calls: pl.DataFrame, callers: pl.DataFrame) -> pl.DataFrame:
+    """Return the rows of `service_map` for some calls, whose parents are among the `callers`."""
+    names = callers.select("sequence", caller=pl.format("{}:{}", "kind", "service"))
     pairs = (
-        _without_unfinished(rows)
-        .select(_NEEDED)
+        calls.select(_NEEDED)
         .join(names, left_on="parent", right_on="sequence", how="left", maintain_order="left")
         .with_columns(service=pl.format("{}:{}", "kind", "service"))
     )
@@ -285,33 +316,37 @@ def service_map(calls: Rows[Frame], pools: Any = None) -> Frame:
         .group_by(keys)
         .agg(pl.mean(VALUE).alias("mean"), *quantiles(durations, (0.5, 0.9, 0.99)))
     )
-    result = counted.join(
-        lengths,
-        on=keys,
-        how="left",
-        nulls_equal=True,
-        maintain_order="left",
-    )
-    if pools is not None:
-        pools, _ = as_polars(pools)
-        require_columns(pools, "pools", ["service", "utilisation"])
-        busy = pools.select("utilisation", service=pl.format("server:{}", "service"))
-        result = result.join(busy, on="service", how="left")
-    lack = lack_of_trees(calls) or lack_of_calls(calls)
-    notes = (lack or "durations are those of the successful calls", *note_on_overdue(calls))
-    about = About("service_map", "Which service calls which", rows_text(rows, ["kind"]))
-    return back(result.sort("caller", "service", nulls_last=False), replace(about, notes=notes))
+    return counted.join(lengths, on=keys, how="left", nulls_equal=True, maintain_order="left")
 
 
-# -- private ---------------------------------------------------------------------------------------
+def _as_drawn(recording: Recording, rows: pl.DataFrame, result: pl.DataFrame) -> dict[str, Any]:
+    """Return the `pairs` of the map, with replicas folded and with agents, and `remarks` by name.
 
+    The plot cannot fold the rows of the result, because medians cannot be merged.
+    """
+    replicas = balancers(recording, rows)
+    sessions, teams = work_of_agents(recording, rows)
+    remarks = {f"{group.kind}:{group.name}": [group.size] for group in replicas + teams}
+    for group in replicas:
+        remarks[f"{group.kind}:{group.name}"] += map(" ".join, group.unlike.items())
+    for queue in overview(recording)[0] if "queue" in rows["kind"] else ():
+        if queue["kind"] == "consumers" and queue["max_queue"]:
+            remarks[f"queue:{queue['service']}"] = [f"up to {queue['max_queue']:,} wait"]
+    if not replicas and not teams:
+        return {"remarks": remarks}
 
-def _calls(calls: Rows[Frame], *more: str) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Frame]]:
-    """Return `as_polars` of calls that have the needed columns and `more`."""
-    rows, back = as_polars(_only_calls(calls))
-    require_columns(rows, "calls", [*_NEEDED, *more])
-    # In pandas, whole numbers with gaps are floats.
-    return rows.with_columns(pl.col("parent").cast(rows.schema["sequence"])), back
+    folded = with_replicas_folded(recording, rows.select(sessions.columns), replicas)
+    pairs = _pairs(pl.concat([_without_unfinished(folded), sessions]), folded)
+    if "utilisation" in result.columns:  # a balancer gets the mean of its replicas
+        balancer_of = {
+            f"server:{member}": f"{group.kind}:{group.name}"
+            for group in replicas
+            for member in group.members
+        }
+        servers = result.unique("service").with_columns(pl.col("service").replace(balancer_of))
+        busy = servers.group_by("service").agg(pl.mean("utilisation"))
+        pairs = pairs.join(busy, on="service", how="left")
+    return {"pairs": pairs.sort("caller", "service"), "remarks": remarks}
 
 
 def _without_unfinished(rows: pl.DataFrame) -> pl.DataFrame:

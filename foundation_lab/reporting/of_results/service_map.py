@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import chain
@@ -17,6 +17,7 @@ from typing import Any, Final, TypeAlias
 
 import polars as pl
 
+from foundation_lab.analytics.display import About
 from foundation_lab.formatting import duration_text, number_text, share_text
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Chart, Margins
@@ -26,6 +27,7 @@ from foundation_lab.reporting.drawing.texts import SHARE_BEFORE, shortened, text
 from foundation_lab.reporting.palette import BLACK, GREEN, ORANGE, RED
 
 _Call: TypeAlias = dict[str, Any]
+_Remarks: TypeAlias = Mapping[str, Sequence[str]]
 
 MOST_PAIRS: Final = 200
 """The number of arrows that are drawn; more could not be followed."""
@@ -41,6 +43,10 @@ _MOST_LABELS: Final = 12
 
 _LINE_OF_NAME: Final = re.compile(r".{1,16}(?:$|(?<=[-_./ ]))|.{16}")
 """A line of a name has up to 16 characters, and ends with a word if it can."""
+
+_MOST_REMARKS: Final = 4
+_LONGEST_REMARK: Final = 30
+"""More or longer lines below a name would push the other services far apart."""
 
 _WIDTH: Final = 640
 """The pixels between the margins. With them, it fits a cell of JupyterLab in a window of 1,100."""
@@ -60,20 +66,28 @@ _GAP: Final = 16
 _MARGINS: Final = Margins(left=20, right=20, top=80, bottom=20)
 
 
-def service_map(pairs: pl.DataFrame, _groups: Sequence[str] = ()) -> Chart:
+def service_map(pairs: pl.DataFrame, about: About | None = None) -> Chart:
     """Return the services, with an arrow to each service that one calls.
 
     The arrows are the wider the more calls there were, and coloured by the share of errors. Spans
     inside a service are not drawn, and its requests stand next to it. Of more than 200 pairs of
     services, those with the most failed calls are drawn, and then the busiest.
+
+    The result for a recording knows further parts: the `pairs` with folded replicas and with
+    agents, and `remarks` that stand below the names.
     """
-    pairs = _between_services(pairs)
+    parts = {} if about is None else about.parts
+    remarks = parts.get("remarks", {})
+    pairs = _between_services(parts.get("pairs", pairs))
     calls = _choose_pairs(pairs).to_dicts()
-    arranged = _Map(calls, is_vertical=False)
+    arranged = _Map(calls, remarks, is_vertical=False)
     if arranged.width > _WIDTH:
-        arranged = min(arranged, _Map(calls, is_vertical=True), key=lambda each: each.width)
+        arranged = min(
+            arranged, _Map(calls, remarks, is_vertical=True), key=lambda each: each.width
+        )
 
     canvas = arranged.draw()
+    canvas.finding = _finding(calls)
     if len(calls) < len(pairs):
         canvas.notes.append(f"{len(calls)} of {len(pairs):,} pairs")
     width = max(arranged.zoom * arranged.width, _WIDTH)
@@ -83,6 +97,20 @@ def service_map(pairs: pl.DataFrame, _groups: Sequence[str] = ()) -> Chart:
         width=round(width) + _MARGINS.left + _MARGINS.right,
         height=round(height) + _MARGINS.top + _MARGINS.bottom,
     )
+
+
+def _finding(calls: list[_Call]) -> str:
+    """Return the arrow with the most failed calls, if it is red."""
+    red = [call for call in calls if call["caller"] is not None and call["errors"] > _MANY_ERRORS]
+    if not red:
+        return ""
+    failures = [round(call["errors"] * call["count"]) for call in red]
+    most = [call for call, failed in zip(red, failures, strict=True) if failed == max(failures)]
+    # A wrapper passes each failure on, so the last arrow of such a chain is nearest to the cause.
+    callers = {call["caller"] for call in most}
+    worst = min(most, key=lambda call: call["service"] in callers)
+    caller, callee = (shortened(worst[end].split(":", 1)[-1]) for end in ("caller", "service"))
+    return f"{share_text(worst['errors'])} of the calls from {caller} to {callee} failed"
 
 
 def _between_services(pairs: pl.DataFrame) -> pl.DataFrame:
@@ -120,14 +148,14 @@ class _Map:
         zoom: The factor on all sizes.
     """
 
-    def __init__(self, calls: list[_Call], *, is_vertical: bool) -> None:
+    def __init__(self, calls: list[_Call], remarks: _Remarks, *, is_vertical: bool) -> None:
         self._calls = calls
         self._is_vertical = is_vertical
-        self._is_crowded = len(calls) > _MOST_LABELS
+        self._is_crowded = sum(call["caller"] is not None for call in calls) > _MOST_LABELS
         self._arrows = {
             (call["caller"], call["service"]): call for call in calls if call["caller"] is not None
         }
-        self._names = _name_services(calls)
+        self._names = _name_services(calls, remarks)
         self._services = {name: [self._place_name(text)] for name, text in self._names.items()}
         self._figures: dict[tuple[str, str], list[Label]] = {arrow: [] for arrow in self._arrows}
         for call in calls:
@@ -220,14 +248,17 @@ class _Map:
             canvas.annotate(replace(text, at=at, size=self.zoom * text.size))
 
 
-def _name_services(calls: list[_Call]) -> dict[str, str]:
-    """Return the text of each service: its name in short lines, and how busy it is."""
+def _name_services(calls: list[_Call], remarks: _Remarks) -> dict[str, str]:
+    """Return the text of each service: its name in short lines, remarks, and how busy it is."""
     ends = [call[end] for end in ("caller", "service") for call in calls]
     utilisation = {call["service"]: call.get("utilisation") for call in calls}
     texts = {}
     for name in dict.fromkeys(end for end in ends if end is not None):
         parts = shortened(name).split(":", 1)
         lines = [line for part in parts for line in _LINE_OF_NAME.findall(part)]
+        lines += [
+            shortened(remark, _LONGEST_REMARK) for remark in remarks.get(name, [])[:_MOST_REMARKS]
+        ]
         if (busy := utilisation.get(name)) is not None:
             lines.append(f"{share_text(round(busy, 2))} busy")
         texts[name] = "\n".join(lines) or " "

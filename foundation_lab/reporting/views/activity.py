@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.usage.reading import overview
+from foundation_lab.analytics.calls.groups import AGENTS, BALANCER, Group, balancers
+from foundation_lab.analytics.usage.reading import Usage, is_too_large, overview
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.reporting.views.drawing import words
 from foundation_lab.summary.spans import breaker_spans, capacities
@@ -21,6 +22,9 @@ if TYPE_CHECKING:
 
 _MOST_COUNTED: Final = 500
 """The largest number of services that are examined; those with the most calls."""
+
+_ANSWERS: Final = [f"foundation.queue.{name}" for name in ("acknowledged", "rejected", "late")]
+"""The events with which a consumer ends its work on a message."""
 
 
 class Traffic(NamedTuple):
@@ -40,6 +44,8 @@ class Service:
         waiting: The mean length of the queue.
         capacity: Its workers or connections in each window; 0 if unknown or unlimited.
         states: Faults and states of a breaker: the first window, the last one, text and style.
+        group: The replicas or agents that it stands for.
+        balancer: For a replica that is shown beside its balancer's sums, the balancer's index.
     """
 
     name: str
@@ -49,6 +55,13 @@ class Service:
     waiting: Numbers
     capacity: Numbers
     states: list[tuple[int, int, str, str]] = field(default_factory=list)
+    group: Group | None = None
+    balancer: int | None = None
+
+    @property
+    def names(self) -> list[str]:
+        """Its name, and those of its replicas or agents."""
+        return [self.name, *(self.group.members if self.group else ())]
 
 
 class Activity(NamedTuple):
@@ -106,7 +119,51 @@ def activity(
     if not imported:
         _add_workers(recording, services, windows)
         _add_backlog(found, calls, kinds_with_role(recording, "client", "wrapper"), windows, weight)
+        _add_queues(recording, found, windows)
     return found
+
+
+def with_groups(
+    recording: Recording, found: Activity, calls: pl.DataFrame, teams: list[Group], kept: set[str]
+) -> Activity:
+    """Return an activity in which each balancer has the sums of its replicas, and their arrows.
+
+    A replica also remains on its own if it is among the `kept` names, or unlike the others.
+    """
+    team_named = {team.name: team for team in teams}
+    servers = kinds_with_role(recording, "server")
+    groups = balancers(recording, calls)
+    group_of = {
+        (name, kind): group for group in groups for name in group.members for kind in servers
+    }
+    group_of |= {(group.name, BALANCER): group for group in groups}  # the calls that it refused
+
+    parts: dict[tuple[str, str], list[int]] = defaultdict(list)
+    for number, service in enumerate(found.services):
+        group = group_of.get((service.name, service.kind))
+        parts[(group.name, BALANCER) if group else (service.name, service.kind)].append(number)
+    services, replicas = [], []
+    for place, (key, numbers) in enumerate(parts.items()):
+        own = [found.services[number] for number in numbers]
+        if (group := group_of.get(key)) is None:
+            team = team_named.get(own[0].name) if own[0].kind == AGENTS else None
+            services.append(replace(own[0], group=team))
+            continue
+        services.append(_sum_of(group, own))
+        replicas += [
+            replace(replica, balancer=place)
+            for replica in own
+            if replica.kind != BALANCER and replica.name in kept | group.unlike.keys()
+        ]
+
+    place_of = {number: place for place, numbers in enumerate(parts.values()) for number in numbers}
+    merged = defaultdict(list)
+    for (caller, callee), traffic in found.arrows.items():
+        if place_of[caller] != place_of[callee]:
+            merged[place_of[caller], place_of[callee]].append(traffic)
+    arrows = {pair: _together(traffic) for pair, traffic in merged.items()}
+    services += replicas
+    return Activity(services, arrows, found.total - len(found.services) + len(services))
 
 
 def add_states(
@@ -122,14 +179,35 @@ def add_states(
         by_service[span["service"]].append((span, text, style))
     for service in services:
         active: dict[tuple[str, str], Numbers] = {}
-        for span, text, style in by_service[service.name]:
+        for span, text, style in (span for name in service.names for span in by_service[name]):
             if style == "fault" or service.kind == "circuit_breaker":
                 first, last = windows.of([span["start"], max(span["start"], span["end"] - 1e-9)])
-                on = active.setdefault((words(text), style), np.zeros(windows.count, dtype=bool))
+                member = "" if span["service"] == service.name else f"{span['service']}: "
+                state = member + words(text), style
+                on = active.setdefault(state, np.zeros(windows.count, dtype=bool))
                 on[first : last + 1] = True
         for state, on in active.items():
             runs = np.flatnonzero(np.diff(on, prepend=False, append=False)).reshape(-1, 2)
             service.states += [(first, end - 1, *state) for first, end in runs.tolist()]
+
+
+def _sum_of(group: Group, replicas: list[Service]) -> Service:
+    busy = np.sum([replica.busy for replica in replicas], axis=0)
+    waiting = np.sum([replica.waiting for replica in replicas], axis=0)
+    sizes = np.array([replica.capacity for replica in replicas if replica.kind != BALANCER])
+    capacity = sizes.sum(axis=0) * sizes.all(
+        axis=0
+    )  # with one unlimited replica, there is no limit
+    calls = _together([replica.calls for replica in replicas])
+    return Service(group.name, BALANCER, calls, busy, waiting, capacity, group=group)
+
+
+def _together(parts: list[Traffic]) -> Traffic:
+    if len(parts) == 1:
+        return parts[0]
+    rates, errors, held = map(np.array, zip(*parts, strict=True))
+    rate = rates.sum(axis=0)
+    return Traffic(rate, (rates * errors).sum(axis=0) / np.where(rate, rate, 1), held.sum(axis=0))
 
 
 def _numbered(calls: pl.DataFrame, *, by_kind: bool) -> tuple[list[tuple[str, str]], Numbers, int]:
@@ -239,6 +317,36 @@ def _add_backlog(
             level = _passed(lost["start"].to_numpy(), np.zeros(len(lost), int), 1, windows)[0]
             backend.waiting += weight * level
             traffic.held[:] += weight * level
+
+
+def _add_queues(recording: Recording, found: Activity, windows: Windows) -> None:
+    """Move the messages that wait from the consumers to their queue.
+
+    In the calls, a message's wait is part of its consumer's call, and is missing until that ends.
+    """
+    queues = {service.name: service for service in found.services if service.kind == "queue"}
+    if not queues or is_too_large(recording):
+        return
+    usage = Usage.of(recording)
+    for number, resource in enumerate(usage.history.resources):
+        if resource.kind == "consumers" and (queue := queues.get(resource.service)):
+            figures = usage.in_windows_by_role(windows.edges, np.array([number]))
+            queue.busy = np.nan_to_num(figures["mean_level"])
+            queue.waiting = np.nan_to_num(figures["mean_queue"])
+
+    consumers = {service.name: service for service in found.services if service.kind == "consumer"}
+    answers = [name for name in _ANSWERS if name in recording.counts]
+    for consumer in consumers.values():
+        consumer.busy = np.zeros(windows.count)
+    for event in answers:
+        for batch in recording.batches(event, ["consumer", "time", "duration"]):
+            names, codes = _coded(batch["consumer"])
+            end = batch["time"].to_numpy()
+            began = _passed(end - batch["duration"].to_numpy(), codes, len(names), windows)
+            held = (began - _passed(end, codes, len(names), windows)).clip(0)
+            for name, level in zip(names, held, strict=True):
+                if name in consumers:
+                    consumers[name].busy += level
 
 
 def _fill(service: Service, busy: Numbers, waiting: Numbers, capacity: Numbers) -> None:

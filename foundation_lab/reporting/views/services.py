@@ -11,12 +11,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
+import polars as pl
 
+from foundation_lab.analytics.calls.groups import AGENTS, work_of_agents
 from foundation_lab.formatting import duration_text
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import opened
 from foundation_lab.reporting.drawing.layout import Layout, Room, layers
-from foundation_lab.reporting.views.activity import activity, add_states
+from foundation_lab.reporting.views.activity import activity, add_states, with_groups
 from foundation_lab.reporting.views.drawing import (
     Windows,
     area,
@@ -36,8 +38,6 @@ from foundation_lab.reporting.views.view import (
 )
 
 if TYPE_CHECKING:
-    import polars as pl
-
     from foundation_lab.clock import Moment
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.activity import Activity, Service, Traffic
@@ -101,6 +101,9 @@ _LARGEST_FONT: Final = 14
 _FONT_BUDGET: Final = 230
 """A name fits its box if its length times the size of its font is at most the budget."""
 
+_SMALL: Final = 0.75
+"""The number of replicas or agents is this much smaller than the name before it."""
+
 # The characters that fit.
 _LONGEST_BOX_NAME: Final = 24
 _LONGEST_STATE: Final = 23
@@ -124,6 +127,10 @@ def playback(recording: Recording | str | Path, at: Moment | None = None) -> Vie
     most affected services, and the list below it shows 32. Imported traces have no data on workers
     or queues, so the view shows calls in progress instead. Most calls are recorded when they end,
     so queues can appear too short near the end of a recording.
+
+    A queue shows the messages that wait in it. A load balancer shows the sums of its replicas, and
+    a replica has a line of its own if it has a fault, or is much worse than the others. The agents
+    of a protocol appear as one service, whose calls are their sessions.
 
     Args:
         recording: A recording, simulated or imported.
@@ -165,12 +172,19 @@ def playback_of(
     It opens at the worst moment of `period`, and its map includes the `suspect`.
     """
     title = f"Services of {recording.facts.name} over time"
+    sessions, teams = work_of_agents(recording, calls)
+    if weight > 1:  # the sample is one of requests, so only their sessions belong to it
+        sessions = sessions.drop_nulls("parent")
+    if len(sessions):
+        calls = pl.concat([calls.select(sessions.columns), sessions])
     if calls.is_empty():
         return View(title, "<p>No call of a service ended in this recording.</p>", MESSAGE_HEIGHT)
 
     windows = _windows(recording, calls)
     faults = windows.faults(recording)
     found = activity(recording, calls, windows, weight)
+    kept = {fault["service"] for fault in faults} | ({suspect} if suspect else set())
+    found = with_groups(recording, found, calls, teams, kept)
     add_states(recording, found.services, faults, windows)
     now = _worst_window(found, windows, period or recording.horizon)
 
@@ -235,8 +249,15 @@ def _shown(found: Activity, suspect: str | None) -> _Shown:
     """Return the most affected services with their callers, and the busiest arrows among them."""
     layer = layers(range(len(found.services)), found.arrows)
     order = _by_importance(found, list(layer), suspect)
-    lanes = sorted(order[:MOST_LANES], key=lambda each: (layer[each], each))
-    boxes = [each for each in lanes if each in order[:MOST_BOXES]]
+
+    def position(number: int) -> tuple[int, int, int]:  # a replica follows its balancer
+        balancer = found.services[number].balancer
+        leader = number if balancer is None else balancer
+        return layer[leader], leader, number
+
+    lanes = sorted(order[:MOST_LANES], key=position)
+    on_the_map = [number for number in order if found.services[number].balancer is None]
+    boxes = [number for number in lanes if number in on_the_map[:MOST_BOXES]]
 
     arrows = [pair for pair in found.arrows if set(pair) <= set(boxes)]
     arrows.sort(key=lambda pair: -found.arrows[pair].rate.sum())
@@ -247,6 +268,9 @@ def _by_importance(found: Activity, services: list[int], suspect: str | None) ->
     """Return the suspect, services with faults, then others by trouble; each with its callers."""
     busiest_last = sorted(found.arrows, key=lambda pair: found.arrows[pair].rate.sum())
     main_caller = {callee: caller for caller, callee in busiest_last}
+    for number, service in enumerate(found.services):
+        if service.balancer is not None:
+            main_caller[number] = service.balancer
     trouble = found.trouble()
 
     def rank(number: int) -> tuple[bool, bool, float]:
@@ -387,8 +411,11 @@ def _note(found: Activity, shown: _Shown, windows: Windows) -> str:
             " Callers come before the services that they call. A wider line means more calls, and "
             f"a line is dashed if over {100 * _FAILING:g} % of them fail."
         )
-    if len(shown.boxes) < found.total:
-        note += f" The map has the {len(shown.boxes)} most affected of {found.total:,} services"
+    if any(service.kind == AGENTS for service in found.services):
+        note += " The calls of agents are their sessions, and their messages outside of sessions."
+    total = found.total - sum(service.balancer is not None for service in found.services)
+    if len(shown.boxes) < total:
+        note += f" The map has the {len(shown.boxes)} most affected of {total:,} services"
         if len(shown.lanes) < found.total:
             note += f", and the list has {len(shown.lanes)}"
         note += "."
@@ -501,8 +528,11 @@ def _box(number: int, service: Service, numbers: Row, corner: Pair, now: int) ->
         calls += f", {errors} % fail"
 
     name = safe(service.name, _LONGEST_BOX_NAME)
-    characters = len(service.name[:_LONGEST_BOX_NAME])
-    font = min(_LARGEST_FONT, _FONT_BUDGET // max(characters, 1))
+    size = f" {service.group.size}" if service.group else ""
+    characters = len(service.name[:_LONGEST_BOX_NAME]) + _SMALL * len(size)
+    font = min(_LARGEST_FONT, int(_FONT_BUDGET / max(characters, 1)))
+    if size:
+        name += f'<tspan font-size="{_SMALL}em" opacity=".7">{size}</tspan>'
     tooltip = f"{safe(service.name, _LONGEST_TOOLTIP)} {words(service.kind)}"
     width, height = BOX
     return (
@@ -533,7 +563,12 @@ def _bars(numbers: Row, now: int) -> str:
 
 def _lane(number: int, service: Service, load: str, windows: Windows, faults: list[Row]) -> str:
     name = safe(service.name, _LONGEST_LANE_NAME)
-    bands = windows.bands(each for each in faults if each["service"] == service.name)
+    if service.group:
+        name += f" ({service.group.size})"
+    elif service.balancer is not None:
+        name = f"↳ {name}"
+    names = set(service.names)
+    bands = windows.bands(fault for fault in faults if fault["service"] in names)
     shapes = _stacked_areas(service) + _failure_strip(service.calls.errors)
     picture = stretched(shapes, windows.count, _STRIP_TOP + _STRIP_HEIGHT)
     return (

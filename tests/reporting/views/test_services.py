@@ -43,6 +43,10 @@ def play(monkeypatch):
     def view(*services, arrows=(), at=0, recording=None, **options):
         found = Activity(list(services), dict(arrows), len(services))
         monkeypatch.setattr(playback, "activity", lambda *_: found)
+        monkeypatch.setattr(
+            playback, "work_of_agents", lambda *_: (pl.DataFrame(schema=["parent"]), [])
+        )
+        monkeypatch.setattr(playback, "with_groups", lambda *_: found)
         monkeypatch.setattr(playback, "add_states", lambda *_: None)
         options.setdefault("period", (at, at))
         calls = pl.DataFrame({"service": ["db"], "duration": [1.0]})

@@ -1,0 +1,168 @@
+"""What maps draw as one: the replicas behind a load balancer, and the agents of a protocol.
+
+Neither a balancer nor an agent makes calls, so `Recording.calls` shows neither. Here the replicas
+get the name of their balancer, and each session of agents becomes a call of its protocol.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import polars as pl
+
+from foundation_lab.formatting import count_text
+from foundation_lab.recording.call_roles import has_role
+from foundation_lab.recording.calls import SCHEMA
+from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.telemetry.events import coordination, load_balancer
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+BALANCER: Final = load_balancer.CALLS.name
+AGENTS: Final = "protocol"
+"""The kinds of groups."""
+
+_NO_PROTOCOL: Final = "messaging"
+"""The name of the group whose messages belong to no session."""
+
+_TIMES_THE_USUAL: Final = 2
+"""A replica stands out if it is this many times as slow, or fails this many times as often, as its
+best sibling. Replicas with the same settings differ by far less, given enough calls."""
+
+_FEWEST_CALLS: Final = 30
+_MORE_FAILURES: Final = 0.05
+"""With fewer calls of a replica, or a smaller excess in its share of failures, chance may do it."""
+
+
+class Group(NamedTuple):
+    """A balancer with its replicas, or a protocol with its agents.
+
+    Attributes:
+        name: The name of the balancer or protocol.
+        kind: `BALANCER` or `AGENTS`.
+        members: The names of the replicas or agents.
+        unlike: For each replica that is much worse than another, ``is slower`` or ``fails more``.
+    """
+
+    name: str
+    kind: str
+    members: list[str]
+    unlike: dict[str, str]
+
+    @property
+    def size(self) -> str:
+        """Words such as ``3 replicas``."""
+        return count_text(len(self.members), "replica" if self.kind == BALANCER else "agent")
+
+
+def balancers(recording: Recording, calls: pl.DataFrame) -> list[Group]:
+    """Return the balancers with those of their hosts that served some of the calls.
+
+    A host of several balancers belongs to none, because its calls do not say which one sent them.
+    """
+    if load_balancer.Picked.event_name not in recording.counts:
+        return []
+    batches = recording.batches(load_balancer.Picked.event_name, ["service_id", "host"])
+    hosts = pl.concat(batch.select("service_id", "host").unique() for batch in batches).unique()
+    is_ok = pl.col("outcome") == "ok"
+    served = (
+        calls.filter(has_role("server", recording))
+        .group_by(host="service")
+        .agg(count=pl.len(), failed=1 - is_ok.mean(), p50=pl.col("duration").filter(is_ok).median())
+    )
+    replicas = hosts.unique("host", keep="none").join(served, on="host").sort("service_id", "host")
+    return [
+        Group(str(name), BALANCER, own["host"].to_list(), _unlike(own))
+        for (name,), own in replicas.group_by("service_id", maintain_order=True)
+    ]
+
+
+def with_replicas_folded(
+    recording: Recording, calls: pl.DataFrame, groups: list[Group]
+) -> pl.DataFrame:
+    """Return the calls, with those of replicas as calls of their balancer."""
+    balancer_of = {member: group.name for group in groups for member in group.members}
+    is_replica = has_role("server", recording) & pl.col("service").is_in(list(balancer_of))
+    return calls.with_columns(
+        service=pl.when(is_replica)
+        .then(pl.col("service").replace(balancer_of))
+        .otherwise("service"),
+        kind=pl.when(is_replica).then(pl.lit(BALANCER)).otherwise("kind"),
+    )
+
+
+def work_of_agents(recording: Recording, calls: pl.DataFrame) -> tuple[pl.DataFrame, list[Group]]:
+    """Return the ended sessions as calls within some calls, and the agents of each protocol.
+
+    Each message outside of sessions that was handled or dropped is such a call, too.
+    """
+    if recording.facts.files or coordination.MessageSent.event_name not in recording.counts:
+        return pl.DataFrame(schema=SCHEMA), []
+    sessions = sessions_of(recording)
+    protocols = sessions.all.select("number", "protocol")
+    sent = sessions.messages.join(protocols, on="number", how="left")
+    parties = sent.select(
+        pl.col("protocol").fill_null(_NO_PROTOCOL), agent=pl.concat_list("from", "to")
+    ).explode("agent")
+    members = parties.group_by("protocol").agg(pl.col("agent").unique().sort()).sort("protocol")
+    groups = [Group(name, AGENTS, agents, {}) for name, agents in members.iter_rows()]
+
+    shared = ("sequence", "opened", "start", "time", "outcome", "correlation_id")
+    work = pl.concat(
+        [
+            sessions.ended.select(*shared, service="protocol"),
+            _single_messages(recording, sent).select(*shared, service=pl.lit(_NO_PROTOCOL)),
+        ],
+        how="vertical_relaxed",
+    )
+    work = work.join(_callers(recording, work, calls), on="sequence", how="left").with_columns(
+        kind=pl.lit(AGENTS), duration=pl.col("time") - pl.col("start")
+    )
+    unknown = dict.fromkeys(SCHEMA.keys() - work.columns)
+    rows = work.with_columns(**unknown).select(*SCHEMA).cast(pl.Schema(SCHEMA))
+    return rows.sort("sequence"), groups
+
+
+def _unlike(replicas: pl.DataFrame) -> dict[str, str]:
+    failed, p50 = pl.col("failed"), pl.col("p50")
+    fails_more = (failed > _TIMES_THE_USUAL * failed.min()) & (
+        failed > failed.min() + _MORE_FAILURES
+    )
+    is_slower = p50 > _TIMES_THE_USUAL * p50.min()
+    how = pl.when(fails_more).then(pl.lit("fails more")).when(is_slower).then(pl.lit("is slower"))
+    judged = replicas.filter(pl.col("count") >= _FEWEST_CALLS)
+    return dict(judged.select("host", how=how).drop_nulls().iter_rows())
+
+
+def _single_messages(recording: Recording, sent: pl.DataFrame) -> pl.DataFrame:
+    """Return the messages outside of sessions, each from its sending to its handling or loss."""
+    fates = {
+        "ok": coordination.MessageHandled.event_name,
+        "error": coordination.MessageDropped.event_name,
+    }
+    ends = pl.concat(
+        recording.frame(event, ["sequence", "time", "message_id"]).with_columns(
+            outcome=pl.lit(outcome)
+        )
+        for outcome, event in fates.items()
+    )
+    single = sent.filter(pl.col("number").is_null())
+    starts = single.select("message_id", "correlation_id", opened="sequence", start="time")
+    return starts.join(ends.unique("message_id", keep="first"), on="message_id")
+
+
+def _callers(recording: Recording, work: pl.DataFrame, calls: pl.DataFrame) -> pl.DataFrame:
+    """Return the `parent` of agents' work: the innermost call of its request that was under way."""
+    runs_code = pl.any_horizontal(
+        has_role(role, recording) for role in ("client", "server", "wrapper", "consumer")
+    )
+    callers = calls.filter(runs_code, pl.col("kind") != "backend").select(
+        "correlation_id", parent="sequence", since="start"
+    )
+    around = work.join(callers, on="correlation_id").filter(
+        pl.col("parent") > pl.col("opened"),  # a call has the number of the event that ends it
+        (pl.col("start") - pl.col("since")).round(9) >= 0,
+    )
+    innermost_first = around.sort("since", "parent", descending=[True, False])
+    return innermost_first.unique("sequence", keep="first").select("sequence", "parent")
