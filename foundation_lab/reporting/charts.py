@@ -44,6 +44,7 @@ from foundation_lab.reporting.of_recordings import (
 )
 from foundation_lab.reporting.of_results import plots
 from foundation_lab.reporting.plotly.figure import as_figure
+from foundation_lab.reporting.sequence_diagram import sequence_diagram
 
 __all__ = [
     "alert_settings",
@@ -62,6 +63,7 @@ __all__ = [
     "pools",
     "queue_depth",
     "replicas",
+    "sequence_diagram",
     "throughput",
     "utilisation",
     "waterfall",

@@ -6,24 +6,43 @@ import re
 from bisect import bisect_left, bisect_right
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+import polars as pl
+
 from foundation_lab.formatting import count_text, duration_text
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.recording.sessions.words import ending_text, noun_for
 from foundation_lab.reporting.drawing.canvas import empty_chart
+from foundation_lab.reporting.of_agents.findings import example_session, role_of
 from foundation_lab.reporting.palette import BLACK, BLUE, CREAM, GREEN, GREY, RED, SKY, translucent
+from foundation_lab.reporting.plotly.reading import from_plotly
 from foundation_lab.reporting.plotly.writing import base_layout, label
-from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of
+from foundation_lab.reporting.sequence_rows import (
+    MOST_ROWS,
+    Row,
+    places_of,
+    rounded,
+    rows_of,
+    with_ending,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    import polars as pl
-
     from foundation_lab.clock import Moment
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.plotly.figure import Figure
 
 ROW_PIXELS: Final = 26
 ROWS_BETWEEN_NAMES: Final = 18
 """The names are repeated so often that a window of 500 pixels always shows them."""
+
+_ROWS_WITHOUT_FILTER: Final = 36
+"""The rows that are shown if the user has not chosen any: about one screen."""
+
+_TITLE: Final = "Messages between agents"
+_NO_MESSAGES: Final = empty_chart(_TITLE, "No message was sent.")
+_HOW_TO_CHOOSE: Final = "select others with request=, agent= or start="
 
 _Parts: TypeAlias = tuple[list[dict[str, Any]], dict[str, Any]]
 
@@ -43,32 +62,38 @@ def sequence_diagram(
     """Return a figure with a lifeline for each agent and a row for each message, at most 300 rows.
 
     Rows are in the order of sending. The arrow of a dropped message ends with a cross. Bars on the
-    lifelines show work on messages, and outages.
+    lifelines show work on messages, and outages. Long numbers are rounded, except in tooltips.
+
+    Without a filter, a recording whose messages do not fit on a screen is shown by one session: a
+    failed one, or else the slowest. If it has no sessions, its first messages are shown.
 
     Args:
         messages: A recording; or the frame of `foundation_lab.analytics.messages`, which has no
             crashes.
         agent: Only messages from or to this agent, or these agents.
-        request: Only the messages of a request; see `foundation_lab.analytics.messages`.
+        request: Only the messages of a session or a request, and the crashes during it; see
+            `foundation_lab.analytics.messages`.
         start: Only messages sent at or after this time.
         end: Only messages sent before this time.
         fold: Whether an exchange that occurs three or more times in a row is shown once. Its
-            repetitions may differ in numbers and in the order of their messages.
+            repetitions may differ in numbers and in the order of their messages. Without it, up to
+            300 rows are shown even without a filter.
 
     Raises:
         ValueError: A column is missing, or no message has this agent or request.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import charts
+        >>> recording = lab.run("agents_vote", until=15)
+        >>> first = recording.sessions["session_id"][0]
+        >>> charts.sequence_diagram(recording, request=first).layout.title.text[:22]
+        'A vote completed after'
     """
     from foundation_lab.reporting.plotly import figure  # noqa: PLC0415  (reports need no plotly)
 
-    rows, total = rows_of(messages, agent=agent, request=request, start=start, end=end, fold=fold)
-    title = "Messages between agents"
-    if not rows:
-        return figure.figure_of(empty_chart(title, "No message was sent."))
-    shown = sum(row.messages for row in rows)
-    note = count_text(total, "message")
-    if shown < total:
-        note = f"the first {shown:,} of {note}; select others with agent=, request= or start="
-    return figure.Figure(*traces_and_layout(rows, title, note))
+    parts = _diagram(messages, fold=fold, agent=agent, request=request, start=start, end=end)
+    return figure.figure_of(_NO_MESSAGES) if parts is None else figure.Figure(*parts)
 
 
 def mermaid(
@@ -100,12 +125,76 @@ def mermaid(
     return "\n    ".join(["sequenceDiagram", *lines]) + "\n"
 
 
+def chart_of_request(recording: Recording, request: str) -> Chart:
+    """Return the diagram of a session, or of the messages of a request, for `lab.plot`."""
+    parts = _diagram(recording, fold=True, agent=None, request=request, start=None, end=None)
+    return _NO_MESSAGES if parts is None else from_plotly(*parts)
+
+
 def traces_and_layout(rows: list[Row], title: str, note: str) -> _Parts:
     """Return the diagram of some rows in the terms of plotly."""
     return _Drawing(rows).parts(title, note)
 
 
 # -- private ---------------------------------------------------------------------------------------
+
+
+def _diagram(messages: Recording | pl.DataFrame, *, fold: bool, **filters: Any) -> _Parts | None:
+    """Return the diagram of `sequence_diagram`, if there are messages."""
+    rows, total = rows_of(messages, fold=fold, **filters)
+    if not rows:
+        return None
+
+    # A frame is the user's own choice of messages, unless it is too long to be shown.
+    room = _ROWS_WITHOUT_FILTER if isinstance(messages, Recording) else MOST_ROWS - 1
+    hint = ""
+    if fold and len(rows) > room and all(value is None for value in filters.values()):
+        if example := _example(messages):
+            filters["request"], hint = example
+            rows, total = rows_of(messages, fold=fold, **filters)
+        rows = rows[:_ROWS_WITHOUT_FILTER]
+
+    title, note = _TITLE, count_text(total, "message")
+    is_cut = (shown := sum(row.messages for row in rows)) < total
+    if is_cut:
+        note = f"the first {shown:,} of {note}"
+    if session := _session(messages, filters["request"]):
+        title, note = _title_of(session), f"{note} of {label(session['session_id'], 60)}"
+        rows = rows if is_cut else with_ending(rows, session)
+    if hint:
+        note += f"<br>{hint}"
+    elif is_cut:
+        note += f"; {_HOW_TO_CHOOSE}"
+    return traces_and_layout(rows, title, note)
+
+
+def _example(source: Recording | pl.DataFrame) -> tuple[str, str] | None:
+    """Return the id of the session that explains most, and why it is shown."""
+    found = example_session(source) if isinstance(source, Recording) else None
+    if isinstance(source, pl.DataFrame) or found is None or not found.session["messages"]:
+        return None
+    which = f"{role_of(source, found).lower()} {noun_for([found.session['protocol']])}"
+    count = len(sessions_of(source).all)
+    return found.session["session_id"], f"{which} ({count:,} in all); {_HOW_TO_CHOOSE}"
+
+
+def _session(source: Recording | pl.DataFrame, request: str | None) -> dict[str, Any] | None:
+    """Return the session that a request names, unless several sessions have used its id."""
+    if request is None or isinstance(source, pl.DataFrame):
+        return None
+    found = sessions_of(source).all.filter(session_id=request)
+    return found.row(0, named=True) if len(found) == 1 else None
+
+
+def _title_of(session: dict[str, Any]) -> str:
+    noun = noun_for([session["protocol"]])
+    subject = f"{'An' if noun[0] in 'aeiou' else 'A'} {noun}"
+    if session["outcome"] is None:
+        return f"{subject} was still open at the end of the run"
+    ending = label(ending_text(session["error"]), 60)
+    if session["duration"] is None:
+        return f"{subject} {ending}"
+    return f"{subject} {ending} after {duration_text(session['duration'])}"
 
 
 class _Drawing:
@@ -115,7 +204,9 @@ class _Drawing:
         self.rows = rows
         self.places = places_of(rows)
         self.times = [round(row.time, 9) for row in rows]
-        self.heights = [1 + index + index // ROWS_BETWEEN_NAMES for index in range(len(rows))]
+        # The names are not repeated for the last few rows.
+        self.named = range(0, max(len(rows) - ROWS_BETWEEN_NAMES // 3, 1), ROWS_BETWEEN_NAMES)
+        self.heights = [index + bisect_right(self.named, index) for index in range(len(rows))]
         self.bottom = self.heights[-1] + 0.7
         self.middle = (len(self.places) - 1) / 2
         self.texts: list[dict[str, Any]] = []
@@ -130,7 +221,7 @@ class _Drawing:
 
     def parts(self, title: str, note: str) -> _Parts:
         for index, (row, y) in enumerate(zip(self.rows, self.heights, strict=True)):
-            if index % ROWS_BETWEEN_NAMES == 0:
+            if index in self.named:
                 self._names(y - 1.2)
             if row.kind == "message":
                 self._arrow(row, y)
@@ -268,13 +359,15 @@ def _tooltip(row: Row) -> str:
     route = f"{data['from']} to {data['to']} at {_time_text(row.time)}"
     if data["arrived"] is not None:
         route += f", {duration_text(data['arrived'] - row.time)} in transit"
-    lines = (row.text + _remarks(data), route, data.get("message_id"))
+    text = row.text if data["body"] is None else f"{data['kind']}: {data['body']}"
+    lines = (text + _remarks(data), route, data.get("message_id"))
     return "<br>".join(label(line, 140) for line in lines if line)
 
 
 def _remarks(data: dict[str, Any]) -> str:
     reason = f" ({data['reason']})" if data["outcome"] == "dropped" else ""
-    return reason if data.get("truth") is None else f"{reason} (a lie, true: {data['truth']})"
+    truth = data.get("truth")
+    return reason if truth is None else f"{reason} (a lie, true: {rounded(truth)})"
 
 
 def _plain(text: str) -> str:

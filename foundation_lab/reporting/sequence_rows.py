@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator
 from itertools import islice
@@ -16,6 +17,9 @@ from foundation_lab.analytics.frames import require_recording, seconds_in
 from foundation_lab.formatting import count_text, moment_text
 from foundation_lab.instants import passed, reached
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.sessions.guessed_in_old_recordings import NO_RESULT
+from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.telemetry.events import coordination
 
 MOST_ROWS: Final = 300
 MOST_FOLDED: Final = 20_000
@@ -28,6 +32,12 @@ _FEWEST_REPEATS: Final = 3
 
 _NEEDED: Final = ("from", "to", "kind", "sent", "arrived", "outcome", "reason", "body")
 _DOWN: Final = ["failed", "stopped"]
+
+_LONG_NUMBER: Final = re.compile(r"(?<![\w.])\d+\.\d{5,}(?!\d|\.\d)")
+"""A number with more decimals than people write, which is not part of a name or a version."""
+
+_DIGITS: Final = 4
+"""The significant digits of such a number. With three, close bids would often look equal."""
 
 
 class Row(msgspec.Struct, frozen=True):
@@ -68,13 +78,13 @@ def rows_of(
     ]
     if rows and not isinstance(source, pl.DataFrame):
         start, end = filters["start"], filters["end"]
-        if filters["request"] is not None:
-            start = rows[0].time
-        rows += _outages(source, list(places_of(rows)), start, end)
+        if filters["request"] is None:
+            rows += _outages(source, list(places_of(rows)), start, end)
+        else:
+            last = _last_event(source, filters["request"], frame)
+            outages = _outages(source, list(places_of(rows)), rows[0].time, end)
+            rows += [row for row in outages if row.data["sequence"] <= last]
         rows.sort(key=lambda row: row.data["sequence"])
-        if filters["request"] is not None:  # a crash right after its last message may have ended it
-            last = max(index for index, row in enumerate(rows) if row.kind == "message")
-            del rows[last + 2 :]
     return list(islice(_folded(rows) if fold else rows, most)), len(frame)
 
 
@@ -85,9 +95,59 @@ def places_of(rows: list[Row]) -> dict[str, int]:
     return {name: place for place, name in enumerate(dict.fromkeys(names))}
 
 
+def with_ending(rows: list[Row], session: dict[str, Any]) -> list[Row]:
+    """Return the rows of a session with a note on its result or error, if it has one."""
+    if session["error"] == NO_RESULT or session["outcome"] is None:
+        return rows
+    result = "ended" if session["result"] is None else f"result: {session['result']}"
+    text = result if session["error"] is None else session["error"]
+    ending = Row("note", session["time"], rounded(text), {"sequence": session["sequence"]})
+    later = (
+        place
+        for place, row in enumerate(rows)
+        if row.kind != "fold" and row.data["sequence"] > session["sequence"]
+    )
+    place = next(later, len(rows))
+    return [*rows[:place], ending, *rows[place:]]
+
+
+def rounded(text: str) -> str:
+    """Return a text in which long numbers have four significant digits, or two decimals.
+
+    >>> rounded("[3.149486049025154, 0.000123456, 1234.56789, 2.125] to 10.0.12345.1")
+    '[3.149, 0.0001235, 1234.57, 2.125] to 10.0.12345.1'
+    """
+
+    def short(found: re.Match[str]) -> str:
+        number = float(found[0])
+        return f"{number:.{_DIGITS}g}" if number < 10 ** (_DIGITS - 2) else f"{number:.2f}"
+
+    return _LONG_NUMBER.sub(short, text)
+
+
 def _words(row: dict[str, Any]) -> str:
-    body = "" if row["body"] is None else f": {row['body']}"
+    body = "" if row["body"] is None else f": {rounded(row['body'])}"
     return f"{row['kind']}{body}"
+
+
+def _last_event(recording: Recording, request: str, own: pl.DataFrame) -> float:
+    """Return the number of the last event of a session or request; infinity if it is open.
+
+    A crash after the last message still belongs to a request that waited for the crashed agent.
+    """
+    sessions = sessions_of(recording).all
+    ends = sessions.filter(session_id=request)["sequence"].to_list()
+    if not ends:
+        if own["outcome"].is_in(["waiting", "in_flight"]).any():
+            return math.inf
+        is_own = pl.col("message_id").is_in(own["message_id"].implode())
+        parts = [
+            recording.frame(fate, ["sequence", "message_id"]).filter(is_own)
+            for fate in (coordination.MessageHandled, coordination.MessageDropped)
+        ]
+        parts += [rows.filter(correlation_id=request) for rows in (sessions, recording.calls)]
+        ends = [end for rows in parts for end in rows["sequence"]]
+    return math.inf if None in ends else float(max(*ends, *own["sequence"], 0))
 
 
 def _outages(

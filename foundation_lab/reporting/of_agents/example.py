@@ -9,13 +9,12 @@ import msgspec
 
 from foundation_lab.analytics.calls.session_causes import Explanation
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.sessions.guessed_in_old_recordings import NO_RESULT
 from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.reporting.of_agents.findings import example_session, role_of
 from foundation_lab.reporting.plotly.reading import from_plotly
 from foundation_lab.reporting.sequence_diagram import traces_and_layout
-from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of
+from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of, with_ending
 from foundation_lab.reporting.svg.page import picture
 
 _MOST_EVENTS: Final = 1_000_000
@@ -55,7 +54,7 @@ def example_of(recording: Recording) -> Example | None:
 
     noun, text = noun_for([session["protocol"]]), found.outcome
     if (shown := sum(row.messages for row in rows)) < total:
-        call = f"sequence_diagram(recording, request={session['session_id']!r})"
+        call = f"charts.sequence_diagram(recording, request={session['session_id']!r})"
         text += f" These are {shown:,} of its {total:,} messages; {call} draws the others, too."
     which = role_of(recording, found).lower()
     return Example(f"Messages of {which} {noun}", f'<div class="part">{picture(chart)}</div>', text)
@@ -82,9 +81,5 @@ def _rows(recording: Recording, found: Explanation) -> list[Row]:
     troubled = [each.agent for each in found.obstacles]
     agents = list(dict.fromkeys([session["service"], *troubled, *places_of(rows)]))[:_MOST_AGENTS]
     rows = [row for row in rows if places_of([row]).keys() <= set(agents)][:_MOST_ROWS]
-    rows = [msgspec.structs.replace(row, text=without_secrets(row.text)) for row in rows]
-    if session["error"] == NO_RESULT or session["outcome"] is None:
-        return rows
-    ending = f"result: {session['result']}" if session["error"] is None else session["error"]
-    end = Row("note", session["time"], without_secrets(ending), {"sequence": session["sequence"]})
-    return sorted([*rows, end], key=lambda row: row.data["sequence"])
+    rows = with_ending(rows, session)
+    return [msgspec.structs.replace(row, text=without_secrets(row.text)) for row in rows]

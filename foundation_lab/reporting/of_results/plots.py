@@ -41,6 +41,7 @@ from foundation_lab.reporting.impact.result import Impact
 from foundation_lab.reporting.of_recordings.comparison import comparison
 from foundation_lab.reporting.of_recordings.impact_chart import impact_chart
 from foundation_lab.reporting.of_recordings.investigation_chart import investigation
+from foundation_lab.reporting.of_recordings.waterfall import waterfall
 from foundation_lab.reporting.of_results import (
     change_plots,
     distribution_plots,
@@ -57,6 +58,7 @@ from foundation_lab.reporting.of_results import (
     usage_plots,
 )
 from foundation_lab.reporting.of_results.parts import uncovered
+from foundation_lab.reporting.sequence_diagram import chart_of_request
 from foundation_lab.telemetry import events
 
 Rows = TypeVar("Rows", pl.DataFrame, pl.DataFrame | None)
@@ -77,7 +79,7 @@ _OF_TABLES: Final[dict[str, Callable[[pl.DataFrame, About], Chart]]] = {
     "red_metrics": distribution_plots.red_metrics,
     "resource_usage": usage_plots.resource_usage,
     "self_times": relation_plots.self_times,
-    "service_map": lambda pairs, _: service_map.service_map(pairs),
+    "service_map": service_map.service_map,
     "steady_state": distribution_plots.means,
     "time_series": named_series_plots.time_series,
     "trends": distribution_plots.trends,
@@ -110,6 +112,7 @@ def plot(
     by: str | Sequence[str] | None = None,
     time: str = "time",
     title: str | None = None,
+    request: str | None = None,
 ) -> Chart:
     """Return the figure of a result of `foundation_lab.analytics`, or of any series.
 
@@ -131,6 +134,8 @@ def plot(
             scores and anomalies. The default is the frame's text column, if it has exactly one.
         time: The time column.
         title: Your own title. The default states the finding, which then goes into the subtitle.
+        request: After a recording, the correlation id of a request, which is drawn as a waterfall;
+            or the id of a session, which is drawn as a sequence diagram.
 
     Raises:
         ValueError: A column is unknown or must be given, or the series of a trend is missing.
@@ -148,12 +153,24 @@ def plot(
         'Series of shop'
     """
     column = None if column is None else dataframes.column_name(column)
-    chart = _of_anything(result, series, column, by, time)
+    if request is None:
+        chart = _of_anything(result, series, column, by, time)
+    else:
+        chart = _of_request(result, request)
     if title is None:
         return chart
     # Some titles are the finding itself, which a title of the user's must not hide.
     notes = (chart.finding or chart.title, *chart.notes)
     return replace(chart, title=shortened(str(title), LONGEST_TOOLTIP), finding="", notes=notes)
+
+
+def _of_request(recording: object, request: str) -> Chart:
+    if not isinstance(recording, Recording):
+        raise TypeError(f"request={request!r} needs a recording, not {type(recording).__name__}")
+    has_messages = events.coordination.MessageSent.event_name in recording.counts
+    if has_messages and request not in recording.calls["correlation_id"]:
+        return chart_of_request(recording, request)
+    return waterfall(recording, request)
 
 
 def _of_anything(

@@ -2,7 +2,8 @@
 
 As HTML, the calls of all examples would not fit into a page. So the page holds them as numbers, and
 ``waterfall`` in ``view.js`` draws those of a request when it is opened. `Waterfalls.html` draws the
-same for pictures and for readers without scripts; a change must keep both alike.
+same for pictures and for readers without scripts; a change must keep both alike. The chart
+`of_recordings.waterfall` draws the same `rows_of`.
 """
 
 from __future__ import annotations
@@ -63,6 +64,36 @@ class Call(NamedTuple):
     bars: list[int]
 
 
+class CallRow(NamedTuple):
+    """A row of a waterfall, before it is drawn as HTML or as a chart.
+
+    Attributes:
+        place: The position of its call in `Example.calls`.
+        call: The call, with its `depth`.
+        steps: The steps of the critical path that lie in the call itself.
+    """
+
+    place: int
+    call: Row
+    steps: list[Row]
+
+    @property
+    def name(self) -> str:
+        """The service and the operation."""
+        return call_name(self.call, with_kind=False)
+
+    @property
+    def duration(self) -> str:
+        """The duration with its unit."""
+        return duration_text(self.call["duration"])
+
+    @property
+    def outcome(self) -> str:
+        """How the call failed; an empty text if it did not."""
+        outcome = self.call["outcome"]
+        return "" if outcome == "ok" else str(outcome)[:_LONGEST_OUTCOME]
+
+
 class Waterfall(NamedTuple):
     """The calls of a request.
 
@@ -103,16 +134,14 @@ class Waterfalls:
     def add(self, example: Example, ranking: list[int], most: int) -> Waterfall:
         """Return the waterfall of the first `most` calls in a result of `by_importance`."""
         timeline = _Timeline(example.request)
-        steps = _steps(example)
         main = set(ranking[:MOST_ROWS])
         calls = []
-        for place in sorted(ranking[:most]):
-            call = example.calls[place]
-            thick = [timeline.bar(step) for step in steps[call["sequence"]]]
+        for line in rows_of(example, ranking[:most]):
+            thick = map(timeline.bar, line.steps)
             visible = [bar for bar in thick if bar[1] > _THINNEST_STEP]
-            bars = [number for bar in (timeline.bar(call), *visible) for number in bar]
-            duration = _position(self.durations, duration_text(call["duration"]))
-            calls.append(Call(call["depth"], self._kind(call), duration, place in main, bars))
+            bars = [number for bar in (timeline.bar(line.call), *visible) for number in bar]
+            kind, duration = self._kind(line), _position(self.durations, line.duration)
+            calls.append(Call(line.call["depth"], kind, duration, line.place in main, bars))
 
         note = ""
         if lacking := len(example.calls) - len(calls):
@@ -133,11 +162,16 @@ class Waterfalls:
             rows += f"<small>{waterfall.note}</small>"
         return f'<div class="fall" style="--step:{waterfall.step:g}%">{rows}</div>'
 
-    def _kind(self, call: Row) -> int:
-        colour = _colour(_position(self._services, call["service"]))
-        outcome = "" if call["outcome"] == "ok" else str(call["outcome"])[:_LONGEST_OUTCOME]
-        name = call_name(call, with_kind=False)
-        return _position(self.kinds, (name, colour, outcome))
+    def _kind(self, line: CallRow) -> int:
+        colour = _colour(_position(self._services, line.call["service"]))
+        return _position(self.kinds, (line.name, colour, line.outcome))
+
+
+def rows_of(example: Example, places: list[int]) -> list[CallRow]:
+    """Return the rows for some results of `by_importance`, each below the call that made it."""
+    steps = _steps(example)
+    calls = ((place, example.calls[place]) for place in sorted(places))
+    return [CallRow(place, call, steps[call["sequence"]]) for place, call in calls]
 
 
 def by_importance(example: Example) -> list[int]:

@@ -17,7 +17,11 @@ from foundation_lab.errors import BackendError
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.drawing.marks import Points
 from foundation_lab.reporting.of_recordings.waterfall import waterfall
+from foundation_lab.reporting.views.examples import examples
+from foundation_lab.reporting.views.waterfalls import Waterfalls, by_importance
 from foundation_lab.telemetry.events.request import Finished
+from tests.food_delivery import food_delivery
+from tests.reporting.views.reading import of_class, parsed, text_of
 from tests.reporting.worlds import play
 
 
@@ -41,8 +45,16 @@ def recording():
 
 def test_each_call_is_a_row_below_its_caller(recording):
     figure = charts.waterfall(recording)
-    rows = ["client web", "retry again", "backend &lt;db&gt;", "retry again", "backend &lt;db&gt;"]
-    assert list(figure.layout.yaxis.ticktext) == rows
+    names, durations = figure.layout.annotations[::2], figure.layout.annotations[1::2]
+    assert [(name.y, name.text, name.xshift - names[0].xshift) for name in names] == [
+        (0, "web", 0),
+        (1, "again", pytest.approx(12)),
+        (2, "&lt;db&gt;", pytest.approx(24)),
+        (3, "again", pytest.approx(12)),
+        (4, "&lt;db&gt;", pytest.approx(24)),
+    ]
+    assert [text.text for text in durations] == ["4 s", "1 s, error", "1 s", "1 s", "1 s"]
+    assert figure.layout.title.text == "The slowest request of web took 4 s"
     bars = {(bar.y[n], bar.base[n], bar.x[n]) for bar in figure.data for n in range(len(bar.y))}
     assert {(0, 0, 4), (1, 0, 1), (2, 0, 1), (3, 3, 1), (4, 3, 1)} <= bars
     assert (0, 1, 2) in bars  # the client waited between the attempts
@@ -72,8 +84,36 @@ def test_a_call_that_is_rejected_at_once_is_a_diamond(before):
 def test_request_can_be_selected_and_must_exist(recording):
     (correlation_id,) = recording.calls["correlation_id"].unique()
     assert charts.waterfall(recording, correlation_id).data
+    assert charts.waterfall(recording, correlation_id=correlation_id).data
     with pytest.raises(ValueError, match="has no calls"):
         charts.waterfall(recording, "unknown")
+
+
+def test_rows_are_those_of_the_explorer_and_the_axis_ends_with_the_request():
+    run = food_delivery()
+    request = run.requests.filter(client="orders", outcome="ok").head(1)
+    (example,), drawn = examples(run, request.select(run.calls.columns)), Waterfalls()
+    page = parsed(drawn.html(drawn.add(example, by_importance(example), 200)))
+    chart = waterfall(run, request["correlation_id"].item())
+    texts = [text_of(span) for row in of_class(page, "call") for span in row.findall("span")]
+    assert [label.text for label in chart.guides] == texts
+    assert chart.panels[0].x.range == (0, pytest.approx(1000 * request["duration"].item()))
+    went_on = chart.marks[-1]
+    assert (went_on.marker.symbol, texts[2 * went_on.y[0]]) == ("triangle-right", "dispatcher")
+
+
+def test_request_that_has_not_ended_shows_all_its_calls_so_far():
+    sim = Simulation(seed=1)
+
+    def page():
+        for name in ("first", "second", "third"):
+            yield from Backend(sim, name, service_time=1).request()
+
+    sim.process(request(sim, "web", page))
+    sim.run(until=2.5)
+    chart = waterfall(sim.recording, sim.recording.calls["correlation_id"][0])
+    assert [label.text for label in chart.guides] == ["first", "1 s", "second", "1 s"]
+    assert (chart.panels[0].x.range, chart.title) == ((0, 2), "2 calls of a request")
 
 
 def test_figure_without_calls_shows_a_message():
@@ -99,7 +139,7 @@ def test_of_too_many_calls_the_longest_are_shown():
     sim.process(request(sim, "job", job))
     sim.run()
     layout = charts.waterfall(sim.recording).layout
-    assert list(layout.yaxis.ticktext) == ["client job", *["backend quick"] * 198, "backend slow"]
+    assert list(layout.yaxis.ticktext) == ["job", *["quick"] * 198, "slow"]
     assert "the main 200 of 302 calls" in layout.title.subtitle.text
 
 
