@@ -90,17 +90,19 @@ def among_services(summary: Summary) -> str | None:
     if isinstance(resource, ModelResource) and resource.role == QUEUE:
         waits = f"items waited {duration_text(resource.mean_item_wait)} on average"
         return "; ".join([f"{_use(resource)}: {waits}", *found.clauses])
+    is_queue = any(queue.name == resource.resource for queue in summary.queues)
+    noun = "message" if is_queue else "request"
     parts = []
     if resource.mean_queue:
         parts.append(f"its mean queue was {number_text(resource.mean_queue)}")
     if resource.mean_wait:
-        parts.append(f"requests waited {duration_text(resource.mean_wait)} on average")
+        parts.append(f"{noun}s waited {duration_text(resource.mean_wait)} on average")
     if rejected := getattr(resource, "rejected", 0):
         # A service also rejects requests while it is down, and no capacity would prevent that.
         own = (each for each in summary.services if each.name == resource.resource)
         down = max((each.down_seconds for each in own), default=0)
         outage = f" and was down for {duration_text(down)}" if down else ""
-        requests = count_text(resource.requests, "request")
+        requests = count_text(resource.requests, noun)
         parts.append(f"it rejected {rejected:,} of {requests}{outage}")
     return "; ".join([f"{_use(resource)}: {', '.join(parts)}", *found.clauses])
 

@@ -55,6 +55,10 @@ def test_a_moment_without_a_free_worker_is_no_finding(work, is_stated):
     assert ("Workers" in findings_on(lab.run(sim, until=100))) == is_stated
 
 
+def test_what_waits_in_a_queue_is_called_a_message():
+    assert re.match(r"dispatch_jobs .* messages waited", findings_on(food_delivery())["Bottleneck"])
+
+
 def test_a_lost_award_is_named_by_causes_and_counted_in_the_report():
     run = food_delivery()
     dropped = analytics.messages(run).filter(outcome="dropped")

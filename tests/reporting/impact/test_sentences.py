@@ -114,12 +114,12 @@ def test_an_observation_claims_only_a_time(found, start):
             "no clear harm",
         ),
         (
-            finding(UNCHANGED, reactions=[Reaction(FALLBACKS, ("spare",), 3, 0, 3)]),
+            finding(UNCHANGED, reactions=[Reaction(FALLBACKS, ("spare",), 3, 0).with_effective(3)]),
             "because the fallback 'spare' stood in for 3 failed calls",
             "fallback",
         ),
         (
-            finding(UNCHANGED, reactions=[Reaction(FALLBACKS, ("spare",), 3, 0, 0)]),
+            finding(UNCHANGED, reactions=[Reaction(FALLBACKS, ("spare",), 3, 0).with_effective(0)]),
             "had no effect",
             "no effect",
         ),
@@ -178,10 +178,19 @@ def test_a_recurring_fault_is_the_reason_why_no_recovery_is_known():
     [
         (Reaction(OPENINGS, ("guard",), 1, 0), "'guard' opened once"),
         (Reaction(OPENINGS, ("a", "b"), 9, 1), "2 circuit breakers opened 9 times instead of 1"),
-        (Reaction(FALLBACKS, ("spare",), 3, 0, 3), "stood in for 3 failed calls"),
-        (Reaction(FALLBACKS, ("spare",), 3, 0, 1), "got 3 failed calls, of which 2 failed again"),
-        (Reaction("retries", ("again",), 30, 0, 4), "'again' made 30 retries, of which 4 reached"),
-        (Reaction("retries", ("again",), 30, 0, 0), "none of which reached a server"),
+        (Reaction(FALLBACKS, ("spare",), 3, 0).with_effective(3), "stood in for 3 failed calls"),
+        (
+            Reaction(FALLBACKS, ("spare",), 3, 0).with_effective(1),
+            "got 3 failed calls, of which 2 failed again",
+        ),
+        (
+            Reaction("retries", ("again",), 30, 0).with_effective(4),
+            "'again' made 30 retries, of which 4 reached",
+        ),
+        (
+            Reaction("retries", ("again",), 30, 0).with_effective(0),
+            "none of which reached a server",
+        ),
         (Reaction("retries", ("a", "b"), 30, 2), "2 services made 30 retries instead of 2."),
     ],
 )
