@@ -74,6 +74,7 @@ def check_tour(notebook: nbformat.NotebookNode) -> None:
     """Readers wait in a queue, which a larger database shortens; votes lose messages."""
     shown = str(displayed(notebook))
     assert "Because of the errors of db from 120 s to 150 s" in shown
+    assert "301 of 2,974 requests of readers failed" in shown
     assert "Duration has no steady trend" in shown
     assert "in the queue of db" in views(notebook)[0]
     assert "Lost: vote" in shown
@@ -123,7 +124,9 @@ def check_tests_without_sleep(notebook: nbformat.NotebookNode) -> None:
 
 def check_agents_under_failure(notebook: nbformat.NotebookNode) -> None:
     """Either remedy ends the backlog of orders; only the patient team finishes all tasks."""
-    *_, waits, policies = shown = displayed(notebook)
+    _, periods, errors, *_, waits, policies = shown = displayed(notebook)
+    assert ["orders", "76", "21.1 %"] in [row[1:4] for row in cells(periods)]
+    assert cells(errors)[0][3:5] == ["CircuitOpen", "pay_breaker"]
     assert "dispatch_jobs" in str(shown[0]["text/html"])
     assert sum(FIGURE in bundle for bundle in shown) == 2
     assert [row[2] for row in cells(waits)] == ["6.87 s", "416 ms", "0 s"], "p95 of the waits"
@@ -155,7 +158,7 @@ def check_experiments(notebook: nbformat.NotebookNode) -> None:
     assert FIGURE in figure
     assert "baseline 4" in views(notebook)[0]
     assert "concurrency=3 is the first value" in str(found["text/plain"])
-    assert re.search(r"3 +┆ 0\.14.*\n. 5 +┆ 0\.20", str(precise["text/plain"]))
+    assert [row[:2] for row in cells(precise)] == [["3", "143 ms"], ["5", "202 ms"]]
 
 
 def check_simpy_clinic(notebook: nbformat.NotebookNode) -> None:
@@ -164,7 +167,7 @@ def check_simpy_clinic(notebook: nbformat.NotebookNode) -> None:
     assert "The bottleneck is nurse" in str(recording["text/html"])
     assert "x_ray" in views(notebook)[0]
     assert FIGURE in figure
-    rows = re.findall(r"┆ ([\d.]+) +┆ ([\d.]+) +┆ ([\d.]+) +│", str(waits["text/plain"]))
+    rows = [row[2:] for row in cells(waits)]
     assert [float(low) < float(exact) < float(high) for low, high, exact in rows] == [True] * 3
     assert "nurses=4 is the first value" in str(found["text/plain"])
 
@@ -172,9 +175,9 @@ def check_simpy_clinic(notebook: nbformat.NotebookNode) -> None:
 def check_stale_reads(notebook: nbformat.NotebookNode) -> None:
     figure, table, majorities = displayed(notebook)
     assert FIGURE in figure
-    ssd, disk = re.findall(r"┆ ([\d.]+) +┆ ([\d.]+) +│", str(table["text/plain"]))
-    assert float(ssd[0]) < 0.974 < float(ssd[1])
-    assert float(disk[0]) < 0.439 < float(disk[1])
+    ssd, disk = ([float(end.removesuffix(" %")) for end in row[2:]] for row in cells(table))
+    assert ssd[0] < 97.4 < ssd[1]
+    assert disk[0] < 43.9 < disk[1]
     assert majorities["text/plain"] == "{'fresh_share': 1.0}"
 
 
