@@ -118,6 +118,7 @@ class Chart:
     Attributes:
         title: The topic.
         finding: What the data say about it. A picture has this as its title, and the topic below.
+            A report leaves it out, because it has its own findings.
         notes: What the chart rests on and what it leaves out.
         panels: The panels, from top to bottom.
         marks: The data, in the order of drawing.

@@ -130,8 +130,8 @@ class TimeColumn:
         has_dates = times.dtype.is_temporal() and times.dtype != pl.Duration
         self._clock = Clock.of(start if has_dates else None)
         if has_dates:
-            zone = _zone(times)
-            self.axis = Axis(f"time ({zone})" if zone else "time", "date")
+            zone, name = _zone(times), "time" if backdrop is None or start is None else "wall clock"
+            self.axis = Axis(f"{name} ({zone})" if zone else name, "date")
         elif in_model_time and not times.dtype.is_temporal():
             self.axis = Axis("time (model units)")
         else:

@@ -9,7 +9,7 @@ import polars as pl
 
 from foundation_lab._keywords import older_keywords
 from foundation_lab.analytics.frames import require_recording
-from foundation_lab.formatting import duration_text, nice_width, unit_of
+from foundation_lab.formatting import count_text, duration_text, nice_width, unit_of
 from foundation_lab.recording.calls import OUTCOMES
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import TOO_LATE
@@ -88,6 +88,9 @@ def coordination(
             )
     for line in _message_rates(recording, timeline, window, panel=len(headings) - 1):
         canvas.add(line)
+    if len(sessions):
+        failed = sessions["outcome"].ne_missing("ok").sum()
+        canvas.finding = f"{count_text(len(sessions), noun)} ended, and {failed:,} of them failed"
     canvas.notes.append(f"in windows of {duration_text(window)}")
     return canvas.finish()
 

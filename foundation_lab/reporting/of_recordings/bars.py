@@ -8,7 +8,7 @@ import polars as pl
 
 from foundation_lab._keywords import older_keywords
 from foundation_lab.analytics.frames import require_recording
-from foundation_lab.formatting import duration_text
+from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.incidents import fault_name
@@ -55,7 +55,14 @@ def breakers(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     state = pl.col("state").str.replace_all("_", "-")
     bars = spans.with_columns(name="service", kind=state, what=pl.format("{} {}", "service", state))
     colours = {state.replace("_", "-"): colour for state, colour in STATE_COLOURS.items()}
-    return _bar_canvas(recording, title, bars, colours, wall_clock=wall_clock).finish()
+    canvas = _bar_canvas(recording, title, bars, colours, wall_clock=wall_clock)
+    opened = spans.filter(state="open").group_by("service", maintain_order=True)
+    totals = opened.agg(pl.sum("duration"), pl.len()).sort("duration", maintain_order=True)
+    if len(totals):
+        name, seconds, times = totals.row(-1)
+        how_long = f"{duration_text(seconds)} in {count_text(times, 'period')}"
+        canvas.finding = f"The breaker {shortened(name)} was open for {how_long}"
+    return canvas.finish()
 
 
 def incidents(recording: Recording, *, wall_clock: bool | None = None) -> Chart:

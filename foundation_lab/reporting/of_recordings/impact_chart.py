@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
+from statistics import median_high
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
 import numpy as np
@@ -12,7 +14,7 @@ from foundation_lab.formatting import duration_text, unit_of, window_for
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker
-from foundation_lab.reporting.drawing.texts import as_title, shortened, stream_words
+from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, as_title, shortened, stream_words
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.impact.faults import joined, named
 from foundation_lab.reporting.of_recordings.comparison import marker_sizes, windows_of
@@ -48,6 +50,12 @@ _MOST_PANELS: Final = 8
 _COLOURS_OF_FAULTS: Final = (ORANGE, GREEN, PINK, RED)
 """One colour for each repeat without a single fault. More lines would hide each other."""
 
+_TWO_LINES: Final = 130
+"""The characters of a title that a reader takes in at a glance."""
+
+_APART: Final = 0.05
+"""The share of a panel's height from which two lines can be told apart."""
+
 _WIDE: Final = 5
 """The pixels of the line without faults, which thus shows on both sides of an equal run."""
 
@@ -70,10 +78,10 @@ def impact_chart(impact: Impact) -> Chart:
     every = _panels(impact)
     panels = _those_that_fit(every)
     timeline = Timeline(impact.recording)
-    fewest = min(
+    sizes = [
         max(len(stream.pair.whole.after), len(stream.pair.whole.before)) for stream, _ in panels
-    )
-    width = window_for(fewest, timeline.span)
+    ]
+    width = window_for(median_high(sizes), timeline.span)
     canvas = Canvas(
         title,
         timeline,
@@ -128,33 +136,37 @@ def _heading(panel: _Panel) -> str:
 
 
 def _finding(impact: Impact) -> str:
-    """Return which faults harmed which streams; of more than two episodes, only the streams."""
+    """Return which faults harmed which streams; if that is long, only the streams."""
 
     def victims(effects: list[Effect]) -> str:
         names = (effect.group or f"the {effect.words}" for effect in effects)
-        return joined([shortened(name) for name in dict.fromkeys(names)])
+        distinct = [shortened(name) for name in dict.fromkeys(names)]
+        return joined(distinct) if len(distinct) <= _MOST_PANELS else f"{len(distinct):,} streams"
 
     harmful = [finding.episode for finding in impact.episodes if finding.episode.harms]
     if not harmful:
         faults = [fault for finding in impact.episodes for fault in finding.episode.faults]
         return as_title(f"{named(faults)} did no clear harm")
-    if len(harmful) > 2:
-        effects = [effect for episode in harmful for effect in episode.harmed_streams]
-        return f"The faults harmed {victims(effects)}"
     clauses = (f"{named(one.faults)} harmed {victims(one.harmed_streams)}" for one in harmful)
-    return as_title("; ".join(dict.fromkeys(clauses)))
+    if len(detailed := "; ".join(dict.fromkeys(clauses))) <= _TWO_LINES:
+        return as_title(detailed)
+    effects = [effect for episode in harmful for effect in episode.harmed_streams]
+    return f"The {'fault' if len(impact.effects) == 1 else 'faults'} harmed {victims(effects)}"
 
 
 def _acting_together(impact: Impact) -> dict[str, dict[str, Pieces]]:
     """Return the work by kind without each fault whose effect no episode shows on its own."""
     alone = {finding.episode.faults for finding in impact.episodes}
-    return {
-        f"{number}: without {shortened(added.fault.name)}": {
-            effect.pair.kind.name: effect.of_kind.before for effect in added.finding.episode.effects
-        }
-        for number, added in enumerate(impact.effects, 1)
-        if len(impact.effects) > 1 and added.finding.episode.faults not in alone
-    }
+    uses = Counter(added.fault.name for added in impact.effects)
+    repeats = {}
+    for added in impact.effects if len(impact.effects) > 1 else ():
+        if added.finding.episode.faults not in alone:
+            name = f"without {shortened(added.fault.name, LONGEST_TITLE // 2)}"
+            if uses[added.fault.name] > 1:
+                name += f" from {impact.recording.clock.text(added.fault.start)}"
+            effects = added.finding.episode.effects
+            repeats[name] = {effect.pair.kind.name: effect.of_kind.before for effect in effects}
+    return repeats
 
 
 def _lines(impact: Impact, panel: _Panel, timeline: Timeline, width: float) -> list[Line]:
@@ -193,7 +205,9 @@ def _lines(impact: Impact, panel: _Panel, timeline: Timeline, width: float) -> l
 
 def _where_visible(line: Line, others: list[Line]) -> list[Line]:
     """Return the stretches in which a line differs from all others; no line if there are none."""
-    differs = ~np.any([np.isclose(line.y, other.y, equal_nan=True) for other in others], axis=0)
+    near = _APART * max(np.nan_to_num(one.y).max() for one in [line, *others])
+    covered = [np.isclose(line.y, other.y, atol=near, equal_nan=True) for other in others]
+    differs = ~np.any(covered, axis=0)
     beside = np.pad(differs, 1)
     is_drawn = differs | beside[:-2] | beside[2:]  # a stretch begins and ends on another line
     return [replace(line, y=np.where(is_drawn, line.y, np.nan))] if differs.any() else []

@@ -84,6 +84,10 @@ def with_lines(
     """Draw `time` and `PANELS` of each resource. Without a unit, the waits are in seconds."""
     longest = max(np.nan_to_num(each["mean_wait"]).max() for each in lines.values())
     unit, seconds = unit_of(float(longest)) if wait_unit is None else (wait_unit, 1.0)
+    if longest:
+        name = next(name for name, own in lines.items() if (own["mean_wait"] == longest).any())
+        wait = f"{number_text(float(longest) / seconds)} {unit}"
+        canvas.finding = f"The wait in the queue of {shortened(name)} peaked at a mean of {wait}"
     axes = (
         (Axis("busy (%)", range=(0, 105)), 100),
         (Axis("in the queue", from_zero=True), 1),

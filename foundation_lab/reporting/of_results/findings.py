@@ -34,5 +34,7 @@ def _finding(about: About) -> str:
     if about.outcome is Outcome.UNDECIDED:  # the lead would state an effect that is not proven
         doubts = (caution for caution in about.cautions if caution.startswith("undecided"))
         return next(doubts, "").partition(";")[0]
+    if about.analysis == "resource_usage":
+        return next((note.partition(";")[0] for note in about.notes if "bottleneck" in note), "")
     has_finding_in_notes = about.analysis in _FINDING_IN_NOTES and about.outcome is not None
     return next(iter(about.lead or (about.notes if has_finding_in_notes else ())), "")

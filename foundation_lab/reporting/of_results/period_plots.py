@@ -134,15 +134,26 @@ def _are_of_several_streams(found: pl.DataFrame, windows: pl.DataFrame) -> bool:
 
 
 def _of_streams(found: pl.DataFrame, windows: pl.DataFrame, about: About) -> Chart:
-    """Return panels with the failures of failing streams, and the durations of slow ones."""
+    """Return panels of durations and failures for each stream, first those with a period.
+
+    A period names only the stream in which it is clearest, so the others are shown, too.
+    """
     by_stream = dict(parts_of(windows, [STREAM]))
     clearest = found.sort("score", descending=True, maintain_order=True).head(_MOST_PERIODS)
-    every = [
-        (name, finding, own)
-        for name, periods in parts_of(clearest.sort("time"), [STREAM])
-        for finding in ("failing", "slow")
-        if name in by_stream and len(own := periods.filter(pl.col("finding").str.contains(finding)))
-    ]
+    of_streams = dict(parts_of(clearest.sort("time"), [STREAM]))
+    marked, unmarked = [], []
+    for name in dict.fromkeys([*filter(by_stream.__contains__, of_streams), *by_stream]):
+        for finding in ("failing", "slow"):
+            own = of_streams.get(name, found.clear()).filter(
+                pl.col("finding").str.contains(finding)
+            )
+            if len(own):
+                marked.append((name, finding, own))
+            elif name not in of_streams and (
+                finding == "slow" or by_stream[name]["error_ratio"].sum()
+            ):
+                unmarked.append((name, finding, own))
+    every = [*marked, *unmarked]
     panels = every[:_MOST_PANELS]
     times = pl.concat([windows["time"], found["end"].cast(windows["time"].dtype)])
     height = max(_HEIGHT // max(len(panels), 2), _LEAST_HEIGHT)
@@ -167,12 +178,9 @@ def _of_streams(found: pl.DataFrame, windows: pl.DataFrame, about: About) -> Cha
             line = Line("median", time.at(rows["time"]), y.at(rows["duration"]), unit=y.unit)
         add_line(canvas, replace(line, panel=panel, width=2))
         _shade_periods(canvas, time, periods, [panel])
-    canvas.notes.append(count_text(len(found), "unusual period"))
+    canvas.notes.append(f"{count_text(len(found), 'unusual period')}, marked where clearest")
     if len(panels) < len(every):
         canvas.notes.append(f"not drawn: {some_names(name for name, _, _ in every[len(panels) :])}")
-    harmed = {name for name, _ in parts_of(found, [STREAM])}
-    if others := [name for name in by_stream if name not in harmed]:
-        canvas.notes.append(f"not drawn, without a period of their own: {some_names(others)}")
     return canvas.finish(has_joint_tooltip=True)
 
 

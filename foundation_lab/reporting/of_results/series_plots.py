@@ -132,6 +132,8 @@ def values(rows: pl.DataFrame, about: About) -> Chart:
     """Return the values of a column over time, with a panel for each group."""
     plot, groups = _in_panels(f"{about.column.capitalize()} over time", rows, about)
     for panel, group in enumerate(groups):
+        if about.groups == (STREAM,):
+            plot.set_unit(about, group.rows, panel)
         plot.add_values(group._replace(colour=BLUE), panel)
     if about.column == "duration" and about.is_seconds:
         plot.canvas.finding = _failed_and_slowest(rows, about)
@@ -229,6 +231,8 @@ def change_points(found: pl.DataFrame, about: About) -> Chart:
                     pl.Series("before", means[:-1], pl.Float64),
                     pl.Series("after", means[1:], pl.Float64),
                 )
+            if by_stream:
+                plot.set_unit(about, group.rows, panel)
             plot.add_values(group, panel)
             _add_changes(plot, own, group.rows[about.time], panel)
     changes = f"{count_text(len(found), 'change')}; red: 95 % intervals of their times"

@@ -62,7 +62,7 @@ def test_up_to_four_faults_that_acted_together_have_a_line_where_they_added_harm
     chart = impact_chart(impact)
     _, run, *repeats = [line for line in chart.marks if line.panel == 0]
     assert [line.name for line in repeats] == [
-        f"{number}: without the outage of db" for number in range(1, single + 1)
+        f"without the outage of db from {1 + 2 * number} s" for number in range(single)
     ]
     for repeat in repeats:
         assert np.nansum(run.y - repeat.y) > 0
