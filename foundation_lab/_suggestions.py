@@ -64,7 +64,10 @@ _CALLS: Final = {
         "messages"
     ),
     "analytics.investigate(run)": "root_cause blame diagnose",
-    "charts.waterfall(run, correlation_id), after: from foundation_lab.reporting import charts": (
+    "lab.plot(run, request=session_id), with an id of run.sessions": (
+        "sequence diagram show_session"
+    ),
+    "charts.waterfall(run, request), after: from foundation_lab.reporting import charts": (
         "waterfall trace gantt"
     ),
     "run.sessions, or run.frame('mabeam.coordination.vote') for each agent's choice": (

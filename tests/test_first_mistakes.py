@@ -181,6 +181,7 @@ def refusal(call):
 
 def test_an_internal_module_that_is_called_says_what_works(names):
     assert refusal(lambda: analytics.queues(names["run"])) == "did you mean run.queues?"
+    assert refusal(lambda: lab.sequence).startswith("use lab.plot(run, request=session_id)")
     assert refusal(lambda: charts.usage(names["run"])).startswith("use analytics.resource_usage")
 
 

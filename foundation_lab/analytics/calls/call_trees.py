@@ -16,6 +16,7 @@ from typing import Any, Final, cast
 
 import polars as pl
 
+from foundation_lab._keywords import older_keywords
 from foundation_lab._suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     require_columns,
@@ -130,7 +131,8 @@ def self_times(calls: Rows[Frame]) -> Frame:
 
 
 @explains_keywords
-def critical_path(calls: Rows[Frame], correlation_id: str | None = None) -> Frame:
+@older_keywords(correlation_id="request")
+def critical_path(calls: Rows[Frame], request: str | None = None) -> Frame:
     """Return what a request spent its time on, one after the other.
 
     The path is traced backwards from the end of the request. Each moment is attributed to the
@@ -139,7 +141,7 @@ def critical_path(calls: Rows[Frame], correlation_id: str | None = None) -> Fram
 
     Args:
         calls: `Recording.calls`.
-        correlation_id: The request; by default the slowest of `requests`.
+        request: The `correlation_id` of a request; by default the slowest of `requests`.
 
     Returns:
         One row per step in order of time: the step's `start`, `time` (its end) and `duration`, then
@@ -159,13 +161,13 @@ def critical_path(calls: Rows[Frame], correlation_id: str | None = None) -> Fram
         raise ValueError(lack)
     rows, timed = _timed_calls(calls, "correlation_id")
     if isinstance(calls, Recording) and rows["parent"].count():
-        rows = request_calls(placed_calls(calls), correlation_id)
+        rows = request_calls(placed_calls(calls), request)
     else:
-        rows = request_calls(remove_skew(rows), correlation_id)
+        rows = request_calls(remove_skew(rows), request)
     steps = follow_request(rows)
     path = timed.converted(steps, "start", "time")
-    request = " ".join(filter(None, ["request", rows["correlation_id"][0]]))
-    title = f"What {'the slowest ' if correlation_id is None else ''}{request} waited for"
+    named = " ".join(filter(None, ["request", rows["correlation_id"][0]]))
+    title = f"What {'the slowest ' if request is None else ''}{named} waited for"
     about = About("critical_path", title, count_text(len(steps), "step"), seconds=["duration"])
     if steps.is_empty() and messages_instead(calls) is not calls:
         warn(_ONLY_PUBLISHING)
