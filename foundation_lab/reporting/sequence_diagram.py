@@ -12,6 +12,7 @@ from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.recording.sessions.words import ending_text, noun_for
+from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.of_agents.findings import example_session, role_of
 from foundation_lab.reporting.palette import BLACK, BLUE, CREAM, GREEN, GREY, RED, SKY, translucent
@@ -191,7 +192,7 @@ def _title_of(session: dict[str, Any]) -> str:
     subject = f"{'An' if noun[0] in 'aeiou' else 'A'} {noun}"
     if session["outcome"] is None:
         return f"{subject} was still open at the end of the run"
-    ending = label(ending_text(session["error"]), 60)
+    ending = label(without_secrets(ending_text(session["error"])), 60)
     if session["duration"] is None:
         return f"{subject} {ending}"
     return f"{subject} {ending} after {duration_text(session['duration'])}"

@@ -19,6 +19,7 @@ from foundation_lab.instants import passed, reached
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.guessed_in_old_recordings import NO_RESULT
 from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.telemetry.events import coordination
 
 MOST_ROWS: Final = 300
@@ -100,7 +101,7 @@ def with_ending(rows: list[Row], session: dict[str, Any]) -> list[Row]:
     if session["error"] == NO_RESULT or session["outcome"] is None:
         return rows
     result = "ended" if session["result"] is None else f"result: {session['result']}"
-    text = result if session["error"] is None else session["error"]
+    text = without_secrets(result if session["error"] is None else session["error"])
     ending = Row("note", session["time"], rounded(text), {"sequence": session["sequence"]})
     later = (
         place

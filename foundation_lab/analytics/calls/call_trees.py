@@ -333,7 +333,7 @@ def _as_drawn(recording: Recording, rows: pl.DataFrame, result: pl.DataFrame) ->
         remarks[f"{group.kind}:{group.name}"] += map(" ".join, group.unlike.items())
     for queue in overview(recording)[0] if "queue" in rows["kind"] else ():
         if queue["kind"] == "consumers" and queue["max_queue"]:
-            remarks[f"queue:{queue['service']}"] = [f"up to {queue['max_queue']:,} wait"]
+            remarks[f"queue:{queue['service']}"] = [f"up to {queue['max_queue']:,} waiting"]
     if not replicas and not teams:
         return {"remarks": remarks}
 

@@ -13,7 +13,7 @@ import polars as pl
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.calls import SCHEMA
-from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of
 from foundation_lab.telemetry.events import coordination, load_balancer
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ BALANCER: Final = load_balancer.CALLS.name
 AGENTS: Final = "protocol"
 """The kinds of groups."""
 
-_NO_PROTOCOL: Final = "messaging"
+_OUTSIDE_SESSIONS: Final = "messaging"
 """The name of the group whose messages belong to no session."""
 
 _TIMES_THE_USUAL: Final = 2
@@ -102,8 +102,11 @@ def work_of_agents(recording: Recording, calls: pl.DataFrame) -> tuple[pl.DataFr
     sessions = sessions_of(recording)
     protocols = sessions.all.select("number", "protocol")
     sent = sessions.messages.join(protocols, on="number", how="left")
+    if len(protocols):  # a part of a run lacks the protocol of the sessions that began before it
+        is_single = pl.col("session_id").fill_null("") == ""
+        sent = sent.filter(is_single | (pl.col("protocol") != NO_PROTOCOL))
     parties = sent.select(
-        pl.col("protocol").fill_null(_NO_PROTOCOL), agent=pl.concat_list("from", "to")
+        pl.col("protocol").fill_null(_OUTSIDE_SESSIONS), agent=pl.concat_list("from", "to")
     ).explode("agent")
     members = parties.group_by("protocol").agg(pl.col("agent").unique().sort()).sort("protocol")
     groups = [Group(name, AGENTS, agents, {}) for name, agents in members.iter_rows()]
@@ -111,8 +114,10 @@ def work_of_agents(recording: Recording, calls: pl.DataFrame) -> tuple[pl.DataFr
     shared = ("sequence", "opened", "start", "time", "outcome", "correlation_id")
     work = pl.concat(
         [
-            sessions.ended.select(*shared, service="protocol"),
-            _single_messages(recording, sent).select(*shared, service=pl.lit(_NO_PROTOCOL)),
+            sessions.ended.filter(pl.col("protocol") != NO_PROTOCOL).select(
+                *shared, service="protocol"
+            ),
+            _single_messages(recording, sent).select(*shared, service=pl.lit(_OUTSIDE_SESSIONS)),
         ],
         how="vertical_relaxed",
     )

@@ -47,6 +47,9 @@ if TYPE_CHECKING:
 _MOST_NAMED: Final = 6
 """The settings that a sentence names for each verdict; the rows show all of them."""
 
+_MOST_COLUMNS: Final = 5
+"""The default metrics in the table. With more, the words of their headings would be broken."""
+
 _MOST_ROWS_BESIDE_SLIDERS: Final = 12
 """The settings of a grid that also get a row each, which then fill about one screen."""
 
@@ -115,7 +118,8 @@ def comparison(
             f'<p class="soft">Sliders need a grid of at most {MOST_SETTINGS} settings.</p>'
         )
     if has_rows:
-        parts.append(_rows(results, columns, headings, charts))
+        most = len(columns) if names or results.chosen else _MOST_COLUMNS
+        parts.append(_rows(results, columns, headings, charts, most))
         height += _SENTENCE_HEIGHT * len(columns) + _ROW_HEIGHT * len(results.runs)
     parts.append(f'<p class="soft">{_method(results, has_rows=has_rows)}</p>')
     if fixed := _fixed_arguments(results):
@@ -141,13 +145,18 @@ def _title_and_plot(
     return plot.title, plot if plot.marks else None
 
 
-def _rows(results: Results, columns: list[Judged], headings: list[str], charts: _Charts) -> str:
-    """Return a sentence for each metric, and the table with a row for each setting."""
+def _rows(
+    results: Results, columns: list[Judged], headings: list[str], charts: _Charts, most: int
+) -> str:
+    """Return a sentence for each metric, and a table with `most` of them for each setting."""
     parts = []
     if len(results.runs) > 1 and are_alternatives(results.runs):
         for column, heading in zip(columns, headings, strict=True):
             parts.append(_sentence(column, heading, results.labels))
-    parts.append(_table(results, columns, headings, charts))
+    differing_first = sorted(range(len(columns)), key=lambda place: not columns[place].differs)
+    kept = sorted(differing_first[:most])
+    shown = [columns[place] for place in kept]
+    parts.append(_table(results, shown, [headings[place] for place in kept], charts))
     if charts.horizons:
         parts.append(charts.legend())
     return "".join(parts)

@@ -142,7 +142,7 @@ def _add_calls(
     for outcome in OUTCOME_COLOURS:
         for spans, width in ((calls, _CALL_WIDTH), (steps, _PATH_WIDTH)):
             if own := [span for span in spans if span["outcome"] == outcome]:
-                canvas.add(_bars(own, rows, begin, unit, width, facts=facts))
+                canvas.add(_bars(own, rows, (begin, end), unit, width, facts=facts))
         if own := [call for call in brief if call["outcome"] == outcome]:
             canvas.add(_diamonds(own, rows, begin, unit, facts=facts))
         if own := [call for call in went_on if call["outcome"] == outcome]:
@@ -181,21 +181,26 @@ def _panel_height(rows: int) -> int:
 def _bars(
     spans: list[dict[str, Any]],
     rows: dict[int, int],
-    begin: float,
+    period: tuple[float, float],
     unit: Unit,
     width: float,
     *,
     facts: Facts,
 ) -> Bars:
-    """Return calls or steps of one outcome as bars; `rows` has the row of each call."""
+    """Return calls or steps of one outcome as bars, which end with the `period` at the latest."""
+    begin, end = period
+    starts = [min(span["start"], end) for span in spans]
+    lengths = [
+        min(span["duration"], end - start) for span, start in zip(spans, starts, strict=True)
+    ]
     name, colour = outcome_style(spans[0]["outcome"], facts)
     return Bars(
         name,
         [rows[span["sequence"]] for span in spans],
-        [span["duration"] / unit.seconds for span in spans],
+        [length / unit.seconds for length in lengths],
         colour,
         is_horizontal=True,
-        starts=[(span["start"] - begin) / unit.seconds for span in spans],
+        starts=[(start - begin) / unit.seconds for start in starts],
         width=width,
         texts=[_text(span, begin) for span in spans],
         shows_values=False,

@@ -55,9 +55,9 @@ def test_settings_without_values_are_not_compared():
 def test_settings_that_differ_in_several_respects_get_their_extremes_unless_they_are_two():
     settings = [{"a": 1, "b": 1}, {"a": 2, "b": 2}, {"a": 1, "b": 2}]
     outcomes = [[measured(cost=cost)] for cost in (1, 2, 3)]
+    extremes = "cost ranges from 1 with (a=1, b=1) to 3 with (a=1, b=2)."
     assert verdict(results_of(settings, outcomes)) == (
-        "cost ranges from 1 with (a=1, b=1) to 3 with (a=1, b=2). "
-        "With one seed, this may be chance.",
+        f"{extremes} With one seed, this may be chance.",
         False,
     )
     assert (

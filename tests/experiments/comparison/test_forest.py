@@ -7,7 +7,7 @@ from foundation_lab.experiments.comparison.choice import chart_of
 from foundation_lab.experiments.comparison.plot import Options
 from foundation_lab.reporting.drawing.marks import Line
 from tests.experiments.comparison.by_hand import costs, measured, results_of, served
-from tests.reporting.views.reading import parsed, text_of
+from tests.reporting.views.reading import of_class, parsed, text_of
 
 NOISE = (-0.001, 0, 0.001, 0.002)
 
@@ -122,6 +122,13 @@ def test_a_sure_difference_that_nobody_would_notice_is_no_news(more, difference)
     assert results.summary("p99")["significant"][1]
     assert f">{difference}</td>" in results._repr_html_()
     assert ("is worse" in results._repr_html_()) == (more == 0.01)
+
+
+def test_table_of_a_page_keeps_the_metrics_that_differ_if_not_all_fit():
+    outcomes = [[measured(**dict.fromkeys("abcdef", 1), g=n)] for n in (1, 2)]
+    page = parsed(results_of([{"variant": None}, {"variant": "x"}], outcomes).view().body)
+    (table,) = of_class(page, "variants")
+    assert list(map(text_of, table.findall("small"))) == ["setting", *"abcdg"]
 
 
 def test_verdict_on_a_grid_names_its_extremes():

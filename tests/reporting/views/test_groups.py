@@ -109,6 +109,17 @@ def test_backlog_waits_in_the_queue_and_not_at_its_consumer():
     assert max(found["dispatcher"]["busy"]) == max(found["dispatch_jobs"]["busy"]) == 3
 
 
+def test_part_of_a_run_has_its_backlog_and_no_box_for_sessions_that_began_earlier():
+    found = lanes(views.playback(food_delivery().between(95, 100)))
+    assert found.keys() == lanes(shown(90)).keys()
+    assert min(found["dispatch_jobs"]["waiting"]) > 5
+
+
+def test_agents_without_services_have_a_playback():
+    found = lanes(views.playback(fl.lab.run("agents_vote", until=30)))
+    assert list(found) == ["majority_vote (8 agents)"]
+
+
 def test_replica_with_a_fault_or_unlike_the_others_keeps_its_lane():
     view = views.playback(tellers(), at=6)
     assert list(lanes(view))[:4] == ["web", "tellers (4 replicas)", "↳ teller-1", "↳ teller-3"]
@@ -124,7 +135,7 @@ def test_map_folds_the_replicas_with_the_figures_of_all_their_calls():
     assert {
         "load_balancer\napi\n3 replicas",
         "protocol\ncontract_net\n7 agents",
-        f"queue\ndispatch_jobs\nup to {backlog} wait",
+        f"queue\ndispatch_jobs\nup to {backlog} waiting",
     } <= set(labels)
     for calls in (run.calls.filter(kind="backend", service="menu_db"), run.sessions):
         median = calls.filter(outcome="ok")["duration"].median()
