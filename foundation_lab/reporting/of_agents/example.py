@@ -8,10 +8,10 @@ from typing import Final, NamedTuple
 import msgspec
 
 from foundation_lab.analytics.calls.session_causes import Explanation
+from foundation_lab.analytics.calls.session_example import example_session, role_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.reporting.of_agents.findings import example_session, role_of
 from foundation_lab.reporting.plotly.reading import from_plotly
 from foundation_lab.reporting.sequence_diagram import traces_and_layout
 from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of, with_ending

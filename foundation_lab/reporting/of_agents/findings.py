@@ -9,17 +9,19 @@ from typing import Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.calls.session_causes import (
-    Explanation,
     absences,
-    explain,
     lost_results,
+)
+from foundation_lab.analytics.calls.session_example import (
+    example_session,
+    overdue_sessions,
+    role_of,
 )
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, open_sessions, sessions_of
 from foundation_lab.recording.sessions.words import ending_text, noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.recording.work.kinds import SESSIONS, Work
 from foundation_lab.reporting.impact.faults import when
 from foundation_lab.reporting.of_agents import idle_agents
 from foundation_lab.reporting.of_agents.models import failed_calls
@@ -55,7 +57,7 @@ def key_figures(recording: Recording, summary: Summary) -> list[KeyFigure]:
         completed = sessions.filter(outcome="ok")["duration"]
         failed = len(sessions) - len(completed)
         running = sum(each.running for each in summary.protocols)
-        overdue = len(_overdue(recording))
+        overdue = len(overdue_sessions(recording))
         others = {"overdue": overdue, "still open": running - overdue}
         detail = f"{failed:,} failed"
         detail += "".join(f", {count:,} {state}" for state, count in others.items() if count > 0)
@@ -126,38 +128,6 @@ def unannounced(recording: Recording) -> list[str]:
     return [without_secrets(f"In {part}, a message with the result was lost ({types}).")]
 
 
-def role_of(recording: Recording, example: Explanation) -> str:
-    """Return the words before the noun of the result of `example_session`, such as ``A failed``."""
-    if example.session["outcome"] != "ok":
-        return "An open" if example.session["outcome"] is None else "A failed"
-    is_disputed = example.session["number"] in later_ends(recording)["number"]
-    return "A disputed" if is_disputed else "The slowest"
-
-
-def example_session(recording: Recording) -> Explanation | None:
-    """Return the session that explains most about a run; ``None`` if none ended or is overdue.
-
-    A session that ended twice comes first. Next is the middle one of the sessions with the most
-    frequent error, then the oldest overdue session, and last the slowest one.
-    """
-    overdue = _overdue(recording)
-    if recording.sessions.is_empty() and overdue.is_empty():
-        return None
-    every = sessions_of(recording)
-    ended = every.ended
-    disputed = ended.filter(pl.col("number").is_in(later_ends(recording)["number"].implode()))
-    if len(disputed):
-        return explain(recording, disputed.row(0, named=True))
-    failed = ended.drop_nulls("error")
-    if failed.is_empty() and len(overdue):
-        oldest = every.open.filter(session_id=overdue["session_id"][0])
-        return explain(recording, oldest.row(0, named=True))
-    if failed.is_empty():
-        return explain(recording, ended.sort("duration", maintain_order=True).row(-1, named=True))
-    alike = failed.filter(error=Counter(failed["error"]).most_common(1)[0][0])
-    return explain(recording, alike.row(len(alike) // 2, named=True))
-
-
 def _failed(recording: Recording) -> list[str]:
     """Count the sessions that failed, and name their most frequent reasons."""
     sessions = recording.sessions
@@ -199,7 +169,7 @@ def _counted(count: int, protocol: str) -> str:
 
 def _left_open(recording: Recording) -> list[str]:
     """Describe the open sessions, if some of them are overdue."""
-    overdue = _overdue(recording)
+    overdue = overdue_sessions(recording)
     if overdue.is_empty():
         return []
     oldest, count = overdue.row(0, named=True), len(open_sessions(recording))
@@ -207,12 +177,6 @@ def _left_open(recording: Recording) -> list[str]:
     age = f"{oldest['session_id']!r} for {duration_text(oldest['age'])}"
     progress = f" (it had {oldest['result']})" if oldest["result"] else ""
     return [without_secrets(f"{sessions} still open at the end, {age}{progress}")]
-
-
-def _overdue(recording: Recording) -> pl.DataFrame:
-    """Return the rows of `open_sessions` that should have ended by now, the oldest first."""
-    overdue, keys = Work(SESSIONS, recording).overdue, ["session_id", "start"]
-    return open_sessions(recording).join(overdue, on=keys, how="semi", maintain_order="left")
 
 
 def ended_twice(recording: Recording) -> list[str]:
