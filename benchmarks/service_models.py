@@ -6,7 +6,7 @@ import math
 from typing import TYPE_CHECKING, Any
 
 import foundation_lab as fl
-from foundation_lab import Simulation, Workload, exponential, poisson
+from foundation_lab import BackendError, Simulation, Workload, exponential, poisson
 
 if TYPE_CHECKING:
     import random
@@ -83,7 +83,7 @@ def redelivery(seed: int = SEED) -> Simulation:
     def handle(_message: fl.QueueMessage) -> Steps:
         yield draw(times, 0.04)
         if times.random() < 0.2:
-            raise fl.BackendError("the job failed")
+            raise BackendError("the job failed")
 
     for number in range(3):
         fl.Consumer(sim, f"workers{number}", queue, handle, concurrency=2)

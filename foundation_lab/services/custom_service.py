@@ -168,7 +168,7 @@ class CustomService(Service):
             The seconds of work that are left; exactly 0 if it is done.
         """
         seconds, impairments = length("seconds", seconds, zero=True), self._call_guard.impairments
-        slowdown = impairments.strike_slowdowns() if impairments.active else 1.0
+        slowdown = impairments.strike_slowdowns() if impairments.active else impairments.slowdown
         if not preemptible:
             yield seconds * slowdown
             return 0.0

@@ -123,6 +123,10 @@ class Rows:
         stamps = {"time": self._time, "emitter": self._origin}.get(column)
         return table.columns[column][2] if stamps is None else stamps[table.places]
 
+    def text(self, code: int) -> str:
+        """Return the text that a code of `numbers` stands for."""
+        return self._texts[code]
+
     def events_of(self, correlation_ids: pl.Series, name: str) -> pl.DataFrame:
         """Return the rows of the spine that have one of these ids, or this event name."""
         require_threads()

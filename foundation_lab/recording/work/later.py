@@ -24,8 +24,7 @@ from foundation_lab.instants import reached
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.tally import OTHER
 from foundation_lab.recording.schema import LaterWork
-from foundation_lab.recording.work import counted, kinds, overdue, pieces, rows
-from foundation_lab.telemetry.events import queue
+from foundation_lab.recording.work import counted, kinds, overdue, pieces
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -66,7 +65,11 @@ def suspects_in(run: Recording | Aggregates) -> list[Suspect]:
     """Return the groups that have unusually old work, by the guess or by their totals."""
     length = run.facts.until - run.facts.since
     groups = _of_aggregates(run) if isinstance(run, Aggregates) else _of_recording(run)
-    return [group for group in groups if _is_suspect(group.guess, group.totals, length)]
+    return [
+        group
+        for group in groups
+        if group.guess.overdue or group.guess.doubtful or _is_old_in_total(group.totals, length)
+    ]
 
 
 class Cause(Enum):
@@ -189,22 +192,6 @@ class _Fate(Enum):
     OVERDUE = auto()
 
 
-def _is_suspect(guess: OpenWork, totals: Counted, length: float) -> bool:
-    return bool(guess.overdue or guess.doubtful) or _is_old_in_total(totals, length)
-
-
-def _may_be_suspect(group: pieces.Pieces, horizon: tuple[float, float]) -> bool:
-    """Return false only for a group that `_of_recording` would not find suspect either."""
-    since, until = horizon
-    if group.due.max() > until:
-        return False
-    if not group.ended.durations.sum() > 0:  # it is compared with the other groups
-        return True
-    # A group that is judged alone has the largest allowance of false alarms.
-    guess = overdue.judge(np.sort(group.due), group.ended, horizon)
-    return _is_suspect(guess, _totals(group.starts, *group.ended, until), until - since)
-
-
 def _is_old_in_total(work: Counted, length: float) -> bool:
     """Return whether the ages of the open work are more than the usual durations explain.
 
@@ -225,31 +212,27 @@ def _of_aggregates(run: Aggregates) -> Iterator[Suspect]:
 
 def _of_recording(run: Recording) -> Iterator[Suspect]:
     for trail in counted.trails_with_open_work(run.counts):
-        if trail.kind not in kinds.KINDS and not kinds.has_spans(run, trail.kind):
+        if trail.group is not None:
+            yield from _of_groups(trail, pieces.pieces_of(run, trail), run)
+        elif trail.kind in kinds.KINDS or kinds.has_spans(run, trail.kind):
+            work = kinds.Work(kinds.kind_named(trail.kind), run)
+            if not work.unfinished.is_empty():
+                whole, guess = pieces.pieces_in(work), overdue.together(work.open_work.values())
+                yield Suspect(
+                    trail, "", _totals(whole.starts, *whole.ended, run.facts.until), guess
+                )
+
+
+def _of_groups(trail: counted.Trail, work: pieces.Pieces, run: Recording) -> Iterator[Suspect]:
+    horizon, until, groups = run.horizon, run.facts.until, len(work.open_in)
+    for group, still_open in work.open_in.items():
+        due = np.sort(work.due[still_open])
+        if due[-1] > until:  # messages that are not due yet would seem to take very long
             continue
-        groups, horizon = pieces.groups_with_open_work(run, trail), run.horizon
-        if groups is not None and not any(_may_be_suspect(group, horizon) for group in groups):
-            continue
-        work = kinds.Work(kinds.kind_named(trail.kind), run)
-        unfinished, ended = work.unfinished, work.timings.drop_nulls("duration")
-        if unfinished.is_empty():
-            continue
-        starts = unfinished["start"].to_numpy()
-        times, durations = ended["time"].to_numpy(), ended["duration"].to_numpy()
-        if trail.group is None:
-            guess = overdue.together(work.open_work.values())
-            yield Suspect(trail, "", _totals(starts, times, durations, run.facts.until), guess)
-            continue
-        due = starts
-        if queue.Published.event_name in trail.starts:
-            due = starts + rows.delays(run, unfinished).to_numpy()
-        open_in, ended_in = map(kinds.positions_of, [work.groups_of(unfinished), ended["group"]])
-        for group, still_open in open_in.items():
-            # Messages that are not due yet would seem to take very long.
-            if due[still_open].max() <= run.facts.until:
-                own = ended_in.get(group, still_open[:0])
-                totals = _totals(starts[still_open], times[own], durations[own], run.facts.until)
-                yield Suspect(trail, group, totals, work.open_work[group])
+        own = work.ended_in.get(group, still_open[:0])
+        ended = overdue.Ended(work.ended.times[own], work.ended.durations[own])
+        guess = overdue.judge(due, ended, horizon, of_kind=work.ended, groups=groups)
+        yield Suspect(trail, group, _totals(work.starts[still_open], *ended, until), guess)
 
 
 def _totals(

@@ -1,7 +1,7 @@
-"""The times of requests and messages, read straight from the recorder's columns.
+"""The times of the requests of each client and of the messages of each queue, as arrays.
 
-`Work` has the same times, but its frames cost a tenth of a simulation. These arrays let the end of
-each run rule out cheaply that any work hangs.
+`Work` has the same times, but its frames cost a tenth of a simulation, and the end of each run asks
+for them. So they are read straight from the recorder's columns, if those have all rows.
 """
 
 from __future__ import annotations
@@ -10,43 +10,55 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from foundation_lab.recording.work import counted
+from foundation_lab.recording.work import counted, kinds
 from foundation_lab.recording.work.overdue import Ended
+from foundation_lab.recording.work.rows import delays
 from foundation_lab.telemetry.events import queue, request
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.storage.frames import Numbers, Rows
     from foundation_lab.telemetry.event import Event
 
 
 class Pieces(NamedTuple):
-    """The work of one client or queue.
+    """The work of one kind.
 
     Attributes:
-        starts: The starts of its open pieces, in ascending order.
+        starts: The starts of the open pieces.
         due: The time from which each of these is waited for; later for a delayed message.
-        ended: Its other pieces.
+        ended: The other pieces.
+        open_in: For each group with open pieces, their positions in `starts`.
+        ended_in: The positions in `ended`, at least for those of these groups that have any.
     """
 
     starts: Numbers
     due: Numbers
     ended: Ended
+    open_in: dict[str, Numbers]
+    ended_in: dict[str, Numbers]
 
 
-def groups_with_open_work(run: Recording, trail: counted.Trail) -> list[Pieces] | None:
-    """Return the pieces of each group that has open ones; ``None`` if only `Work` can tell."""
-    rows = run._in_memory
-    if rows is None:
-        return None
-    if trail == counted.REQUESTS:
-        return _of_requests(rows)
-    return _of_messages(rows) if trail == counted.MESSAGES else None
+def pieces_of(run: Recording, trail: counted.Trail) -> Pieces:
+    """Return the requests or the messages of a run."""
+    rows, found = run._in_memory, None
+    if rows is not None:
+        found = _requests(rows) if trail == counted.REQUESTS else _messages(rows)
+    return pieces_in(kinds.Work(kinds.kind_named(trail.kind), run)) if found is None else found
 
 
-def _of_requests(rows: Rows) -> list[Pieces] | None:
+def pieces_in(work: kinds.Work) -> Pieces:
+    """Return the pieces of any kind of work, from its frames."""
+    unfinished, ended = work.unfinished, work.timings.drop_nulls("duration")
+    due = starts = unfinished["start"].to_numpy()
+    if work.kind == kinds.MESSAGES:
+        due = starts + delays(work.recording, unfinished).to_numpy()
+    timings = Ended(ended["time"].to_numpy(), ended["duration"].to_numpy())
+    open_in, ended_in = map(kinds.positions_of, [work.groups_of(unfinished), ended["group"]])
+    return Pieces(starts, due, timings, open_in, ended_in)
+
+
+def _requests(rows: Rows) -> Pieces | None:
     started, finished = request.Started.event_name, request.Finished.event_name
     begun, answered = rows.numbers(started, "emitter"), rows.numbers(finished, "emitter")
     is_open = ~np.isin(begun, answered, kind="table")
@@ -54,34 +66,46 @@ def _of_requests(rows: Rows) -> list[Pieces] | None:
         return None
     starts, clients = (rows.numbers(started, name)[is_open] for name in ("time", "client"))
     ended = Ended(rows.numbers(finished, "time"), rows.numbers(finished, "duration"))
-    return list(_grouped(Pieces(starts, starts, ended), clients, rows.numbers(finished, "client")))
+    if np.isnan(ended.durations).any():  # the model has emitted such events itself
+        return None
+    return Pieces(starts, starts, ended, *_groups(rows, clients, rows.numbers(finished, "client")))
 
 
-def _of_messages(rows: Rows) -> list[Pieces]:
+def _messages(rows: Rows) -> Pieces:
     def column(name: str, *events: type[Event]) -> Numbers:
         return np.concatenate([rows.numbers(event.event_name, name) for event in events])
+
+    # Dead letters are no work, unless a consumer reads them.
+    read = column("service_id", queue.Delivered)
+    unread = [code for code in set(column("to", queue.DeadLettered).tolist()) if code not in read]
 
     answers = queue.Acknowledged, queue.DeadLettered, queue.Dropped
     gone = column("message_id", *answers, queue.Redriven)
     is_open = ~np.isin(column("message_id", queue.Published), gone, kind="table")
-    starts, delays, queues = (
+    is_open &= ~np.isin(column("service_id", queue.Published), unread)
+    starts, waits, of_open = (
         column(name, queue.Published)[is_open] for name in ("time", "delay", "service_id")
     )
-    # Dead letters are no work, unless a consumer reads them.
-    is_work = ~np.isin(queues, column("to", queue.DeadLettered))
-    is_work |= np.isin(queues, column("service_id", queue.Delivered))
 
     ends = *answers, queue.Refused
+    of_ended = column("service_id", *ends)
     order = np.argsort(column("sequence", *ends), kind="stable")
+    order = order[~np.isin(of_ended[order], unread)]
     durations = np.concatenate([column("age", *answers), column("duration", queue.Refused)])
     ended = Ended(column("time", *ends)[order], durations[order])
-    every = Pieces(starts[is_work], (starts + delays)[is_work], ended)
-    return list(_grouped(every, queues[is_work], column("service_id", *ends)[order]))
+    return Pieces(starts, starts + waits, ended, *_groups(rows, of_open, of_ended[order]))
 
 
-def _grouped(every: Pieces, of_open: Numbers, of_ended: Numbers) -> Iterator[Pieces]:
-    """Split pieces, given the group of each open one and of each ended one."""
-    for group in set(of_open.tolist()):
-        is_open, has_ended = of_open == group, of_ended == group
-        ended = Ended(every.ended.times[has_ended], every.ended.durations[has_ended])
-        yield Pieces(every.starts[is_open], every.due[is_open], ended)
+def _groups(
+    rows: Rows, of_open: Numbers, of_ended: Numbers
+) -> tuple[dict[str, Numbers], dict[str, Numbers]]:
+    """Return `open_in` and `ended_in`, given the code of the group of each piece."""
+    names = {rows.text(code): code for code in dict.fromkeys(of_open.tolist())}
+
+    def positions(codes: Numbers) -> dict[str, Numbers]:
+        order = np.argsort(codes, kind="stable")
+        wanted, ordered = list(names.values()), codes[order]
+        firsts, ends = (np.searchsorted(ordered, wanted, side) for side in ("left", "right"))
+        return {name: order[a:b] for name, a, b in zip(names, firsts, ends, strict=True)}
+
+    return positions(of_open), positions(of_ended)

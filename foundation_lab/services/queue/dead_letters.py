@@ -63,6 +63,7 @@ class DeadLetterPolicy:
         self.dead_lettered = 0
         self.dropped = 0
         self._delays = self.sim.stream(f"queue.{self.name}.retry_delay")
+        self._redelivers = self.sim.telemetry.emitting(events.queue.Redelivered)
 
     def delay(self, message: Message) -> float:
         """Return the seconds until a rejected message can be delivered again."""
@@ -86,11 +87,8 @@ class DeadLetterPolicy:
             self.expire(message)
         else:
             self.store.requeue(message, delay)
-            redelivered = events.queue.Redelivered
-            self.message_events.of_queue(
-                message,
-                redelivered(self.name, message.message_id, reason, message.deliveries, delay),
-            )
+            fields = self.name, message.message_id, reason, message.deliveries, delay
+            self.message_events.on_behalf(message, self._redelivers, fields, None)
 
     def expire(self, message: Message) -> None:
         """Dead-letter a message whose time to live has ended."""

@@ -103,7 +103,8 @@ class Deliveries:
     @accelerated(PendingReceive=PendingReceive, PENDING=PENDING)
     def join(self, process: Process, consumer: str) -> PendingReceive:
         """Add a process to the receivers, and return the event of its delivery."""
-        pending = self.receivers[process] = PendingReceive()
+        pending: PendingReceive = PendingReceive()
+        self.receivers[process] = pending
         pending.env, pending._waiter, pending._value = self._sim, None, PENDING
         pending.deliveries, pending.consumer = self, consumer
         return pending
@@ -172,7 +173,7 @@ class Deliveries:
         """
         if delay is not None:
             delay = length("delay", delay, zero=True)
-        if not delivery.is_current:
+        if delivery.message.delivery is not delivery:
             self._emit_late(delivery)
             return False
         message, since = delivery.message, self._sim.now - delivery.since
@@ -243,4 +244,5 @@ class Deliveries:
 
     def _dispatch_and_emit(self) -> None:
         self.dispatch()
-        self.message_events.flush()
+        if self.message_events.outbox:
+            self.message_events.flush()

@@ -200,7 +200,8 @@ def begin_on_behalf(
 @accelerated()
 def end_on_behalf(telemetry: Telemetry, before: tuple[Emitter, Context, int, int]) -> None:
     """Undo `begin_on_behalf`."""
-    emitter, context, emitter.cause, handled = before
+    emitter, context, cause, handled = before
+    emitter.cause = cause
     if emitter.context is not context:
         emitter.context = context
     if telemetry._handling != handled:
@@ -283,14 +284,18 @@ class MessageEvents:
         """
         self.outbox.append(partial(self._emit_on_behalf, message, self._emit, (event,), successor))
 
+    def on_behalf(
+        self, message: Message, emit: Callable[..., int], fields: Fields, effect: Delivery | None
+    ) -> None:
+        """Add a frequent event as `of_queue` does; it becomes the cause of `effect`, if given."""
+        if self.outbox or self._telemetry._attached:
+            self.outbox.append(partial(self._emit_on_behalf, message, emit, fields, effect))
+        else:
+            self._emit_on_behalf(message, emit, fields, effect)
+
     def delivered(self, delivery: Delivery, fields: Fields) -> None:
         """Add the event of a delivery, given the event's fields."""
-        message = delivery.message
-        if self.outbox or self._telemetry._attached:
-            emit = partial(self._emit_on_behalf, message, self._delivers, fields, delivery)
-            self.outbox.append(emit)
-        else:
-            self._emit_on_behalf(message, self._delivers, fields, delivery)
+        self.on_behalf(delivery.message, self._delivers, fields, delivery)
 
     # -- private -------------------------------------------------------------------------------
 

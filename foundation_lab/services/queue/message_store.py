@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import math
 from dataclasses import KW_ONLY, dataclass, field
+from functools import partial
 from heapq import heappop, heappush
 from itertools import count
 from typing import TYPE_CHECKING
 
 from foundation_lab.quantities import whole
+from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.queues.slots import Slots
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.telemetry.resource_facts import WITHDRAWN
@@ -145,12 +147,12 @@ class MessageStore:
         now = self.sim.now
         if message.expires_at < math.inf:
             left = max(0.0, message.expires_at - now)
-            message.expiry = self.sim.call_in(left, lambda: self._expire(message))
+            message.expiry = Timer(self.sim, now + left, partial(self._expire, message))
         message.available_at = now + delay
         if delay > 0:
             message.state = "delayed"
             self.delayed += 1
-            message.timer = self.sim.call_in(delay, lambda: self._due(message))
+            message.timer = Timer(self.sim, message.available_at, partial(self._due, message))
         else:
             self.ready.put(message)
 

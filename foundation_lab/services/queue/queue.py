@@ -476,7 +476,8 @@ class Queue(Service):
     def _dispatch_and_emit(self) -> None:
         """Deliver all messages that can be delivered, and emit the pending events."""
         self.deliveries.dispatch()
-        self._events.flush()
+        if self._events.outbox:
+            self._events.flush()
 
     def _expire_message(self, message: Message) -> None:
         if self.up:  # otherwise `on_restart` expires it

@@ -130,7 +130,7 @@ def _watching(construct: Callable[..., None], kind: str) -> Callable[..., None]:
 def _noting_waits(construct: Callable[..., None]) -> Callable[..., None]:
     def constructor(event: Any, env: Any) -> None:
         construct(event, env)
-        is_plain = is_plain_event(type(event)) and not isinstance(env, Simulation)
+        is_plain = is_plain_event(event.__class__) and not isinstance(env, Simulation)
         if is_plain and hasattr(env, "_active_proc"):
             event.callbacks = Waiters(env, _RUNS.get)
 

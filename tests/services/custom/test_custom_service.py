@@ -1,6 +1,7 @@
 """The calls and the main loop of a user's service, and the two models in the manual."""
 
 import re
+from itertools import count
 from pathlib import Path
 
 import pytest
@@ -12,6 +13,7 @@ from foundation_lab import (
     Rejected,
     Simulation,
     SlowDown,
+    TimedOut,
     Timeout,
     Workload,
     inject,
@@ -20,6 +22,7 @@ from foundation_lab import (
     request,
     timestamps,
 )
+from foundation_lab.services.custom import jobs as jobs_module
 
 PAGE = Path(__file__).parents[3] / "docs" / "own_component.md"
 
@@ -221,3 +224,69 @@ def test_restart_before_the_run_starts_only_one_loop():
     kiln.restart()
     sim.run(until=1)
     assert kiln.loops == 1
+
+
+# -- Long backlogs ---------------------------------------------------------------------------------
+
+
+def lists_of_an_overloaded_loop(take_one):
+    """Run a loop that falls behind by 600 jobs; return the length of each list that it got."""
+    sim, lengths = Simulation(seed=1), []
+    still_open = {}
+
+    class Slow(CustomService):
+        def main(self):
+            while True:
+                jobs = yield from self.wait_for_jobs()
+                assert isinstance(jobs, list)
+                assert [job.body for job in jobs] == list(still_open)
+                lengths.append(len(jobs))
+                job, length = take_one(jobs), len(jobs)
+                yield 0.01
+                assert len(jobs) == length  # later arrivals are not in it
+                still_open.pop(job.body, None)
+                job.finish()
+
+    def call(number):
+        still_open[number] = None
+        try:
+            with sim.deadline(1.005 if number % 7 == 3 else 100):
+                yield from slow.request(body=number)
+        except TimedOut:
+            still_open.pop(number, None)
+
+    slow, numbers = Slow(sim, "slow"), count()
+    Workload(sim, "users", poisson(400), lambda: call(next(numbers)))
+    sim.run(until=2.5)
+    assert len(still_open) > 600
+    return lengths
+
+
+@pytest.mark.parametrize("place", [0, -1])
+def test_long_backlog_is_listed_without_a_copy(place, monkeypatch):
+    copies, copy = [], jobs_module._Backlog.__init__
+    monkeypatch.setattr(
+        jobs_module._Backlog, "__init__", lambda *given: copies.append(copy(*given))
+    )
+    assert len(lists_of_an_overloaded_loop(lambda jobs: jobs[place])) > 200
+    assert 2 <= len(copies) < 10
+
+
+@pytest.mark.parametrize("change", ["pop", "reverse", "sort", "swap"])
+def test_loop_may_change_a_long_list_of_jobs(change):
+    def take_one(jobs):
+        if change == "pop":
+            return jobs.pop(0)
+        if change == "swap":
+            jobs[0], jobs[-1] = jobs[-1], jobs[0]
+        else:
+            jobs.reverse() if change == "reverse" else jobs.sort(key=lambda job: -job.body)
+        return jobs[0]
+
+    assert len(lists_of_an_overloaded_loop(take_one)) > 200
+
+
+def test_long_lists_of_jobs_that_a_loop_keeps_stay_as_they_were():
+    kept = []
+    lists_of_an_overloaded_loop(lambda jobs: kept.append((jobs, list(jobs))) or jobs[0])
+    assert all(jobs == copy for jobs, copy in kept)

@@ -7,6 +7,8 @@ import pytest
 import simpy
 
 from foundation_lab import Simulation, Workload, analytics, timestamps
+from foundation_lab.simulation.watching.watch import SlotWatch
+from foundation_lab.telemetry.resource_facts import GRANTED, WITHDRAWN
 
 
 class Shop:
@@ -74,3 +76,48 @@ def test_found_resource_has_the_waits_of_those_who_got_it_and_of_those_who_left(
     assert usage["requests", "withdrawn", "utilisation", "mean_queue", "mean_wait"].rows() == [
         (3, 1, 8 / 10, (2 + 1.5) / 10, 1.5 / 2)
     ]
+
+
+def facts_of_a_busy_desk(make):
+    """Return the use of a resource whose callers give up, ask again, and jump the queue."""
+    sim = Simulation(seed=1)
+    desk, choose = make(sim, 2), sim.stream("choices").choice
+
+    def ask():
+        return desk.request(choose([0, 1])) if hasattr(desk.queue, "maxlen") else desk.request()
+
+    def customer():
+        for _ in range(choose([1, 2])):
+            with ask() as turn:
+                if turn in desk.queue and choose([True, False]):
+                    desk.queue.remove(turn)
+                    desk.queue.insert(0, turn)
+                if turn in (yield turn | sim.timeout(choose([0, 1, 2]))):
+                    sim.telemetry.emit("test.served")
+                    desk._capacity = choose([2, 2, 2, 3])
+                    yield choose([0, 1, 3, 4])
+                    return
+
+    Workload(sim, "web", timestamps([number // 2 for number in range(400)]), customer)
+    sim.run(until=190)
+    return sim.recording.facts.resources
+
+
+@pytest.mark.parametrize(
+    "make",
+    [
+        Simulation.Resource,
+        simpy.Resource,
+        Simulation.PriorityResource,
+        Simulation.PreemptiveResource,
+    ],
+    ids=["plain", "of SimPy", "priority", "preemptive"],
+)
+def test_direct_log_has_the_facts_that_the_events_of_a_watch_give(make, monkeypatch):
+    (direct,) = facts_of_a_busy_desk(make)
+    by_events = partial(SlotWatch, kind="resource")
+    monkeypatch.setattr(
+        "foundation_lab.simulation.watching.beside_services._LoggingWatch", by_events
+    )
+    assert facts_of_a_busy_desk(make) == (direct,)
+    assert min(direct.counts[GRANTED], direct.counts[WITHDRAWN]) > 50
