@@ -55,7 +55,7 @@ def test_a_caution_is_printed_shown_and_drawn(library):
     assert type(result) is library.DataFrame
     assert str(result).count(SAID) == 1
     assert SAID in result._repr_html_()
-    assert SAID in lab.plot(result).layout.title.subtitle.text
+    assert SAID in lab.plot(result).layout.title.text.replace("<br>", " ")
     said = analytics.conclusion(result)
     assert said.outcome == "undecided"
     assert [SAID in caution for caution in said.cautions] == [True]

@@ -19,7 +19,7 @@ from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting import summarise, write_report
-from foundation_lab.reporting.of_recordings.overview import overview
+from foundation_lab.reporting.of_recordings.overview import Shown, overview
 from foundation_lab.reporting.report import MAX_EMBEDDED, MAX_ROWS, render
 from foundation_lab.reporting.views.view import in_script
 from foundation_lab.simulation.engine import Simulation
@@ -315,7 +315,7 @@ def test_picture_has_the_percentiles_of_the_successes_and_the_rates_of_all() -> 
         {"time": times, "outcome": ["ok", "timeout"] * 200, "duration": [0.2, 9] * 200},
         strict=False,
     )
-    chart = overview(play([], until=40.0), REQUESTS, ended)
+    chart = overview(play([], until=40.0), [Shown(REQUESTS, None, ended)])
     drawn = {each.name: {*np.round(each.y, 6)} for each in chart.marks[:2]}
     drawn |= {each.name: {*np.round(each.lengths, 6)} for each in chart.marks[2:]}
     assert drawn == {"p50": {200}, "p99": {200}, "ok": {5}, "timeout": {5}}
@@ -365,7 +365,7 @@ def test_page_of_own_events_names_them_and_claims_no_success() -> None:
 def test_picture_is_named_after_the_work_and_has_its_rates_below_its_latency() -> None:
     def picture(outcome: str) -> tuple[object, ...]:
         ended = pl.DataFrame({"time": [1.0], "outcome": [outcome], "duration": [0.2]})
-        chart = overview(play([], until=40.0), REQUESTS, ended)
+        chart = overview(play([], until=40.0), [Shown(REQUESTS, None, ended)])
         assert (chart.title, list(chart.notes)) == ("Requests over time", ["in windows of 2 s"])
         assert chart.has_joint_tooltip
         assert {(each.width, each.marker.size) for each in chart.marks[:-1]} <= {(2, 4)}

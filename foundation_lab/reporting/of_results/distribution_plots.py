@@ -329,7 +329,7 @@ def _axis_of_percentiles(about: About, rows: pl.DataFrame) -> tuple[ValueAxis, A
     positive = estimates[estimates > 0]
     # A breaker refuses in no time. Such a 0 must not squeeze all other rows against the axis.
     is_log = _is_wide(positive) and not (estimates < 0).any()
-    x = ValueAxis(about, pl.Series([np.median(positive)] if is_log else estimates))
+    x = ValueAxis(about, pl.Series(estimates))
     drawn = x.at(pl.Series(every[np.isfinite(every)]))
     if is_log:
         low, high = drawn[drawn > 0].min(), drawn.max()

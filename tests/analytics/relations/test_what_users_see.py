@@ -72,10 +72,11 @@ def test_plot_shows_the_leading_pair_under_the_finding():
     series = analytics.time_series(run())
     names = ["latency of buyers", "own time of payments"]
     assert [(panel.heading, panel.y.title) for panel in chart.panels] == [(n, "s") for n in names]
-    for name, line in zip(names, chart.marks, strict=True):
-        assert line.y == pytest.approx(series.filter(series=name)["value"].to_numpy())
+    drawn = [line.y[:-2] for line in chart.marks]  # two more points end the last step
+    for name, values in zip(names, drawn, strict=True):
+        assert values == pytest.approx(series.filter(series=name)["value"].to_numpy())
     stated = slow_payments().filter(first=names[1], second=names[0])["correlation"][0]
-    assert stated == pytest.approx(np.corrcoef(*(line.y for line in chart.marks))[0, 1])
+    assert stated == pytest.approx(np.corrcoef(*drawn)[0, 1])
 
 
 def test_the_service_that_fails_is_named_and_not_those_that_pass_the_error_on():
@@ -164,12 +165,12 @@ def test_a_lag_that_fits_hardly_better_than_none_is_not_stated():
     assert plot(pairs).title == f"The series b goes with a ({np.corrcoef(smooth, both)[0, 1]:.2f})"
 
 
-def test_the_matrix_does_not_show_the_strength_of_a_lag_that_is_chance():
+def test_the_plot_does_not_show_the_strength_of_a_lag_that_is_chance():
     frame = pl.DataFrame({"time": range(40), "a": noise(1, size=40), "b": noise(2, size=40)})
     pairs = analytics.correlations(frame)
     assert pairs["lag"][0] != 0
     assert analytics.conclusion(pairs).outcome == "not found"
-    assert plot(pairs).marks[0].labels[0][1] == f"({np.corrcoef(frame['a'], frame['b'])[0, 1]:.2f})"
+    assert plot(pairs).marks[0].x == pytest.approx([np.corrcoef(frame["a"], frame["b"])[0, 1]])
 
 
 def test_a_replica_that_stopped_before_the_incident_does_not_explain_it():

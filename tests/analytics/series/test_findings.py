@@ -109,8 +109,21 @@ def test_period_of_another_kind_of_work_follows(shop):
     slow = found.row(1, named=True)
     assert (len(found), slow["stream"], slow["correlation_id"]) == (2, "mails", None)
     assert (slow["time"], slow["duration"]) == pytest.approx((40, 0.2), rel=0.1)
-    lines = [(trace.name, max(trace.y)) for trace in lab.plot(found).data if trace.yaxis == "y2"]
-    assert dict(lines) == {"orders": 100, "visits": 0, "mails": 0}
+    figure = lab.plot(found)
+    headings = [note.text for note in figure.layout.annotations if ": " in note.text]
+    highest = dict(
+        zip(
+            headings,
+            (np.nanmax(trace.y) for trace in figure.data if trace.mode == "lines"),
+            strict=True,
+        )
+    )
+    assert list(highest) == [
+        "orders: failed (%)",
+        "mails: median duration (ms)",
+        "visits: median duration (ms)",
+    ]
+    assert list(highest.values())[:2] == pytest.approx([100, 200], rel=0.1)
 
 
 # -- The first values ------------------------------------------------------------------------------

@@ -151,7 +151,8 @@ def test_named_column_gives_single_calls(shop):
 def test_plot_shades_the_periods_and_draws_their_height(shop):
     found = anomalies(shop)
     figure = charts.plot(found)
-    assert {(box.x0, box.x1) for box in figure.layout.shapes} == {*found["time", "end"].rows()}
+    marked = {(box.x0, box.x1) for box in figure.layout.shapes if box.name == "unusual period"}
+    assert marked == {*found["time", "end"].rows()}
     lines = {trace.name: trace for trace in figure.data if trace.mode == "lines"}
     x, medians, failed = (
         np.array(v) for v in (lines["median"].x, lines["median"].y, lines["failed"].y)
@@ -169,7 +170,7 @@ def test_healthy_calls_have_no_period_and_the_result_says_so(chance):
     found = anomalies(calls(durations, np.isin(ROWS, [700, 701, 702])))
     assert found.is_empty()
     assert "No period was unusually slow" in found._repr_html_()
-    assert "no period" in charts.plot(found).to_json()
+    assert charts.plot(found).layout.title.text.startswith("No period was unusually slow")
 
 
 @pytest.mark.parametrize("count", [0, 1, 29])

@@ -158,8 +158,8 @@ def test_a_simulation_without_its_function_is_refused():
 
 def test_the_plot_has_the_failures_of_the_run_and_of_its_counterfactual():
     figure = lab.plot(impact_of(shop(("db", Outage(), WINDOW))))
-    counterfactual, run = (each for each in figure.data if each.yaxis == "y2")
-    assert (counterfactual.name, run.name) == ("1: without the outage of db", "the run")
+    counterfactual, run = (each for each in figure.data if each.yaxis == "y")
+    assert (counterfactual.name, run.name) == ("without any fault", "the run")
     assert max(counterfactual.y) == 0
     assert max(run.y) == pytest.approx(2)
     assert all(20 <= time <= 30 for time, rate in zip(run.x, run.y, strict=True) if rate)

@@ -31,13 +31,13 @@ def test_each_harm_to_each_stream_has_a_panel_and_the_title_names_them():
     assert [panel.heading for panel in chart.panels] == [
         "requests of orders: failed per second",
         "requests of orders: mean latency of the successful ones (ms)",
-        "tenders of contract_net: mean latency of the successful ones (s)",
-        "tenders of contract_net: begun per second",
         "messages of dispatch_jobs: mean latency of the successful ones (s)",
         "messages of dispatch_jobs: begun per second",
+        "tenders of contract_net: mean latency of the successful ones (s)",
+        "tenders of contract_net: begun per second",
     ]
     assert chart.finding == (
-        "The errors of payments harmed orders, contract_net and dispatch_jobs; "
+        "The errors of payments harmed orders, dispatch_jobs and contract_net; "
         "the crash of cy harmed dispatch_jobs and contract_net"
     )
 

@@ -74,15 +74,15 @@ def test_each_harmed_stream_has_panels_and_the_others_do_not_lower_its_latency()
     assert headings == [
         "requests of orders: latency of the successful ones (s)",
         "requests of orders: ended per second",
-        "tenders of contract_net: latency (s)",
         "messages of dispatch_jobs: latency (s)",
+        "tenders of contract_net: latency (s)",
     ]
     orders = run.requests.filter(client="orders")
     lowest = min(height for shape in drawn.shapes("p99") for _, height in shape)
     assert lowest >= orders.filter(outcome="ok")["duration"].min() > 0.05  # menus take less
     failed = sum((right - left) * (top - low) for left, right, low, top in drawn.boxes("error", 1))
     assert failed == pytest.approx(len(orders.filter(outcome="error")), rel=0.03)
-    slowest = max(height for shape in drawn.shapes("p99", 3) for _, height in shape)
+    slowest = max(height for shape in drawn.shapes("p99", 2) for _, height in shape)
     assert slowest == pytest.approx(run.work("messages")["duration"].max(), rel=0.05)
 
 

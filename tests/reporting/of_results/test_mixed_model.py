@@ -114,6 +114,7 @@ def test_unusual_periods_are_marked_in_the_panels_of_their_streams():
     marked = {(names[box.panel], box.start.x, box.end.x) for box in chart.guides}
     assert marked == set(found.select("stream", "time", "end").rows())
     assert chart.panels[0].heading == "orders: failed (%)"
+    assert chart.panels[-1].heading == "menus: median duration (ms)"  # it has no period of its own
     assert chart.finding.startswith(
         "From 34.7 s to 58.4 s, 96.7 % of the requests of orders failed"
     )
@@ -131,7 +132,7 @@ def test_percentiles_are_sorted_on_a_scale_that_a_zero_does_not_spoil():
     (panel,) = chart.panels
     assert (list(panel.y.categories), panel.x.scale) == (ranked["service"].to_list(), "log")
     assert [points.colour for points in chart.marks] == [PALE, SKY, BLUE, BLACK]
-    assert_near(chart.marks[-1].x[:-1], 1000 * ranked["p99"][:-1])
+    assert list(chart.marks[-1].x[:-1]) == ranked["p99"][:-1].to_list()
     assert panel.x.range[0] < 0.9 * np.nanmin(chart.marks[0].x)
     assert "percentiles of 0 are not drawn: dispatch_jobs" in chart.notes
     assert chart.finding.startswith("The p99 is highest for dispatcher (")
