@@ -28,6 +28,7 @@ from foundation_lab.agents import (
     ContractNet,
     Coordinator,
     Election,
+    FailureDetector,
     Gossip,
     MajorityVote,
     Network,
@@ -93,6 +94,13 @@ def election(sim, member="a"):
     return lambda: raft.leader(agent), agent
 
 
+def heartbeat(sim):
+    detector = FailureDetector(list("abc"))
+    watcher = team(sim, behaviour=detector.handle, on_start=detector.start).find("a")
+    sim.run(until=0.1)
+    return lambda: PeerSession.find(watcher, "failure_detector", "a-b"), watcher
+
+
 def own_protocol(sim):
     def accept(agent, message):
         message.session.complete({"by": agent.name})
@@ -144,6 +152,7 @@ RESULTS = {
     "session that is not started": (new_assignment, "success", 0.5),
     "follower": (election, "b", 3.25),
     "leader": (partial(election, member="b"), "b", 3.0),
+    "failure detector": (heartbeat, "alive", 0.25),
     "own protocol": (own_protocol, {"by": "b"}, 0.25),
 }
 
