@@ -139,6 +139,12 @@ _OTHER_FUNCTIONS: Final = {
         for function in ("read", "write_report", "aggregate", "Recording.load")
         for keyword in ("model", "function")
     },
+    ("plot", "client"): "lab.plot(run, {!r}) draws that stream alone",
+    ("plot", "window"): "draw analytics.time_series(run, window={!r})",
+    ("plot", "outcome"): "draw an analysis, such as analytics.percentiles(run, outcome={!r})",
+    **dict.fromkeys(
+        (("plot", "start"), ("plot", "end")), "draw analytics.time_series(run, start=..., end=...)"
+    ),
     ("trend", "by"): "analytics.trends(run, by={!r}) tests each group",
 }
 """The keywords that users give to one function, and the function that does what they mean."""

@@ -29,6 +29,7 @@ from foundation_lab._suggestions import explains_keywords
         (lambda: lab.read_alertmanager("routes.yaml", notes=print), "did you mean note?"),
         (lambda: lab.report(None, "report.html", section={}), "did you mean sections?"),
         (lambda: lab.plot(None, group_by="service"), "did you mean by?"),
+        (lambda: lab.plot(None, client="web"), "lab.plot(run, 'web') draws that stream alone"),
         (lambda: lab.plot(None, height=300), "it takes result, series, column, by, time"),
     ],
     ids=count(),
