@@ -164,7 +164,7 @@ class Cache(Service):
             now = self._clock.now
             if not reached(entry.expires, now):
                 self._entries.move_to_end(key)
-                age = now - entry.since if now > entry.since else 0.0  # a clock can be set back
+                age = max(0.0, now - entry.since)  # a clock can be set back
                 if entry.error is None:
                     self._hits(self.name, str(key), age, False, None)  # noqa: FBT003  (a field)
                     return entry.value
@@ -351,8 +351,7 @@ class Cache(Service):
         entry = self._entries.pop(key, None)
         if entry is None:
             return False
-        age = self._clock.now - entry.since
-        self._evicts(self.name, str(key), reason, age if age > 0 else 0.0)
+        self._evicts(self.name, str(key), reason, max(0.0, self._clock.now - entry.since))
         return True
 
 
