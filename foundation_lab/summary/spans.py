@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.dataframes import FAULT_COLUMNS, Backdrop, backdrop_of
+# The comparison of runs needs these two as well, and cannot import the summary.
+from foundation_lab.analytics.replays.spans import (
+    fault_spans as fault_spans,  # noqa: PLC0414
+    paired as paired,  # noqa: PLC0414
+)
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import SUBJECT_FIELDS, catalogue
 
@@ -16,58 +20,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.event import Event
-
-_SPAN = {"start": pl.Float64, "end": pl.Float64, "duration": pl.Float64, "open": pl.Boolean}
-
-
-def paired(
-    begun: pl.DataFrame, ended: pl.DataFrame, keys: Sequence[str], until: float
-) -> pl.DataFrame:
-    """Return spans that join the n-th start with the n-th end of the same key.
-
-    Args:
-        begun: One row per start, sorted by time, with `time` and the columns `keys`.
-        ended: One row per end, likewise.
-        keys: The columns that a start and its end have in common.
-        until: The end of spans without an end event, in virtual seconds.
-
-    Returns:
-        The columns of `begun` without `time`, then `start`, `end`, `duration` (seconds) and
-        `open` (whether there is no end event); in the order of `begun`.
-    """
-    if begun.is_empty():  # as most are; the queries would take a fortieth of a short run
-        kept = {name: dtype for name, dtype in begun.schema.items() if name not in {"time", *_SPAN}}
-        return pl.DataFrame(schema={**kept, **_SPAN})
-    occurrence = pl.int_range(pl.len()).over(list(keys)).alias("__occurrence")
-    ends = ended.select(*keys, occurrence, pl.col("time").alias("end"))
-    return (
-        begun.with_columns(occurrence)
-        .join(ends, on=[*keys, "__occurrence"], how="left", maintain_order="left")
-        .with_columns(
-            start=pl.col("time"), open=pl.col("end").is_null(), end=pl.col("end").fill_null(until)
-        )
-        .with_columns(duration=pl.col("end") - pl.col("start"))
-        .select(pl.exclude("time", "__occurrence", *_SPAN), *_SPAN)
-    )
-
-
-def fault_spans(run: Recording | Backdrop) -> pl.DataFrame:
-    """Return the spans of active faults, one row per occurrence.
-
-    Returns:
-        service, fault_id, kind, parameters (JSON), plan (the id of the first occurrence of the same
-        fault); start, end, duration, open as in `paired`.
-    """
-    backdrop = run if isinstance(run, Backdrop) else cast("Backdrop", backdrop_of(run))
-    schema = [(name, pl.Float64 if name == "time" else pl.String) for name in FAULT_COLUMNS]
-    spans = paired(
-        pl.DataFrame(backdrop.injected, schema, orient="row"),
-        pl.DataFrame(backdrop.cleared, schema[:3], orient="row"),
-        ["service", "fault_id"],
-        backdrop.horizon[1],
-    )
-    alone = pl.col("plan").fill_null("") == ""
-    return spans.with_columns(plan=pl.when(alone).then("fault_id").otherwise("plan"))
 
 
 def merge_spans(spans: pl.DataFrame, by: Sequence[str], gap: float = 0.0) -> pl.DataFrame:

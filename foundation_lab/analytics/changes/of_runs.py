@@ -168,6 +168,8 @@ class TwoRuns:
         if shift.pair.group is not None or shift.measure in {"rate", "unfinished"}:
             return False
         groups = self._groups_of(shift.pair)
+        if groups and not any(map(shift.shows_in, groups)):  # a few long jobs can move a mean
+            return True
         changed = sum(other.pair in groups for other in _alike(self.shifts, shift))
         return changed < len(groups) and not _has_same_mix(shift.pair, groups)
 

@@ -154,7 +154,7 @@ class Wording:
             is_load = topic == "rate" and kind not in lost
             course = move.row.course(move.figure)
             statement = Statement(text, move.figure, None if is_load else is_harm, period, course)
-            ranked.append(((not is_load, period is None, move.size), statement))
+            ranked.append(((not is_load, move.size), statement))
         return [
             statement for _, statement in sorted(ranked, key=lambda item: item[0], reverse=True)
         ]
@@ -177,7 +177,7 @@ class Wording:
             if all(move is not other for other in of_survivors)
         ]
         remarks += [self._remark(move, "which may be chance") for move in doubtful[:1]]
-        if overloaded := [row.words for row in self._rows if all(row.backlogs)]:
+        if overloaded := [row.words for row in self._rows if row.is_always_overloaded]:
             remarks.append(
                 f"{overloaded[0]} pile up in both runs, so their latency depends on the length of "
                 "the run"
@@ -219,10 +219,14 @@ class Wording:
         for shift in sorted(shifts, key=lambda shift: shift.period is None):
             if shift.pair.group is None and _key(shift) in of_streams:
                 continue
-            for place, row in enumerate(self._rows):
-                is_of_kind = row.pair.kind.name == shift.pair.kind.name
-                if is_of_kind and shift.pair.group in {None, row.pair.group}:
-                    topics[_key(shift)][place] = shift.period
+            own = {
+                place: row
+                for place, row in enumerate(self._rows)
+                if row.pair.kind.name == shift.pair.kind.name
+                and shift.pair.group in {None, row.pair.group}
+            }
+            moved = [place for place, row in own.items() if shift.shows_in(row.pair)]
+            topics[_key(shift)] |= dict.fromkeys(moved or own, shift.period)
         for place, row in enumerate(self._rows):
             before, after = row.backlogs
             kind = row.pair.kind.name

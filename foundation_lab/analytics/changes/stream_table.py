@@ -59,6 +59,17 @@ class Row(NamedTuple):
             for pieces, (first, last) in zip(self.pair.runs, self.pair.horizons, strict=True)
         ]
 
+    @property
+    def is_always_overloaded(self) -> bool:
+        """Whether both runs end with a backlog, in which the successes have waited, too.
+
+        Open connections and work that is due later also pile up, but they delay nothing.
+        """
+        return all(self.backlogs) and all(
+            p99 > pieces.wait[pieces.is_open].mean()
+            for p99, pieces in zip(self.values("p99"), self.pair.runs, strict=True)
+        )
+
     def course(self, figure: Figure) -> pl.DataFrame:
         """Return a figure over time: `time`, `before` and `after`; a run that is over has NaN."""
         first, last = float(np.min(self.pair.horizons)), float(np.max(self.pair.horizons))

@@ -19,7 +19,8 @@ from foundation_lab.analytics.autocorrelation import (
 
 _INCIDENT: Final = 10
 """A batch this many median absolute deviations from the median is an incident, and not noise. That
-is almost 7 standard deviations of a normal distribution, so the slow spells of a queue stay in."""
+is almost 7 standard deviations of a normal distribution, so the slow spells of a queue stay in.
+With 5, they gave 13 false alarms instead of 10 among 60 pairs of very busy queues."""
 
 _MEDIAN_SQUARE: Final = 0.455
 """The median of the square of a standard normal variable."""

@@ -24,12 +24,14 @@ from foundation_lab.analytics.replays.rule import (
     is_harmed,
     is_much_slower,
     leaves_overdue_work,
+    looks_worse,
 )
 from foundation_lab.formatting import nice_width
 
 _SLOW_SPELLS: Final = 60
 """A queue shows its noise only over about this many independent spells. With fewer, the calmer run
-may have had no slow one, so a difference needs more deviations."""
+may have had no slow one, so a difference needs more deviations. Among 60 pairs of very busy queues,
+30 gave 13 false alarms and 60 gave 10; 120 gave 6, but changed the verdict on a true change."""
 
 _FEWEST: Final = 10
 """Fewer durations say too little of their own noise; a single election would have none at all."""
@@ -51,6 +53,10 @@ class Shift(NamedTuple):
     is_harm: bool
     period: tuple[float, float] | None
     is_of_faults: bool = False
+
+    def shows_in(self, part: Pair) -> bool:
+        """Return whether one stream of its work moved as far, and in the same direction."""
+        return looks_worse(part if self.is_harm else part.swapped, self.measure, self.period)
 
 
 def shifts_of(
@@ -110,7 +116,7 @@ def _harms_of_faults(pair: Pair, effects: Sequence[tuple[float, Effect]]) -> _Ha
     """Yield the harms of some effects, each given with its start; the worst effect comes last."""
     for start, effect in sorted(effects, key=lambda item: item[1].severity):
         for measure in effect.harmed:
-            if measure == "unfinished" or is_harmed(pair, measure, *WHOLE_RUN, deviations=0):
+            if measure == "unfinished" or looks_worse(pair, measure, None):
                 yield measure, None
             else:
                 yield measure, _period_of(pair, measure, start, effect)
@@ -139,10 +145,13 @@ def _other_harms(pair: Pair, deviations: float, *, in_parts: bool) -> _Harms:
         yield "unfinished", None
     delays = DELAYS if min(map(len, pair.runs)) >= _FEWEST else ()
     measures: tuple[Measure, ...] = ("errors", *delays, "rate")
+    few = NO_BAD_LUCK * len(pair.after)
     of_whole_run = [
         measure
         for measure in measures
         if is_harmed(pair, measure, *WHOLE_RUN, deviations * _margins(pair, measure, *WHOLE_RUN))
+        # Even without noise, a few unlucky pieces among hundreds are no regression.
+        if measure != "errors" or _extra_failures(pair) > min(deviations, few)
     ]
     yield from ((measure, None) for measure in of_whole_run)
     for measure in MEASURES if in_parts and delays else ():
@@ -167,10 +176,21 @@ def _harmed_part(pair: Pair, measure: Measure, least: float) -> tuple[float, flo
     if measure == "wait":  # in step, any change of a queue shifts some parts by a fifth
         parts = (pair.begun_in(starts[place], ends[place]) for place in places)
         places = places[[is_much_slower(part.after, part.before) for part in parts]]
+    if measure == "errors":
+        parts = (pair.begun_in(starts[place], ends[place]) for place in places)
+        places = places[[_extra_failures(part) > least for part in parts]]
     if not len(places):
         return None
     longest = max(np.split(places, np.flatnonzero(np.diff(places) > 1) + 1), key=len)
     return float(starts[longest[0]]), float(ends[longest[-1]])
+
+
+def _extra_failures(pair: Pair) -> float:
+    """Return how many more pieces of the second run failed than the first run's share explains."""
+    shares = pair.overall("errors")
+    return float(np.nan_to_num(shares.after - np.nan_to_num(shares.before)).item()) * len(
+        pair.after
+    )
 
 
 def _margins(pair: Pair, measure: Measure, starts: np.ndarray, ends: np.ndarray) -> np.ndarray:

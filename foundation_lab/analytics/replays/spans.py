@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 import polars as pl
 
-from foundation_lab.telemetry import events
+from foundation_lab.recording.dataframes import FAULT_COLUMNS, Backdrop, backdrop_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -47,20 +47,20 @@ def paired(
     )
 
 
-def fault_spans(recording: Recording) -> pl.DataFrame:
+def fault_spans(run: Recording | Backdrop) -> pl.DataFrame:
     """Return the spans of active faults, one row per occurrence.
 
     Returns:
         service, fault_id, kind, parameters (JSON), plan (the id of the first occurrence of the same
         fault); start, end, duration, open as in `paired`.
     """
+    backdrop = run if isinstance(run, Backdrop) else cast("Backdrop", backdrop_of(run))
+    schema = [(name, pl.Float64 if name == "time" else pl.String) for name in FAULT_COLUMNS]
     spans = paired(
-        recording.frame(
-            events.fault.Injected, ["time", "service", "fault_id", "kind", "parameters", "plan"]
-        ),
-        recording.frame(events.fault.Cleared, ["time", "service", "fault_id"]),
+        pl.DataFrame(backdrop.injected, schema, orient="row"),
+        pl.DataFrame(backdrop.cleared, schema[:3], orient="row"),
         ["service", "fault_id"],
-        recording.horizon[1],
+        backdrop.horizon[1],
     )
     alone = pl.col("plan").fill_null("") == ""
     return spans.with_columns(plan=pl.when(alone).then("fault_id").otherwise("plan"))

@@ -105,6 +105,18 @@ def test_the_verdict_names_the_figure_that_changed_most_and_both_sides(before, a
     assert verdict(analytics.what_changed(run(**before), run(**after))) == text
 
 
+def test_open_connections_are_no_overload():
+    def chat(seed):
+        sim = fl.Simulation(seed)
+        socket = fl.Backend(sim, "socket", concurrency=1000, service_time=1000)
+        fl.Workload(sim, "users", fl.poisson(1), socket.request)
+        fl.Workload(sim, "web", fl.poisson(1), fl.Backend(sim, "db", service_time=0.1).request)
+        return sim
+
+    first = lab.run(chat, until=60)
+    assert "pile" not in verdict(analytics.what_changed(first, lab.run(first, seed=2)))
+
+
 def test_the_text_is_the_verdict_above_the_table():
     assert str(replayed(slots=2)).splitlines()[1:] == [
         "stream  run     success     p50     p99  throughput  left waiting",

@@ -53,6 +53,15 @@ def test_a_timeout_makes_nothing_faster(seed):
     assert found(pieces_of(durations(1)), cut_off) == ({"errors": None}, {})
 
 
+@pytest.mark.parametrize(
+    ("count", "failed", "expected"),
+    [(600, 4, {}), (600, 6, {"errors": None}), (30, 2, {"errors": None})],
+)
+def test_a_few_new_failures_count_only_in_sparse_work(count, failed, expected):
+    usual = durations(1, count)
+    assert found(pieces_of(usual), pieces_of(usual, failed=range(failed))) == (expected, {})
+
+
 def test_work_that_is_shed_makes_the_rest_faster():
     shedding = pieces_of(durations(2), failed=range(0, 600, 5))
     worse, better = found(pieces_of(5 + durations(1)), shedding)
