@@ -226,7 +226,8 @@ class Wording:
                 and shift.pair.group in {None, row.pair.group}
             }
             moved = [place for place, row in own.items() if shift.shows_in(row.pair)]
-            topics[_key(shift)] |= dict.fromkeys(moved or own, shift.period)
+            for place in moved or own:
+                topics[_key(shift)][place] = shift.period
         for place, row in enumerate(self._rows):
             before, after = row.backlogs
             kind = row.pair.kind.name

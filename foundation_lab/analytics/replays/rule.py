@@ -18,8 +18,8 @@ from foundation_lab.analytics.replays.reactions import is_clearly_more
 
 DEVIATIONS: Final = 5.0
 """The standard deviations from which a difference is clear. Many periods are tried, and waits are
-skewed, so the usual 3 are not enough: 2.5 doubled the false alarms in very busy queues, and 10 changed
-the verdict on 7 of 90 replays."""
+skewed, so the usual 3 are not enough: 2.5 doubled the false alarms in very busy queues, and 10
+changed the verdict on 7 of 90 replays."""
 
 TOLERANCE: Final = 0.2
 """A difference is large from this share on. Work that is worse by less is served alike."""
