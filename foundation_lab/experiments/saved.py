@@ -7,6 +7,7 @@ of version 0.4.0 or earlier lacks it; its results are rebuilt from its table and
 from __future__ import annotations
 
 import json
+import math
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -96,6 +97,7 @@ class SavedModel:
     json: str | None = None
     function: Callable[..., Any] | None = None
     first_seed: int = 0
+    volume: float = math.inf
     layout: Layout = field(default_factory=Layout)
     basis: Basis | None = None
     values: object = None

@@ -7,6 +7,7 @@ return a plain SimPy environment, or run its model itself and return the result.
 from __future__ import annotations
 
 import inspect
+import math
 from contextlib import contextmanager, nullcontext, suppress
 from copy import copy, deepcopy
 from dataclasses import dataclass, field, replace
@@ -438,6 +439,7 @@ class FunctionModel:
 
     source: FunctionSource
     first_seed: int
+    volume: float = math.inf
     layout: Layout = field(default_factory=Layout)
     basis: Basis | None = None
 

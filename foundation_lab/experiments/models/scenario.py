@@ -18,7 +18,7 @@ from foundation_lab.experiments.settings import (
     override_texts,
     require_few_enough,
 )
-from foundation_lab.scenario.checks.volume import refuse_excessive_load
+from foundation_lab.scenario.checks.volume import refuse_excessive_load, volumes
 from foundation_lab.scenario.documents.diagnostics import Place
 from foundation_lab.scenario.documents.document import Document, read_yaml
 from foundation_lab.scenario.load import complete_scenario, with_variant
@@ -60,6 +60,11 @@ class ScenarioModel:
     before_what_if: dict[str, Any] | None = None
 
     takes_seed = True
+
+    @property
+    def volume(self) -> float:
+        """The estimated number of requests in a run."""
+        return sum(volume.number for volume in volumes(_parsed(self.json)))
 
     @property
     def values(self) -> object:
