@@ -23,9 +23,9 @@ Figure: TypeAlias = Literal["success", "p50", "p99", "throughput", "left_waiting
 FIGURES: Final[tuple[Figure, ...]] = ("success", "p50", "p99", "throughput", "left_waiting")
 """The figures of the table."""
 
-SCHEMA: Final = {
+SCHEMA: Final[dict[str, pl.DataType]] = {
     **dict.fromkeys(("stream", "work", "run"), pl.String()),
-    **dict.fromkeys(FIGURES, pl.Float64()),
+    **dict.fromkeys(map(str, FIGURES), pl.Float64()),
     "left_waiting": pl.Int64(),
 }
 

@@ -98,7 +98,7 @@ def _of_findings(result: Changes) -> Chart:
 
 def _of_runs(result: Changes, found: OfStreams) -> Chart:
     """Return a panel for each statement of the verdict on two simulations, with its figure."""
-    shown = [*(found.statements or found.overview), *found.slices]
+    shown: list[Statement | Change] = [*(found.statements or found.overview), *found.slices]
     hidden = len(shown) - MAX_PANELS
     shown = shown[:MAX_PANELS]
     if not shown:
