@@ -6,6 +6,7 @@ import inspect
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.analytics.selection import Selection
 from foundation_lab.analytics.subjects import refuse_several
 from foundation_lab.experiments.across_seeds.changes import what_changed
 from foundation_lab.experiments.across_seeds.correlations import correlations
@@ -43,4 +44,6 @@ def analysed(
     call = inspect.signature(analysis).bind(results, *arguments, **keywords)
     call.apply_defaults()
     _, *options = call.arguments.items()
-    return _BY_NAME[analysis.__name__](results, **dict(options))
+    # The keywords that select rows were refused for a sweep, so only their defaults are here.
+    own = {name: value for name, value in options if name not in Selection.__optional_keys__}
+    return _BY_NAME[analysis.__name__](results, **own)
