@@ -35,9 +35,8 @@ BAR = 1 / 1.05
 WITH_A_BAR = ("a name that does not occur", "a value in every sixth event")
 
 REASON = (
-    "If no event matches, the assertion reads all recorded values of the field, in order to warn "
-    "of a check that could not have failed. In a profile, that takes a fifth of the time, because "
-    "this model hardly computes, and each of its customers has another number."
+    "Each event of that name is compared with the wanted value, in a call of a Python function. In "
+    "a profile, these calls take about 5 % of the time, because this model hardly computes."
 )
 
 Facts = tuple[float, int]

@@ -39,7 +39,7 @@ MODELS = {
 
 RECORDED = {
     "recorded SimPy resources": (theirs.clinic, 0.5),
-    "recorded SimPy stores": (theirs.workshop, 0.33),
+    "recorded SimPy stores": (theirs.workshop, 0.25),
 }
 """A SimPy model, and the bar. It only guards today's level: these models do nothing but wait."""
 

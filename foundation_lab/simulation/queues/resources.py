@@ -206,7 +206,7 @@ class Resource(resource.Resource):
         """Grant a free slot to the first request in the queue."""
         queue = self.put_queue
         if queue and len(self.users) < self._capacity:
-            request = queue.pop(0)
+            request = type(queue).pop(queue, 0)  # a watch learns of the grant from `users`
             self.users.append(request)
             request.usage_since = self._env._now
             request._value = None

@@ -19,7 +19,7 @@ from foundation_lab.telemetry.resource_facts import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
 
     from foundation_lab.simulation.engine import Simulation
 
@@ -76,6 +76,19 @@ class UsageLog:
             if event is None:
                 event = self._sim.telemetry.running.cause
             self._spans.frombytes(_pack_span(phase, start, end, event))
+
+    def adding(self, phase: int) -> Callable[[float, float, int], None]:
+        """Return a faster `add` for one phase, which takes the start, the end and the event."""
+        counts, seconds, keeps_spans = self._counts, self._seconds, self._keeps_spans
+        keep = self._spans.frombytes
+
+        def add(start: float, end: float, event: int) -> None:
+            counts[phase] += 1
+            seconds[phase] += end - start
+            if keeps_spans:
+                keep(_pack_span(phase, start, end, event))
+
+        return add
 
     def not_granted(self, wait: float) -> None:
         """Correct the totals for a request that got no slot, but has the event of a served one."""

@@ -18,6 +18,8 @@ from typing import TYPE_CHECKING, Any, Final, cast
 import simpy
 from simpy.events import PENDING
 
+from foundation_lab.simulation.kernel.process import Process
+from foundation_lab.simulation.queues.resources import Resource
 from foundation_lab.simulation.queues.usage_log import UsageLog
 from foundation_lab.simulation.watching.names import (
     MOST_ITEMS,
@@ -129,16 +131,22 @@ class _ResourceLog:
 class _LoggingWatch(SlotWatch):
     """Writes the usual changes directly into a log: a request, its grant and its release.
 
-    All other changes take the way of events, through `_ResourceLog.emit_before_name`.
+    All other changes take the way of events, through `_ResourceLog.emit_before_name`. As in the
+    base class, a few lines are repeated to save calls.
     """
 
     def __init__(self, log: _ResourceLog, resource: simpy.Resource) -> None:
-        self._log, self._usage = log, log._usage
+        self._log = log
         super().__init__(cast("Any", log), resource, "resource")
+
+    def _watch_queue(self, name: str, action: str) -> None:
+        super()._watch_queue(name, action)
+        if isinstance(self.resource, Resource):
+            self._lists["users"].append = self._granting(list.append)
 
     def _appender(self, action: str, plain_append: Callable[[Any], None]) -> Callable[[Any], None]:
         waiting, withdrawn, numbers = self._waiting, self._withdrawn, self._numbers
-        sim, sized, usage, logged = self._sim, self._sized, self._usage, self._log._waiting
+        sim, sized, usage, logged = self._sim, self._sized, self._log._usage, self._log._waiting
 
         def append(request: Any) -> None:
             plain_append(request)
@@ -146,40 +154,46 @@ class _LoggingWatch(SlotWatch):
                 return
             if sized._capacity != usage._capacity:
                 usage.resize(sized._capacity)
-            number, now = next(numbers), sim._now
+            number, now, process = next(numbers), sim._now, sim._active_proc
+            emitter = process if type(process) is Process else sim.telemetry.running
             waiting[request] = number, now, None, action
-            logged[number] = now, sim.telemetry.running.cause
+            logged[number] = now, emitter.cause
 
         return append
 
-    def _append_user(self, request: Any) -> None:
-        if request in self._waiting or self._withdrawn:
-            super()._append_user(request)
-            return
-        list.append(self._lists["users"], request)  # it is granted without a wait
-        sim, usage = self._sim, self._usage
-        if self._sized._capacity != usage._capacity:
-            usage.resize(self._sized._capacity)
-        number, now, event = next(self._numbers), sim._now, sim.telemetry.running.cause
-        self._holding[request] = number, now, None, "request", now
-        self._log._holding[number] = now, event
-        usage.add(GRANTED, now, now, event)
+    def _granting(self, plain_append: Callable[[Any, Any], None]) -> Callable[[Any], None]:
+        """Return a function that appends a request to the users, and logs its grant."""
+        waiting, holding, withdrawn = self._waiting, self._holding, self._withdrawn
+        logged_waits, logged_holds = self._log._waiting, self._log._holding
+        sim, sized, usage, users = self._sim, self._sized, self._log._usage, self._lists["users"]
+        add_wait, numbers = usage.adding(GRANTED), self._numbers
 
-    def _grant(self, request: Any) -> None:
-        number, asked, _, action = self._waiting.pop(request)
-        log, usage, now = self._log, self._usage, self._sim._now
-        if self._sized._capacity != usage._capacity:
-            usage.resize(self._sized._capacity)
-        self._holding[request] = number, now, None, action, asked
-        since, event = log._waiting.pop(number)
-        log._holding[number] = now, event
-        usage.add(GRANTED, since, now, event)
+        def grant(request: Any) -> None:
+            now = sim._now
+            if withdrawn and request not in waiting:  # it may continue an earlier wait
+                self._requested(request)
+            if request in waiting:
+                number, asked, _, _ = waiting.pop(request)
+                since, event = logged_waits.pop(number)
+            else:
+                number, asked, since, process = next(numbers), now, now, sim._active_proc
+                event = (process if type(process) is Process else sim.telemetry.running).cause
+            plain_append(users, request)
+            if sized._capacity != usage._capacity:
+                usage.resize(sized._capacity)
+            holding[request] = number, now, None, "request", asked
+            logged_holds[number] = now, event
+            add_wait(since, now, event)
+
+        return grant
 
     def _granter(self, plain_pop: Callable[[int], Any]) -> Callable[[int], Any]:
+        waiting, grant = self._waiting, self._granting(lambda _users, _request: None)
+
         def pop(index: int = -1) -> Any:
             request = plain_pop(index)
-            if request._value is not PENDING and request in self._waiting:
-                self._grant(request)
+            if request._value is not PENDING and request in waiting:
+                grant(request)  # SimPy has added it to the users
             else:
                 self._left(request)
             return request
@@ -190,19 +204,20 @@ class _LoggingWatch(SlotWatch):
         remove_by_events = super()._releaser(plain_remove)
         if isinstance(self.resource, simpy.PreemptiveResource):  # it looks for its caller
             return remove_by_events
-        holding, logged = self._holding, self._log._holding
-        sim, sized, usage = self._sim, self._sized, self._usage
+        holding, logged, usage = self._holding, self._log._holding, self._log._usage
+        sim, sized, add_hold = self._sim, self._sized, usage.adding(HOLDING)
 
         def remove(request: Any) -> None:
-            hold, now = holding.get(request), sim._now
-            if hold is None or hold[1] == now:  # the grant may have come too late for its process
+            hold, now, process = holding.get(request), sim._now, sim._active_proc
+            # A grant of this instant may have come too late for its process.
+            if hold is None or hold[1] == now or type(process) is not Process:
                 remove_by_events(request)
                 return
             plain_remove(request)
             del holding[request], logged[hold[0]]
             if sized._capacity != usage._capacity:
                 usage.resize(sized._capacity)
-            usage.add(HOLDING, hold[1], now)
+            add_hold(hold[1], now, process.cause)
 
         return remove
 

@@ -389,7 +389,7 @@ class SlotWatch(Watch):
 
         def pop(index: int = -1) -> Any:
             request = plain_pop(index)
-            # `foundation_lab.Resource` takes a request from the queue before it grants the slot.
+            # A grant is noticed when the request joins the users.
             if sys._getframe(1).f_code.co_name != "_trigger_put":
                 self._left(request)
             return request
