@@ -27,7 +27,8 @@ def reached_servers(run: Recording, event: type[Event], is_counted: pl.Expr) -> 
     """Return how many of some attempts reached a server or a queue.
 
     The others ended before, as at an open breaker or in a cache. An attempt that is still open
-    counts as having reached one. The result is ``None`` if none of them called any service.
+    counts as having reached one. The result is ``None`` if none of them called any service, or if
+    one was given up without a trace at a server: a backend records a call only when it leaves.
     """
     part = _requests_with(run, event, is_counted)
     starts = part.frame(event).filter(is_counted)
@@ -53,7 +54,9 @@ def reached_servers(run: Recording, event: type[Event], is_counted: pl.Expr) -> 
     arrived = given_up.join(_arrivals(part), on="correlation_id").filter(
         pl.col("arrival").is_between("opened", "sequence")
     )
-    in_vain = attempts.filter(~has_reached).height - arrived["sequence"].n_unique()
+    if arrived["sequence"].n_unique() < len(given_up):
+        return None
+    in_vain = attempts.filter(~has_reached).height - len(given_up)
     has_called = attempts["sequence"].is_in(calls["parent"].drop_nulls().implode()).any()
     return len(starts) - in_vain if has_called or len(arrived) else None
 

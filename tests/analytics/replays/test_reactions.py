@@ -76,13 +76,25 @@ def behind_a_breaker(sim):
 
 
 def to_a_server_that_never_answers(sim):
-    api = fl.Server(sim, "api", workers=1)
+    api = fl.Server(sim, "api", workers=1, abandoned="served")
 
     @api.endpoint
     def get(call):
         yield from call.work(99)
 
     return retried(sim, partial(api.request, "get"), attempt_timeout=1)
+
+
+def to_a_backend_that_falls_behind(sim):
+    db = fl.Backend(sim, "db", service_time=8, abandoned="served")
+    breaker = fl.CircuitBreaker(sim, "guard", failure_threshold=99)
+    return retried(sim, partial(breaker.call, db.request), attempt_timeout=1)
+
+
+def waiting_at_a_bulkhead(sim):
+    bulkhead = fl.Bulkhead(sim, "wall", max_concurrent=1, max_wait=99)
+    sim.process(bulkhead.call(fl.Backend(sim, "db", service_time=99).request))
+    return retried(sim, partial(bulkhead.call, broken(sim, "other")), attempt_timeout=1)
 
 
 def fail(*_):
@@ -95,6 +107,8 @@ def fail(*_):
         (lambda sim: retried(sim, broken(sim)), 6),
         (behind_a_breaker, 1),
         (to_a_server_that_never_answers, 6),
+        (to_a_backend_that_falls_behind, None),
+        (waiting_at_a_bulkhead, None),
         (lambda sim: retried(sim, fail), None),
     ],
 )
