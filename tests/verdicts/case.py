@@ -10,12 +10,13 @@ from pathlib import Path
 
 from typer.testing import CliRunner
 
-from foundation_lab import lab, reporting
+from foundation_lab import analytics, lab, reporting
 from foundation_lab.cli import app
-from foundation_lab.reporting.answer import Answer, answer
+from foundation_lab.reporting.answer import Answer, answer, reasons
 from foundation_lab.reporting.views.evidence import Evidence
-from tests.verdicts.oracle import EVENTS, LIMIT, Truth, ledger
-from tests.verdicts.systems import UNTIL, draw_system, model
+from tests.verdicts.mild_systems import draw_mild_system
+from tests.verdicts.oracle import EVENTS, LIMIT, Events, Fault, Truth
+from tests.verdicts.systems import draw_system, simulation_of
 
 LIMITS = {"at_least": {"success": LIMIT}, "workers": 0}
 
@@ -30,6 +31,16 @@ NAMES = {
 """Patterns for the names of each kind of work in a sentence."""
 
 
+FAMILIES = {"harsh": draw_system, "mild": draw_mild_system}
+
+
+def model(family, number, seed, *, faults=True, defect=False, change=False, keep="events"):
+    """Return the simulation of a system that only a model function can build."""
+    system = FAMILIES[family](number)
+    faults = system.faults if faults is True else faults or []
+    return simulation_of(system, seed, faults=faults, defect=defect, change=change, keep=keep)
+
+
 class Case:
     """A system as a scenario file or a model function, and the verdicts that were checked.
 
@@ -37,15 +48,15 @@ class Case:
     only the first systems and every eleventh are checked thoroughly, or all if ``THOROUGH`` is set.
     """
 
-    def __init__(self, number: int, folder: Path) -> None:
-        self.system = system = draw_system(number)
+    def __init__(self, number: int, folder: Path, family: str = "harsh") -> None:
+        self.system = system = FAMILIES[family](number)
         self.is_thorough = number < 4 or number % 11 == 0 or "THOROUGH" in os.environ
         self.seed = number
         self.folder = folder
         self.checked: list[str] = []
         self.wrong: list[str] = []
         if system.is_function:
-            self.model = partial(model, number)
+            self.model = partial(model, family, number)
             without, with_faults = False, True
         else:
             whole = {"client": "web", "metric": "success", "at_least": LIMIT}
@@ -55,6 +66,27 @@ class Case:
             without, with_faults = [], system.faults
         self.healthy = Run(self, "healthy", {"faults": without})
         self.faulty = Run(self, "faulty", {"faults": with_faults})
+
+    @cached_property
+    def changed(self) -> Run:
+        """The run without faults, after the change of its configuration."""
+        service, setting, value = self.system.change
+        change = {f"services.{service}.{setting}": value}
+        change = {"change": True} if self.system.is_function else change
+        return Run(self, "changed", self.healthy.overrides | change)
+
+    def without(self, left_out: list[Fault]) -> Run:
+        """Return the run that lacks only some of the faults."""
+        names = {(fault.kind, fault.target, fault.start) for fault in left_out}
+        faults = []
+        for fault in self.system.faults:
+            times = fault.get("when", fault)
+            start = times.get("start") or times.get("first") or times["at"]
+            targets = [
+                name for name in fault["services"] if (fault["kind"], name, start) not in names
+            ]
+            faults += [fault | {"services": targets}] if targets else []
+        return Run(self, "partly faulty", {"faults": faults})
 
     def _write(self, name: str, objectives: list[dict]) -> Path:
         system, path = self.system, self.folder / name
@@ -76,7 +108,8 @@ class Run:
 
     def __init__(self, case: Case, name: str, overrides: dict) -> None:
         self.case, self.name, self.overrides = case, name, overrides
-        self.options = {"overrides": overrides, "until": UNTIL, "progress": False}
+        self.options = {"overrides": overrides, "until": case.system.until, "progress": False}
+        self._changes = {}
 
     def __repr__(self) -> str:
         return f"{self.name} {self.truths}"
@@ -92,8 +125,12 @@ class Run:
         self.recording.save(self.case.folder / self.name)
         return self.case.folder / self.name
 
+    @cached_property
+    def events(self) -> Events:
+        return Events(self.recording, self.case.system.until)
+
     def truth(self, kind: str, client: str | None = None) -> Truth:
-        return Truth(*(ledger(each.recording, kind, client) for each in (self, self.case.healthy)))
+        return Truth(*(run.events.pieces(kind, client) for run in (self, self.case.healthy)))
 
     @cached_property
     def truths(self) -> dict[str, Truth]:
@@ -119,8 +156,25 @@ class Run:
         return lab.gate(case.model, seeds=[case.seed], metrics=metrics, **self.options, **LIMITS)
 
     @cached_property
+    def evidence(self) -> Evidence:
+        return Evidence(self.recording)
+
+    @cached_property
     def answer(self) -> Answer:
-        return answer(Evidence(self.recording), self.summary)
+        return answer(self.evidence, self.summary)
+
+    @cached_property
+    def findings(self) -> list[tuple[str, str]]:
+        return reasons(self.evidence, self.summary)
+
+    @cached_property
+    def impact(self):
+        return lab.impact(self.recording)
+
+    def changes_to(self, other: Run):
+        if other.name not in self._changes:
+            self._changes[other.name] = analytics.what_changed(self.recording, other.recording)
+        return self._changes[other.name]
 
     @cached_property
     def cell(self) -> str:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import re
 
-from foundation_lab import analytics, lab
 from tests.verdicts.case import NAMES, Case, command
-from tests.verdicts.systems import CALM
+from tests.verdicts.oracle import CALM
 
 CLAIMS_RECOVERY = re.compile(r"\brecovered")
 DENIES_RECOVERY = re.compile(r"(not|never) (yet |fully )?recover|lasted until the run ended")
-DENIES_CHANGE = re.compile(r"Nothing changed|No group")
+DENIES_CHANGE = re.compile(
+    r"(?i)nothing changed|no group|no difference stands out|exactly as before"
+)
 
 NEUTRAL = {"traffic", "rate"}
 """More or less work is neither a harm nor a cure."""
@@ -19,9 +20,20 @@ NEUTRAL = {"traffic", "rate"}
 def check_comparisons(case: Case) -> None:
     """Compare the runs with and without faults through each entry point."""
     _check_changes(case)
-    impact = lab.impact(case.faulty.recording)
+    impact = case.faulty.impact
     _check_harm(case, impact)
     _check_recovery(case, impact)
+    check_agreement(case)
+
+
+def check_agreement(case: Case) -> None:
+    """Check that `what_changed` and `impact` find harm to the same kinds of work, however mild."""
+    impact, changes = case.faulty.impact, case.healthy.changes_to(case.faulty)
+    harmed = {harm.pair.kind.noun for finding in impact.episodes for harm in finding.episode.harms}
+    worse = {change.noun for change in changes.regressions}
+    case.expect("what_changed and impact name the same harms", harmed == worse, impact, changes)
+    is_denied = "Because of" in str(impact) and DENIES_CHANGE.search(str(changes))
+    case.expect("what_changed denies no harm that impact states", not is_denied, impact, changes)
 
 
 def faults_have_ended(case: Case) -> bool:
@@ -32,8 +44,7 @@ def faults_have_ended(case: Case) -> bool:
 
 def _check_changes(case: Case) -> None:
     healthy, faulty, expect = case.healthy, case.faulty, case.expect
-    harm = analytics.what_changed(healthy.recording, faulty.recording)
-    cure = analytics.what_changed(faulty.recording, healthy.recording)
+    harm, cure = healthy.changes_to(faulty), faulty.changes_to(healthy)
     improvements = [
         each for each in cure.findings if not each.is_regression and each.measure not in NEUTRAL
     ]
@@ -42,7 +53,7 @@ def _check_changes(case: Case) -> None:
     )
     if any(truth.is_harmed for truth in faulty.truths.values()):
         expect("what_changed finds the harm", harm.regressions, faulty, harm)
-        expect("what_changed states the cure", not DENIES_CHANGE.match(str(cure)), faulty, cure)
+        expect("what_changed states the cure", not DENIES_CHANGE.search(str(cure)), faulty, cure)
     elif faulty.is_untouched:
         expect("what_changed is quiet without harm", not harm.findings, faulty, harm)
     if case.is_thorough:

@@ -9,8 +9,7 @@ import warnings
 from foundation_lab import Aggregates, Recording, lab, reporting
 from tests.verdicts.case import LIMITS, NAMES, PERIODS, Case, Run, command, words
 from tests.verdicts.defects import DEFECTS
-from tests.verdicts.oracle import ENOUGH, LIMIT, LONG
-from tests.verdicts.systems import UNTIL
+from tests.verdicts.oracle import ENOUGH, LIMIT, LONG, UNTIL
 
 STANDSTILL = "stood still"
 

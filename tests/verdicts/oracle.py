@@ -6,11 +6,17 @@ judges only what is beyond doubt; between its margins, any verdict is accepted.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections import defaultdict
+from dataclasses import dataclass, field, replace
 from functools import cached_property
+from operator import itemgetter
 from typing import NamedTuple
 
-from tests.verdicts.systems import CALM, UNTIL
+UNTIL = 200
+"""The length of a run, except for the mild systems."""
+
+CALM = 100
+"""The time by which all faults have ended, except the permanent ones."""
 
 LIMIT = 0.99
 """The success rate that the objectives and limits of these tests demand."""
@@ -39,38 +45,96 @@ EVENTS = {
 """For each kind of work: its id, and the events by which it starts, ends, and ends badly."""
 
 
-class Piece(NamedTuple):
-    """A request, a session or a message."""
+GROUPS = {"requests": "client", "sessions": "protocol", "messages": "service_id"}
+"""The field of its first event that names the stream of a piece of work."""
+
+
+@dataclass(frozen=True, slots=True)
+class Piece:
+    """A request, a session or a message, with the events by which it began and ended."""
 
     start: float
     end: float | None
     ok: bool
+    age: float
+    group: str
+    first: dict = field(compare=False, repr=False)
+    last: dict | None = field(default=None, compare=False, repr=False)
 
     @property
-    def age(self) -> float:
-        return (UNTIL if self.end is None else self.end) - self.start
+    def failed(self) -> bool:
+        return self.end is not None and not self.ok
 
 
-def ledger(run, kind: str, client: str | None = None) -> list[Piece]:
-    """Return each piece of work of one kind that began."""
-    key, starts, ends, failures = EVENTS[kind]
+class Fault(NamedTuple):
+    """One time that a fault was on at one target; without an `end`, it outlasted the run."""
 
-    recorded = [name for name in starts + ends + failures if f"foundation.{name}" in run.counts]
-    events = [
-        (row["sequence"], name, row) for name in recorded for row in run.frame(name).to_dicts()
-    ]
-    pieces, places = [], {}  # an id may be used again after its work has ended
-    for _, name, row in sorted(events):
-        if client is not None and row["client"] != client:
-            continue
-        if name in starts:
-            places[row[key]] = len(pieces)
-            pieces.append(Piece(row["time"], None, ok=False))
-        else:
-            place = places.pop(row[key])
-            ok = name in ends and row.get("outcome", "ok") == "ok"
-            pieces[place] = Piece(pieces[place].start, row["time"], ok)
-    return pieces
+    kind: str
+    target: str
+    start: float
+    end: float | None
+    plan: str
+
+
+class Events:
+    """The raw events of a run."""
+
+    def __init__(self, recording, until: float) -> None:
+        self._recording, self.until = recording, until
+        self.counts = {name.removeprefix("foundation."): n for name, n in recording.counts.items()}
+        self._tables: dict[str, list[dict]] = {}
+        self._rows: dict[tuple, dict[tuple, list[dict]]] = {}
+        self._pieces: dict[str, list[Piece]] = {}
+
+    def rows(self, *names: str, **fields: object) -> list[dict]:
+        """Return the events with any of these names and with these fields, in their order."""
+        key = (names, *fields)
+        if key not in self._rows:
+            groups = self._rows[key] = defaultdict(list)
+            rows = [row for name in names if name in self.counts for row in self._table(name)]
+            for row in sorted(rows, key=itemgetter("sequence")):
+                groups[*map(row.get, fields)].append(row)
+        return self._rows[key][*fields.values()]
+
+    def pieces(self, kind: str, group: str | None = None) -> list[Piece]:
+        """Return each piece of work of one kind that began, or only those of one stream."""
+        if kind not in self._pieces:
+            self._pieces[kind] = self._paired(kind)
+        return [piece for piece in self._pieces[kind] if group in {None, piece.group}]
+
+    @cached_property
+    def faults(self) -> list[Fault]:
+        cleared = self.rows("fault.cleared")
+        ends = {(row["service"], row["fault_id"]): row["time"] for row in cleared}
+        return [
+            Fault(
+                row["kind"], target, row["time"], ends.get((target, row["fault_id"])), row["plan"]
+            )
+            for row in self.rows("fault.injected")
+            for target in [row["service"]]
+        ]
+
+    def _table(self, name: str) -> list[dict]:
+        if name not in self._tables:
+            rows = self._recording.frame(name).to_dicts()
+            self._tables[name] = [row | {"event": name} for row in rows]
+        return self._tables[name]
+
+    def _paired(self, kind: str) -> list[Piece]:
+        key, starts, ends, failures = EVENTS[kind]
+        pieces, places = [], {}  # an id may be used again after its work has ended
+        for row in self.rows(*starts, *ends, *failures):
+            time = row["time"]
+            if row["event"] in starts:
+                places[row[key]] = len(pieces)
+                age, group = self.until - time, row[GROUPS[kind]]
+                pieces.append(Piece(time, end=None, ok=False, age=age, group=group, first=row))
+            else:
+                place = places.pop(row[key])
+                begun = pieces[place]
+                ok = row["event"] in ends and row.get("outcome", "ok") == "ok"
+                pieces[place] = replace(begun, end=time, ok=ok, age=time - begun.start, last=row)
+        return pieces
 
 
 @dataclass

@@ -11,11 +11,8 @@ from foundation_lab.scenario.build import build
 from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.load import scenario_of
 from tests.verdicts.defects import DEFECTS
+from tests.verdicts.oracle import UNTIL
 from tests.verdicts.teams import MEMBERS, PROTOCOLS, add_team
-
-UNTIL = 200
-CALM = 100
-"""The time by which all faults have ended, except the permanent ones."""
 
 WRAPPERS = {
     "adaptive_limiter": {"limit": {"kind": "aimd", "initial": 20, "least": 12}},
@@ -68,34 +65,38 @@ class System:
     """The sections of a scenario, and what only a model function can add to them."""
 
     is_function: bool
+    until: float = UNTIL
     services: dict = field(default_factory=dict)
     workloads: dict = field(default_factory=dict)
     agents: dict | None = None
     faults: list[dict] = field(default_factory=list)
     protocol: str | None = None
     defect: str | None = None
+    change: tuple[str, str, object] | None = None
 
     def scenario(self, faults: list[dict], seed: int, **more: object) -> str:
         """Return the text of a scenario file."""
-        head = {"name": "shop", "description": "A random system.", "horizon": UNTIL}
+        head = {"name": "shop", "description": "A random system.", "horizon": self.until}
         parts = {"services": self.services, "workloads": self.workloads, "agents": self.agents}
         return json.dumps(head | parts | {"faults": faults, "seed": seed} | more)
 
 
-def model(number, seed, *, faults=True, defect=False, keep="events"):
+def simulation_of(system, seed, *, faults, defect, change, keep):
     """Build a system as a model function does."""
-    system = draw_system(number)
-    planned = system.faults if faults else []
-    of_team = [fault for fault in planned if fault["services"][0] in MEMBERS]
+    if change:
+        service, setting, value = system.change
+        system.services[service][setting] = value
+    of_team = [fault for fault in faults if fault["services"][0] in MEMBERS]
     if system.workloads:
-        text = system.scenario([each for each in planned if each not in of_team], seed=seed)
+        text = system.scenario([each for each in faults if each not in of_team], seed=seed)
         sim = build(scenario_of(read_yaml(text)), keep=keep)
         sim.scenario = None  # only the function can repeat this run
     else:
         sim = Simulation(seed, name="team", keep=keep)
     if system.protocol:
         add_team(sim, system.protocol, of_team)
-    DEFECTS[system.defect].plant(sim, is_broken=defect)
+    if system.defect:
+        DEFECTS[system.defect].plant(sim, is_broken=defect)
     return sim
 
 
@@ -108,8 +109,8 @@ def draw_system(number: int) -> System:
     turn, is_odd = divmod(number, 2)
     system = System(is_function=bool(is_odd))
     if system.is_function:
-        system.protocol = _in_turn([*PROTOCOLS, None, None, None, None], turn)
-        system.defect = _in_turn(DEFECTS, turn)
+        system.protocol = in_turn([*PROTOCOLS, None, None, None, None], turn)
+        system.defect = in_turn(DEFECTS, turn)
     elif draw.random() < 0.4:
         sessions = {"protocol": draw.choice(SESSIONS), "interval": 2, "timeout": 1}
         system.agents = {"members": MEMBERS, "network": {"latency": 0.02}, "sessions": sessions}
@@ -127,7 +128,7 @@ def draw_system(number: int) -> System:
     if not has_team or draw.random() < 0.8 or system.defect == "unstarted":
         possible += _add_shop(system, draw, turn)
         if draw.random() < 0.4:
-            possible += _add_jobs(system, draw)
+            possible += add_jobs(system, draw)
     system.faults = draw.sample(possible, min(draw.randint(1, 3), len(possible)))
     if number % 10 == 4 and "db" in system.services:
         system.faults = FAILOVER
@@ -136,7 +137,7 @@ def draw_system(number: int) -> System:
     return system
 
 
-def _in_turn(choices, turn):
+def in_turn(choices, turn):
     return list(choices)[turn % len(choices)]
 
 
@@ -168,17 +169,17 @@ def _crash(draw):
 def _add_shop(system, draw, turn):
     """Add the workload ``web`` and the services that it calls; return possible faults."""
     wrappers = dict.fromkeys(
-        [_in_turn(WRAPPERS, turn), *draw.sample(list(WRAPPERS), draw.randint(0, 2))]
+        [in_turn(WRAPPERS, turn), *draw.sample(list(WRAPPERS), draw.randint(0, 2))]
     )
     system.services |= {kind: {"kind": kind, **WRAPPERS[kind]} for kind in wrappers}
-    call = [*wrappers, _add_database(system.services, draw, _in_turn(SERVERS, turn))]
+    call = [*wrappers, _add_database(system.services, draw, in_turn(SERVERS, turn))]
     arrivals = {"kind": draw.choice(["poisson", "poisson", "constant"]), "rate": 3}
     visit = [{"page": page, "call": call, "think_time": 0.5} for page in ("home", "cart", "pay")]
     workload = draw.choice(
         [
             {"kind": "open", "arrivals": arrivals, "call": call},
             {"kind": "open", "arrivals": arrivals, "call": call},
-            {"kind": "closed_loop", "users": 5, "think_time": _exponential(1.5), "call": call},
+            {"kind": "closed_loop", "users": 5, "think_time": exponential(1.5), "call": call},
             {"kind": "paced", "connections": 8, "arrivals": arrivals, "call": call},
             {"kind": "sessions", "arrivals": arrivals | {"rate": 1}, "steps": visit},
         ]
@@ -191,7 +192,7 @@ def _add_database(services, draw, kind):
     """Add the service ``db``, and return the name by which requests reach it."""
     mean = draw.choice([0.05, 0.15, 0.3])
     heavy_tail = {"kind": "lognormal", "median": mean / 2, "sigma": 1.1}
-    time = draw.choice([mean, _exponential(mean), _exponential(mean), heavy_tail])
+    time = draw.choice([mean, exponential(mean), exponential(mean), heavy_tail])
     backend = {"kind": "backend", "concurrency": 2, "service_time": time}
     backend["abandoned"] = draw.choice(["served", "dropped"])
     backend["error_rate"] = draw.choice([0, 0, 0, 0, 0, 0.05])
@@ -218,20 +219,20 @@ def _add_database(services, draw, kind):
     return "api.buy"
 
 
-def _add_jobs(system, draw):
+def add_jobs(system, draw, rate=1):
     """Add a workload that publishes messages, and their consumer; return possible faults."""
     system.services |= {
         "jobs": {"kind": "queue", "max_deliveries": draw.choice([2, 1000]), "retry_delay": 2},
         "broker": {"kind": "broker", "queues": ["jobs"]},
-        "mail": {"kind": "backend", "concurrency": 2, "service_time": _exponential(0.4)},
+        "mail": {"kind": "backend", "concurrency": 2, "service_time": exponential(0.4)},
         "worker": {"kind": "consumer", "queue": "jobs", "call": ["mail"], "concurrency": 2},
     }
-    system.workloads["orders"] = {"arrivals": {"kind": "poisson", "rate": 1}, "call": ["jobs"]}
+    system.workloads["orders"] = {"arrivals": {"kind": "poisson", "rate": rate}, "call": ["jobs"]}
     return [
         _crash(draw) | {"services": ["worker"]},
         draw.choice(FAULTS) | {"services": ["mail"], "when": _schedule(draw)},
     ]
 
 
-def _exponential(mean):
+def exponential(mean):
     return {"kind": "exponential", "mean": mean}

@@ -4,7 +4,18 @@ from contextlib import suppress
 from functools import partial
 from itertools import count
 
-from foundation_lab import Once, Partition, Pause, Periodic, TimedOut, Window, inject, uniform
+from foundation_lab import (
+    Once,
+    Partition,
+    Pause,
+    Periodic,
+    TimedOut,
+    Window,
+    Workload,
+    inject,
+    poisson,
+    uniform,
+)
 from foundation_lab.agents import AgentRegistry, Coordinator, Network, protocols
 
 MEMBERS = ["ada", "bela", "chen"]
@@ -14,7 +25,7 @@ INTERVAL = 2
 def add_team(sim, protocol, faults):
     """Add the agents and their faults, which are written as in a scenario."""
     registry = AgentRegistry(sim, network=Network(sim, latency=uniform(0.01, 0.03)))
-    agents = PROTOCOLS[protocol](sim, registry)
+    agents = (PROTOCOLS | {"approval": _approval})[protocol](sim, registry)
     for fault in faults:
         times = dict(fault["when"])
         schedule = {"window": Window, "periodic": Periodic, "once": Once}[times.pop("kind")]
@@ -30,6 +41,20 @@ def _register(registry, **options):
 def _coordinated(protocol, sim, registry):
     agents = _register(registry)
     Coordinator(sim, registry).repeat(MEMBERS, protocol, interval=INTERVAL, timeout=1)
+    return agents
+
+
+def _approval(sim, registry):
+    """Add a client whose requests each read the database, and then ask the agents for a vote."""
+    agents = _register(registry)
+    coordinator, vote = Coordinator(sim, registry), protocols.MajorityVote("Refund?", ["yes"])
+    (db,) = (part for part in sim.components.values() if part.name == "db")
+
+    def refund():
+        yield from db.request()
+        yield from coordinator.session(MEMBERS, vote, timeout=1).run()
+
+    Workload(sim, "refunds", poisson(0.15), refund)
     return agents
 
 

@@ -1,7 +1,8 @@
 """On random systems, all entry points agree with the oracle and with each other.
 
 ``RANDOM_SYSTEMS=1000:2000 pytest tests/verdicts`` tries the systems with these numbers. To study
-one, ``Case(number, folder).faulty.recording`` gives its run.
+one, ``Case(number, folder).faulty.recording`` gives its run. A third as many mild systems are
+tried, here those from 333 to 665; ``Case(number, folder, "mild")`` gives one of them.
 """
 
 import os
@@ -13,9 +14,10 @@ from foundation_lab import analytics, lab
 from foundation_lab.agents import protocols
 from foundation_lab.scenario import services
 from tests.verdicts.case import Case
-from tests.verdicts.comparing import check_comparisons, faults_have_ended
+from tests.verdicts.comparing import check_agreement, check_comparisons, faults_have_ended
 from tests.verdicts.judging import check_judgements
 from tests.verdicts.oracle import EVENTS
+from tests.verdicts.reading import check_texts
 from tests.verdicts.systems import draw_system
 
 USUAL = 34
@@ -27,6 +29,9 @@ ONCE_MISJUDGED = (
     756,  # one request is lost just before one of two hosts hangs for a while
     5495,  # two thirds of the heartbeats stay away, which is just within the noise at the end
 )
+MILD = range(NUMBERS.start // 3, NUMBERS.stop // 3)
+QUICK_MILD = (0, 7)
+"""These run by default: background errors with three clients, and requests that call agents."""
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")  # broken systems get cautions
 
@@ -38,6 +43,18 @@ def test_system_gets_no_wrong_verdict(number, tmp_path):
     case = Case(number, tmp_path)
     check_judgements(case)
     check_comparisons(case)
+    check_texts(case)
+    assert not case.wrong, "\n".join([*case.wrong, str(case.system)])
+
+
+@pytest.mark.parametrize(
+    "number",
+    [pytest.param(n, marks=() if n in QUICK_MILD else pytest.mark.trials) for n in MILD],
+)
+def test_all_that_is_said_of_a_mild_system_is_true(number, tmp_path):
+    case = Case(number, tmp_path, "mild")
+    check_agreement(case)
+    check_texts(case)
     assert not case.wrong, "\n".join([*case.wrong, str(case.system)])
 
 
@@ -61,7 +78,7 @@ def test_usual_systems_have_every_service_and_protocol():
 
 def test_usual_systems_end_in_every_way_that_the_oracle_knows(tmp_path):
     seen = set()
-    for number in range(USUAL):
+    for number in (1, 2, 3, 19, 33):
         case = Case(number, tmp_path)
         truths, main = case.faulty.truths, case.faulty.main
         endings = {

@@ -1,0 +1,232 @@
+"""Checks of the verdict of `what_changed` on two simulations, and of its table."""
+
+from __future__ import annotations
+
+import math
+import re
+
+import numpy as np
+
+from tests.verdicts.oracle import EVENTS
+from tests.verdicts.sentences.figures import require
+from tests.verdicts.sentences.reader import NAME, TYPES, reads
+from tests.verdicts.sentences.tally import Tally
+
+VERBS = {
+    "failed more often": ({"success"}, -1),
+    "failed less often": ({"success"}, +1),
+    "hung more often": ({"left waiting"}, +1),
+    "hung less often": ({"left waiting"}, -1),
+    "piled up": ({"left waiting"}, +1),
+    "no longer piled up": ({"left waiting"}, -1),
+    "became slower": ({"p50", "p99", "the mean wait"}, +1),
+    "became faster": ({"p50", "p99", "the mean wait"}, -1),
+    "had more slow outliers": ({"p99"}, +1),
+    "had fewer slow outliers": ({"p99"}, -1),
+    "began more often": ({"throughput"}, +1),
+    "began less often": ({"throughput"}, -1),
+}
+"""For each verb, the figures that can show it, and the direction in which they must have moved."""
+
+TYPES |= {
+    "verb": "|".join(VERBS),
+    "latency": "p50|p99|the mean wait",
+    "more_streams": rf"(?:, {NAME})* and {NAME}",
+    "has_faults": "True|False",
+    "comparison": "smaller|larger",
+    "run": "before|after",
+}
+_OF = "[ of {stream:name}]"
+
+# -- The verdict -----------------------------------------------------------------------------------
+
+
+@reads("with faults changed", "with faults={has_faults}")
+def other_faults(scene, has_faults=None):
+    require(scene.run.faults != scene.usual.faults, "both runs have the same faults")
+    require(has_faults in {None, str(bool(scene.run.faults))}, "it is the other way round")
+
+
+@reads("with services.{name}.{setting:name}={value:number}", "with change=True")
+def other_setting(scene, name=None, setting=None, value=None):
+    require(scene.run.faults == scene.usual.faults, "the faults differ, too")
+    if value:
+        settings = scene.services
+        for key in f"{name}.{setting}".split("."):
+            settings = settings[key]
+        value.equals(settings)
+
+
+@reads("but")
+def trade_off(scene):
+    require(scene.verb, "no change was named before")
+
+
+@reads("all work went exactly as before")
+def no_difference(scene):
+    for kind in EVENTS:
+        require(scene.run.pieces(kind) == scene.usual.pieces(kind), f"the {kind} differ")
+
+
+@reads("no difference stands out")
+def no_clear_difference(scene):
+    for work in scene.streams:
+        before, after = (Tally.of(run, *work).count("failed") for run in (scene.usual, scene.run))
+        is_slight = abs(after - before) < 16 + 6 * math.sqrt(2 * min(before, after))
+        require(is_slight, f"{after} of {work} failed instead of {before}")
+
+
+@reads("{work}[{more_streams}] {verb}[ from {start:time} to {end:time}]")
+def change(scene, more_streams, verb, start, end):
+    scene.verb, scene.period = verb, (0, math.inf)
+    if start:
+        start.lies_between(0, min(end.value, scene.run.until))
+        end.lies_between(start.value, 1.1 * scene.run.until)
+        scene.period = start.value, end.value
+    for name in re.findall(NAME, (more_streams or "").replace(" and ", " ")):
+        require(scene.run.pieces(scene.work.kind, name), f"there is no stream {name}")
+
+
+@reads("for {work}")
+def remark(scene):
+    scene.verb, scene.period = None, (0, math.inf)
+
+
+@reads("success" + _OF + " is <{after:share}|—> instead of <{before:share}|—>")
+def success(scene, stream, after, before):
+    _check_move(scene, "success", stream, before, after)
+
+
+@reads("{latency}" + _OF + " is <{after:duration}|—> instead of <{before:duration}|—>")
+def latency(scene, latency, stream, after, before):
+    _check_move(scene, latency, stream, before, after)
+
+
+@reads("throughput" + _OF + " is {after:number}/s instead of {before:number}/s")
+def throughput(scene, stream, after, before):
+    _check_move(scene, "throughput", stream, before, after)
+
+
+@reads("{after:count}" + _OF + " <was|were> left waiting instead of {before:count}")
+def left_waiting(scene, stream, after, before):
+    _check_move(scene, "left waiting", stream, before, after)
+
+
+@reads("which may be chance")
+def doubt(scene):
+    is_same = scene.usual and scene.run.pieces(*scene.work) == scene.usual.pieces(*scene.work)
+    require(not is_same, "the runs are equal")
+
+
+@reads("but that counts only those that succeeded")
+def survivors(scene):
+    before, after = (Tally.of(run, *scene.work).count("failed") for run in (scene.usual, scene.run))
+    require(after > before, "no more failed")
+
+
+@reads("but that includes those that failed before")
+def rescued(scene):
+    before, after = (Tally.of(run, *scene.work).count("failed") for run in (scene.usual, scene.run))
+    require(after < before, "no fewer failed")
+
+
+@reads("{work} pile up in both runs, so their latency depends on the length of the run")
+def overload(scene):
+    left = [Tally.of(run, *scene.work).count("open") for run in (scene.usual, scene.run)]
+    require(min(left) >= 5, f"{left} were left waiting")
+
+
+@reads("the details have {count} further change[s]")
+def further_changes(scene, count):
+    count.lies_between(1, len(VERBS) * len(EVENTS) / 2)
+
+
+@reads("This holds for seed {seed:count}; a sweep shows other seeds")
+def seed(scene, seed):
+    seed.equals(scene.seed)
+
+
+# -- Slices by route, and notes --------------------------------------------------------------------
+
+
+@reads(
+    "requests with route = {route:name} became a {comparison} share of the traffic: "
+    "{after:share} instead of {before:share}"
+)
+def share_of_a_route(scene, route, comparison, after, before):
+    scene.verb = comparison
+    for run, share in ((scene.usual, before), (scene.run, after)):
+        share.equals(len(_of_route(run, route)) / Tally.of(run, "requests").ended)
+    require((after.value > before.value) == (comparison == "larger"), "it is the other way round")
+
+
+@reads("Not compared: {measure:name}; it needs {count} {work} on each side")
+def too_little_work(scene, measure, count):
+    column = "ok" if measure in {"latency", "tail"} else None
+    tallies = [Tally.of(run, *scene.work) for run in (scene.usual, scene.run)]
+    fewest = min(tally.count(column) if column else tally.ended for tally in tallies)
+    count.lies_between(fewest + 1, 100)
+
+
+@reads("Not compared: latency; it needs durations of the same routes on both sides")
+def no_durations(scene):
+    kind = next(kind for kind in EVENTS if scene.usual.pieces(kind))
+    has_durations = [Tally.of(run, kind).count("ok") for run in (scene.usual, scene.run)]
+    require(not all(has_durations), "work succeeded in both runs")
+
+
+def _of_route(run, route):
+    """Return the requests that have ended, and for which an endpoint was called."""
+    ids = {row["correlation_id"] for row in run.rows("server.finished", endpoint=route)}
+    return [p for p in run.pieces("requests") if p.last and p.first["correlation_id"] in ids]
+
+
+# -- The table, with single spaces between its cells -----------------------------------------------
+
+
+@reads("stream run success p50 p99 throughput left waiting")
+def headings(scene):
+    scene.unlisted = scene.streams
+
+
+@reads(
+    "[{stream:name} ]{run} <{success:share}|—> <{p50:duration}|—> <{p99:duration}|—> "
+    "{throughput:number}/s {left:count}"
+)
+def row(scene, *, stream, run, success, p50, p99, throughput, left):
+    if stream:
+        scene.work = scene.stream(stream)
+        scene.unlisted.discard(scene.work)
+    figures = {"success": success, "p50": p50, "p99": p99, "throughput": throughput}
+    for name, figure in (figures | {"left waiting": left}).items():
+        events = scene.usual if run == "before" else scene.run
+        _check_figure(events, scene.work, (0, math.inf), name, figure)
+
+
+def _check_move(scene, name, stream, before, after):
+    work = scene.stream(stream) if stream else scene.work
+    _check_figure(scene.usual, work, scene.period, name, before)
+    _check_figure(scene.run, work, scene.period, name, after)
+    if scene.verb and before and after:
+        figures, direction = VERBS[scene.verb]
+        has_moved = np.sign(after.value - before.value) == direction
+        require(name in figures and has_moved, f"that does not show that they {scene.verb}")
+
+
+def _check_figure(run, work, period, name, figure):
+    tally = Tally.of(run, *work).begun(*period)
+    if name == "success":
+        require(figure or not tally.judged[0], "it is left out")
+        if figure:
+            figure.lies_between(*tally.share("ok"))
+        return
+    value = {
+        "p50": tally.quantile(0.5),
+        "p99": tally.quantile(0.99),
+        "the mean wait": tally.mean_wait,
+        "throughput": tally.ended / (min(period[1], run.until) - period[0]),
+        "left waiting": tally.count("open"),
+    }[name]
+    require(figure or math.isnan(value), f"{name} is left out")
+    if figure:
+        figure.equals(value)

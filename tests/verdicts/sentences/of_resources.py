@@ -1,0 +1,292 @@
+"""Checks of the findings on where time went: the bottleneck, workers and the slowest request.
+
+No event says how a call that is still open, or that was abandoned, divided its time between
+waiting and being served. So these figures have a range, which is narrow unless much work hangs.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+
+from tests.verdicts.sentences.figures import require
+from tests.verdicts.sentences.reader import reads
+
+WAITS = {
+    "adaptive_limit.permitted": "wait",
+    "backend.served": "wait",
+    "bulkhead.permitted": "wait",
+    "connection.connection_acquired": "duration",
+    "event_loop.served": "lag",
+    "load_shed.admitted": "wait",
+    "queue.delivered": "wait",
+    "resource.acquired": "duration",
+    "server.finished": "wait",
+}
+"""The events of calls that got a slot, and the field with the time that this took."""
+
+HOLDS = {
+    "adaptive_limit.finished": "duration",
+    "backend.served": "service_time",
+    "bulkhead.finished": "duration",
+    "connection.connection_released": "duration",
+    "event_loop.served": "cpu",
+    "load_shed.finished": "duration",
+    "queue.acknowledged": "duration",
+    "queue.rejected": "duration",
+    "resource.released": "duration",
+    "server.finished": "busy",
+}
+"""The same for the time for which they kept it."""
+
+GIVING_UP = {
+    "adaptive_limit.rejected": "wait",
+    "backend.abandoned": "duration",
+    "bulkhead.rejected": "wait",
+    "connection.timeout": "duration",
+    "event_loop.abandoned": "duration",
+    "load_shed.abandoned": "wait",
+    "load_shed.expired": "wait",
+}
+"""The same for the calls that left early."""
+
+REJECTIONS = (
+    *("adaptive_limit.rejected", "backend.rejected", "bulkhead.rejected"),
+    *("event_loop.rejected", "load_shed.rejected"),
+)
+
+_DETOURS = {
+    "backend.held_up": "duration",
+    "hedge.cancelled": "duration",
+    "hedge.failed": "duration",
+}
+"""The events of calls that were delayed on their way, or that may have run in parallel."""
+
+CAPACITIES = ("concurrency", "max_concurrent", "size", "tokens", "workers")
+
+
+@reads(
+    "{name} (capacity {capacity:number}, {busy:share} busy)",
+)
+def utilisation(scene, name, capacity, busy):
+    scene.service = name
+    capacity.lies_between(*_capacities(scene, name))
+    held = sum(_seconds(scene, name, HOLDS))
+    slot_seconds = capacity.value * scene.run.until
+    busy.lies_between(min(held / slot_seconds, 1), (held + _unknown(scene, name)) / slot_seconds)
+
+
+@reads("its mean queue was {length:number}")
+def mean_queue(scene, length):
+    waited, until = sum(_seconds(scene, scene.service, WAITS)), scene.run.until
+    length.lies_between(waited / until, (waited + _unknown(scene, scene.service)) / until)
+
+
+@reads("requests waited {mean:duration} on average")
+def mean_wait(scene, mean):
+    waits = _seconds(scene, scene.service, WAITS)
+    unseen = len(_seconds(scene, scene.service, GIVING_UP)) + len(_open(scene))
+    most = (sum(waits) + _unknown(scene, scene.service)) / max(len(waits), 1)
+    # An outage also ends the calls that wait, and those never got a slot.
+    cut_short = [
+        row["wait"]
+        for row in _rows(scene, scene.service, "backend.served")
+        if not row["service_time"]
+    ]
+    mean.lies_between((sum(waits) - sum(cut_short)) / (len(waits) + unseen), most)
+
+
+@reads("it rejected {rejected:count} of {total:count} request[s]")
+def rejections(scene, rejected, total):
+    refused = len(_rows(scene, scene.service, *REJECTIONS))
+    rejected.equals(refused)
+    seen = refused + len(_seconds(scene, scene.service, WAITS))
+    unseen = len(_seconds(scene, scene.service, GIVING_UP)) + len(_open(scene))
+    total.lies_between(seen, seen + unseen)
+
+
+@reads(
+    "the run ended with a backlog: {waiting:count} of {total:count} calls to {name} still waited"
+)
+def backlog(scene, waiting, total, name):
+    left = _rows(scene, name, *WAITS, *REJECTIONS, *GIVING_UP)
+    # A server may still hold the calls that their clients have given up.
+    waiting.lies_between(1, len(_open(scene)) + len(_rows(scene, name, *GIVING_UP)))
+    served = len(_rows(scene, name, *WAITS))
+    total.lies_between(served + waiting.value, len(left) + len(_open(scene)))
+
+
+@reads("was down for {length:duration}")
+def time_down(scene, length):
+    own = [fault for fault in scene.run.faults if fault.target == scene.service]
+    spans = [(f.start, f.end or scene.run.until) for f in own if f.kind in {"outage", "crash"}]
+    length.equals(_covered(spans, by=1))
+
+
+@reads(
+    "{outer:name} is full because its holders spend {share} of their time in the queue of "
+    "{name}[, which {cause:name} holds up]",
+    "but its holders spend {share} of their time in the queue of {name}, "
+    "so more of {outer:name} may not help",
+)
+def holders_wait(scene, outer, share, name, cause=None):
+    waited = sum(_seconds(scene, name, WAITS)) + _unknown(scene, name)
+    require(waited > 0, f"nothing waited for {name}")
+    # The share is of the times at which `outer` was full. No event states them.
+    share.lies_between(0.01, 1)
+
+
+@reads("its holders also need {name}, which is {busy:share} busy then, so enlarge both")
+def second_bottleneck(scene, name, busy):
+    held = sum(_seconds(scene, name, HOLDS)) + _unknown(scene, name)
+    require(held > 0, f"{name} was never busy")
+    busy.lies_between(0.9, 1)
+
+
+@reads("All {workers:count} workers of {name} were busy for {length:duration}")
+def all_workers_busy(scene, workers, name, length):
+    scene.service = name
+    calls = _rows(scene, name, "server.finished")
+    workers.lies_between(*_capacities(scene, name))
+    ended = [(call["time"] - call["busy"], call["time"]) for call in calls]
+    still_open = [(start, scene.run.until) for start in _open(scene)]
+    length.lies_between(*(_covered(spans, workers.value) for spans in (ended, ended + still_open)))
+
+
+@reads("{share} of their time they waited for {callee:name}")
+def workers_wait(scene, share, callee):
+    own_work = _shares_of_own_work(scene)
+    require(callee.partition(".")[0] in scene.services, f"there is no {callee}")
+    # A worker also spends time on another callee, and on calls that were cut short.
+    share.lies_between((1 - max(own_work)) / 4, 1 - min(own_work))
+
+
+@reads("{share} of their time they worked")
+def workers_work(scene, share):
+    own_work = _shares_of_own_work(scene)
+    share.lies_between(min(own_work), max(own_work))
+
+
+@reads("{took:duration}, ended at {end:time}")
+def slowest_request(scene, took, end):
+    ended = [piece for piece in scene.run.pieces("requests") if piece.end is not None]
+    longest = max(piece.age for piece in ended)
+    took.equals(longest)
+    alike = [piece for piece in ended if piece.age > longest - 1e-6]
+    scene.requests = end.equals_that_of(alike, lambda piece: piece.end)
+
+
+@reads(
+    "{part:duration} in the queue of {name}",
+    "{part:duration} waiting for a connection <of|to> {name}",
+)
+def time_in_queue(scene, part, name):
+    _check_part(scene, part, name, WAITS)
+
+
+@reads("{part:duration} in {name}")
+def time_in_service(scene, part, name):
+    _check_part(scene, part, name, HOLDS)
+
+
+@reads("{part:duration} without an answer from {name}", "{part:duration} until {name} timed out")
+def time_until_timeout(scene, part, name):
+    timeouts = {"timeout.timed_out": "timeout", "retry.attempt_failure": "duration"}
+    require(name in scene.services, f"there is no {name}")
+    part.lies_between(0.001, max(sum(_of_request(scene, r, timeouts)) for r in scene.requests))
+
+
+@reads("{part:duration} between retries")
+def time_between_retries(scene, part):
+    backoffs = {"retry.backoff": "delay"}
+    part.equals_that_of(scene.requests, lambda request: sum(_of_request(scene, request, backoffs)))
+
+
+def _check_part(scene, part, name, fields):
+    """Check a part of the slowest request. It is exact if all its calls were served in turn."""
+    request, is_backend = scene.requests[-1], scene.services.get(name, {}).get("kind") == "backend"
+    is_plain = len(scene.requests) == 1 and not _of_request(scene, request, GIVING_UP | _DETOURS)
+    served = _of_request(scene, request, fields, name)
+    if is_plain and served and (fields is WAITS or is_backend):
+        part.equals(sum(served))
+    else:
+        part.lies_between(0, request.age)
+
+
+def _of_request(scene, request, fields, name=None):
+    rows = scene.run.rows(*fields, correlation_id=request.first["correlation_id"])
+    return [row[fields[row["event"]]] for row in rows if name is None or _is_of(row, name)]
+
+
+def _shares_of_own_work(scene):
+    calls = _rows(scene, scene.service, "server.finished")
+    return [min(call["work"] / call["busy"], 1) for call in calls if call["busy"]]
+
+
+def _service_of(name):
+    """Return the service of a replica, or the consumer of a queue."""
+    return {"jobs": "worker"}.get(name, re.split("[.-]", name)[0])
+
+
+def _is_of(row, name):
+    names = {row.get(key) for key in ("service_id", "pool_id", "consumer")}
+    return name.partition(".")[0] in names
+
+
+def _rows(scene, name, *events):
+    return [row for row in scene.run.rows(*events) if _is_of(row, name)]
+
+
+def _seconds(scene, name, fields):
+    return [row[fields[row["event"]]] for row in _rows(scene, name, *fields)]
+
+
+def _open(scene):
+    """Return the starts of the calls that may be open; a client may have given up on them."""
+    every = scene.run.pieces("requests") + scene.run.pieces("messages")
+    at_servers = defaultdict(list)
+    for row in scene.run.rows("server.called", "server.finished"):
+        starts = at_servers[row["correlation_id"]]
+        if row["event"] == "server.called":
+            starts.append(row["time"])
+        else:
+            starts.remove(min(starts, key=lambda start: abs(row["time"] - row["duration"] - start)))
+    starts = [piece.start for piece in every if piece.end is None]
+    return starts + [start for starts in at_servers.values() for start in starts]
+
+
+def _unknown(scene, name):
+    """Return the most seconds that calls may have spent at a resource without an event."""
+    of_open = sum(scene.run.until - start for start in _open(scene))
+    return sum(_seconds(scene, name, GIVING_UP)) + of_open + _interrupted(scene, name)
+
+
+def _interrupted(scene, name):
+    """Return the time from each delivery that a consumer never answered to its redelivery."""
+    total, delivered = 0, {}
+    for row in _rows(scene, name, "queue.delivered", "queue.rejected", "queue.redelivered"):
+        since = delivered.pop(row["message_id"], row["time"])
+        if row["event"] == "queue.delivered":
+            delivered[row["message_id"]] = row["time"]
+        total += (row["time"] - since) * (row["event"] == "queue.redelivered")
+    return total
+
+
+def _capacities(scene, name):
+    """Return the least and the most slots that a resource had."""
+    settings = scene.services.get(_service_of(name), {})
+    settings = settings.get("backend", settings) | settings.get("limits", {})
+    limits = [row["limit"] for row in _rows(scene, name, "adaptive_limit.permitted")]
+    limits += [settings[key] for key in CAPACITIES if key in settings]
+    require(limits, f"the capacity of {name} is not known")
+    return min(limits), max(limits)
+
+
+def _covered(spans, by):
+    """Return the time for which at least so many spans overlap."""
+    steps = sorted([(start, 1) for start, _ in spans] + [(end, -1) for _, end in spans])
+    level = total = previous = 0
+    for time, step in steps:
+        total += (time - previous) * (level >= by)
+        level, previous = level + step, time
+    return total

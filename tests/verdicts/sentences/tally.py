@@ -1,0 +1,132 @@
+"""The figures of some pieces of work."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+if TYPE_CHECKING:
+    from tests.verdicts.oracle import Events
+    from tests.verdicts.sentences.figures import Figure
+
+EXACT = 1e-8
+"""Times that differ by less are the same."""
+
+_COLUMNS = np.dtype(
+    [(name, float) for name in ("start", "end", "wait")]
+    + [(name, bool) for name in ("ok", "failed", "open", "surely_lost", "perhaps_lost")]
+)
+
+
+@dataclass(frozen=True)
+class Tally:
+    """Pieces of work in the order of their starts; open ones end with the run, and wait till then.
+
+    The events do not say which open work would never have ended. It surely would not if it is far
+    older than anything that ended lately, and it perhaps would not if its stream has old open work.
+    Figures that depend on this have a range.
+    """
+
+    rows: np.ndarray
+
+    @classmethod
+    @lru_cache(maxsize=64)
+    def of(cls, run: Events, kind: str, group: str | None = None) -> Tally:
+        rows = []
+        for stream in {piece.group for piece in run.pieces(kind, group)}:
+            rows += _rows_of(run.pieces(kind, stream), run.until)
+        return cls(np.sort(np.array(rows, _COLUMNS), order="start"))
+
+    def __len__(self) -> int:
+        return len(self.rows)
+
+    def __getitem__(self, column: str) -> np.ndarray:
+        return self.rows[column]
+
+    def where(self, chosen: np.ndarray | slice) -> Tally:
+        return Tally(self.rows[chosen])
+
+    def begun(self, start: float, end: float) -> Tally:
+        """Return the work that began in a period."""
+        return self.where(slice(*self["start"].searchsorted([start - EXACT, end - EXACT])))
+
+    def under_way(self, start: float, end: float) -> Tally:
+        """Return the work that was under way in a period, as it was just before its end."""
+        rows = self.rows[(self["end"] >= start - EXACT) & (self["start"] < end - EXACT)]
+        outlasts = rows["end"] >= end - EXACT
+        rows["wait"] = np.minimum(rows["wait"], end - rows["start"])
+        rows["open"] |= outlasts
+        rows["ok"] &= ~outlasts
+        rows["failed"] &= ~outlasts
+        return Tally(rows)
+
+    def count(self, column: str) -> int:
+        return int(np.count_nonzero(self[column]))
+
+    @property
+    def ended(self) -> int:
+        return len(self) - self.count("open")
+
+    @property
+    def lost(self) -> tuple[int, int]:
+        """The least and the most pieces that never end."""
+        return self.count("surely_lost"), self.count("perhaps_lost")
+
+    @property
+    def judged(self) -> tuple[int, int]:
+        """The same for the pieces that ended, or never do."""
+        return self.ended + self.lost[0], self.ended + self.lost[1]
+
+    def share(self, column: str) -> tuple[float, float]:
+        """Return the range of the share of the `judged` work that succeeded, or that failed."""
+        fewest, most = self.judged
+        return self.count(column) / max(most, 1), self.count(column) / max(fewest, 1)
+
+    @property
+    def waits(self) -> np.ndarray:
+        """The durations of the work that did not fail."""
+        return self["wait"][~self["failed"]]
+
+    @property
+    def mean_wait(self) -> float:
+        return float(self.waits.mean()) if len(self.waits) else math.nan
+
+    @property
+    def longest_wait(self) -> float:
+        return float(self.waits.max()) if len(self.waits) else math.nan
+
+    def quantile(self, share: float) -> float:
+        """Return a quantile of the durations of the successes."""
+        durations = self["wait"][self["ok"]]
+        return float(np.quantile(durations, share)) if len(durations) else math.nan
+
+    def check_quantile_with_late_work(self, figure: Figure, share: float) -> None:
+        """Check a quantile that includes old open work if that succeeded after the run."""
+        durations = self["wait"][self["ok"]]
+        ages = self["wait"][self["perhaps_lost"]]
+        if not len(durations):
+            figure.lies_between(ages.min(initial=math.inf), math.inf)
+            return
+        with_all = np.append(durations, np.full(len(ages), 1e9))
+        least = min(np.quantile(durations, share), np.quantile(np.append(durations, ages), share))
+        figure.lies_between(least, np.quantile(with_all, share))
+
+
+def _rows_of(pieces: list, until: float) -> list[tuple]:
+    ended = [piece for piece in pieces if piece.end is not None]
+    lately = [piece.age for piece in ended if piece.end > 0.7 * until]
+    typical = np.quantile([piece.age for piece in ended] or [0], [0.5, 0.9])
+    patience = max(until / 20, 4 * max(lately, default=0), 10 * typical[1] * (not lately))
+    has_old_work = any(piece.end is None and piece.age > 2 * typical[0] for piece in pieces)
+    return [
+        (
+            *(piece.start, until if is_open else piece.end, piece.age, piece.ok, piece.failed),
+            *(is_open, is_open and piece.age > patience, is_open and has_old_work),
+        )
+        for piece in pieces
+        for is_open in [piece.end is None]
+    ]
