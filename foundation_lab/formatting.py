@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
 from foundation_lab.telemetry.event import NAMESPACE
@@ -154,6 +155,26 @@ def count_text(count: int, noun: str) -> str:
     ('1 call', '1,200 calls')
     """
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
+def joined(texts: Sequence[str], last: str = " and ") -> str:
+    """Return all of some texts as an enumeration.
+
+    >>> joined(["a", "b", "c"])
+    'a, b and c'
+    """
+    return last.join(filter(None, [", ".join(texts[:-1]), *texts[-1:]]))
+
+
+def first_few(values: Iterable[object], most: int, separator: str = ", ") -> str:
+    """Return at most so many values, and the number of the others.
+
+    >>> first_few("ab", 2), first_few("abcd", 2)
+    ('a, b', 'a, b and 2 more')
+    """
+    texts = [str(value) for value in values]
+    shown, others = separator.join(texts[:most]), len(texts) - most
+    return f"{shown} and {others:,} more" if others > 0 else shown
 
 
 def event_text(name: str) -> str:

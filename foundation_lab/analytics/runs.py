@@ -22,7 +22,7 @@ from foundation_lab.analytics.frames import Frame, Rows
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.subjects import for_several_runs
 from foundation_lab.errors import warn
-from foundation_lab.formatting import count_text
+from foundation_lab.formatting import count_text, first_few
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
@@ -207,12 +207,10 @@ def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
     series = [each.series for each in every if each.series is not None]
     titles = dict.fromkeys(each.title for each in every)
     main_columns = dict.fromkeys(name for each in every for name in each.main_columns)
-    shown = dict(list(abouts.items())[:_MOST_DESCRIBED])
-    rows = ", ".join(f"{name} ({about.rows})" for name, about in shown.items())
+    rows = first_few((f"{name} ({about.rows})" for name, about in abouts.items()), _MOST_DESCRIBED)
     notes = _attributed({name: about.notes for name, about in abouts.items()}, _MOST_DESCRIBED)
-    if len(shown) < len(abouts):
-        rows += f" and {len(abouts) - len(shown):,} more"
-        notes.append(f"notes on single runs are given only for the first {len(shown)}")
+    if len(abouts) > _MOST_DESCRIBED:
+        notes.append(f"notes on single runs are given only for the first {_MOST_DESCRIBED}")
     return replace(
         first,
         title=f"{' / '.join(titles)} in {count_text(len(every), 'run')}",

@@ -19,6 +19,7 @@ from typing import Any, Final
 import msgspec
 import polars as pl
 
+from foundation_lab.formatting import first_few
 from foundation_lab.recording.texts.field_names import OF_SERVER, is_private, words_of
 from foundation_lab.recording.texts.secrets import (
     column_without_secrets,
@@ -211,8 +212,7 @@ class AttributeFilter:
             )
             # Tracers write a list as numbered keys, such as llm.input_messages.0.message.role.
             if keys := list(dict.fromkeys(re.sub(r"\.\d+\..*", ".*", key) for key in named)):
-                more = f" and {len(keys) - _LISTED:,} more" if len(keys) > _LISTED else ""
-                notes.append(without_secrets(f"{heading}: {', '.join(keys[:_LISTED])}{more}"))
+                notes.append(without_secrets(f"{heading}: {first_few(keys, _LISTED)}"))
         for argument, patterns in (("keep_fields", self.keep), ("drop_fields", self._drop)):
             notes += [
                 f"{argument}: no further field is named {pattern!r}"

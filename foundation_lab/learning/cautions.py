@@ -16,7 +16,7 @@ from typing import Any, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.formatting import count_text, duration_text, share_text
+from foundation_lab.formatting import count_text, duration_text, first_few, share_text
 from foundation_lab.learning.groups import column, number_labels
 from foundation_lab.learning.limits.ceilings import Numbers, count_peak, is_closed_loop, quickest
 from foundation_lab.learning.limits.slots import Slots
@@ -516,5 +516,4 @@ def _check_abandoned_work(system: System) -> Iterator[dict[str, Any]]:
 
 
 def _join_names(names: list[str], separator: str) -> str:
-    more = len(names) - _MAX_NAMED
-    return separator.join(names[:_MAX_NAMED]) + (f" and {more} more" if more > 0 else "")
+    return first_few(names, _MAX_NAMED, separator)

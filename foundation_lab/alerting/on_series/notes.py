@@ -14,6 +14,7 @@ from foundation_lab.alerting.promql.labels import BOUNDS, NAME
 from foundation_lab.alerting.promql.over_time import FUNCTIONS
 from foundation_lab.alerting.promql.spacing import step_of
 from foundation_lab.errors import UnknownName
+from foundation_lab.formatting import first_few
 from foundation_lab.telemetry.metrics.expression import Aggregation, Call, Operation, Text, walk
 from foundation_lab.telemetry.metrics.notation import duration_text, quoted
 from foundation_lab.telemetry.metrics.selector import LOOKBACK, Selector, Window
@@ -197,5 +198,4 @@ def _values(blocks: Iterable[Block]) -> dict[str, set[str]]:
 
 def some(texts: Sequence[str]) -> str:
     """Return the first few texts, and the number of the others."""
-    more = f" and {len(texts) - _SHOWN} more" if len(texts) > _SHOWN else ""
-    return ", ".join(texts[:_SHOWN]) + more
+    return first_few(texts, _SHOWN)

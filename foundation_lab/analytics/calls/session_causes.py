@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.formatting import count_text, duration_text
+from foundation_lab.formatting import count_text, duration_text, first_few
 from foundation_lab.instants import passed
 from foundation_lab.recording.sessions.guessed_in_old_recordings import NO_RESULT
 from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, sessions_of
@@ -178,8 +178,7 @@ def lost_results(recording: Recording) -> pl.DataFrame:
 def listed(texts: list[str]) -> str:
     """Return the first texts as a list in words, in which equal ones are counted."""
     counted = [text if n == 1 else f"{text} ({n} times)" for text, n in Counter(texts).items()]
-    more = len(counted) - _MOST_NAMED
-    return ", ".join(counted[:_MOST_NAMED]) + (f" and {more:,} more" if more > 0 else "")
+    return first_few(counted, _MOST_NAMED)
 
 
 # -- Private ---------------------------------------------------------------------------------------

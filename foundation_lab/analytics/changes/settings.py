@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
+from foundation_lab.formatting import first_few
 from foundation_lab.recording.origin import model_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
@@ -50,8 +51,7 @@ def replay_of(run: Recording, replay: Recording, *, differs: bool) -> Replay | N
             for each in (before.scenario, after.scenario)
         )
         changes += _differences(old, new)
-    more = f" and {len(changes) - _MOST_NAMED:,} more" if changes[_MOST_NAMED:] else ""
-    return Replay(after.seed, without_secrets(", ".join(changes[:_MOST_NAMED]) + more), differs)
+    return Replay(after.seed, without_secrets(first_few(changes, _MOST_NAMED)), differs)
 
 
 def _edits_between(run: Recording, replay: Recording) -> list[str]:

@@ -17,6 +17,7 @@ from foundation_lab.analytics.changes.stream_table import Figure, Row, figure_te
 from foundation_lab.analytics.replays.comparison import MUCH_SLOWER, TAIL, Measure
 from foundation_lab.analytics.replays.rule import TOLERANCE
 from foundation_lab.analytics.replays.shifts import Shift
+from foundation_lab.formatting import joined
 
 _TOPICS: Final[dict[Measure, str]] = {
     "errors": "failures",
@@ -256,8 +257,7 @@ class Wording:
             return plural
         if len(rows) > _MOST_STREAMS:
             return f"{plural} of {len(rows)} {kind.group_noun}s"
-        *others, last = sorted(row.name for row in rows)
-        return f"{plural} of {', '.join(others)} and {last}"
+        return f"{plural} of {joined(sorted(row.name for row in rows))}"
 
     def _remark(self, move: _Move, ending: str) -> str:
         return f"for {move.row.words}, {self._figure(move)}, {ending}"

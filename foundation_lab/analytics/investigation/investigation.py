@@ -24,7 +24,6 @@ from foundation_lab.analytics.investigation.result import (
     describe_failures,
     describe_harm,
     describe_inner_change,
-    listed,
 )
 from foundation_lab.analytics.investigation.search.detection_limit import describe_reach
 from foundation_lab.analytics.investigation.search.incidents import Change, unit_of
@@ -45,6 +44,7 @@ from foundation_lab.analytics.investigation.verdict import Verdict
 from foundation_lab.analytics.series.latency_drift import drift_of
 from foundation_lab.analytics.series.windows import red_metrics
 from foundation_lab.clock import Clock, Moment
+from foundation_lab.formatting import joined
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.clock_outliers import clock_outliers_of
 from foundation_lab.recording.overview import sample_text
@@ -206,7 +206,7 @@ def _on_overdue_work(recording: Recording) -> str | None:
     overdue = {work.kind: rows for work in work_of(recording) if len(rows := work.overdue)}
     if not overdue:
         return None
-    counts = listed([kind.counted(len(rows)) for kind, rows in overdue.items()])
+    counts = joined([kind.counted(len(rows)) for kind, rows in overdue.items()])
     first = recording.clock.text(min(rows["start"][0] for rows in overdue.values()))
     return f"Work is overdue: {counts} never ended, and the oldest began at {first}."
 
@@ -339,7 +339,7 @@ def _recount(inquiry: Inquiry, incident: Change, period: Period) -> dict[str, ob
         names = [each.name for each in incident.episodes if without_secrets(each.name) in routes]
         requests = requests_of(with_routes(inquiry.recording)).filter(pl.col("route").is_in(names))
         subject = (
-            f"requests for {listed(routes) if len(routes) <= _NAMED else f'{len(routes)} routes'}"
+            f"requests for {joined(routes) if len(routes) <= _NAMED else f'{len(routes)} routes'}"
         )
     rows = requests.select("time", "outcome", "duration")
     during, usual = (Requests.of(rows.filter(side)) for side in period.sides)

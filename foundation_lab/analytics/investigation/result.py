@@ -25,7 +25,7 @@ from foundation_lab.analytics.investigation.timeline import (
 )
 from foundation_lab.analytics.investigation.z_scores import score_of_shares
 from foundation_lab.clock import Clock
-from foundation_lab.formatting import duration_text, share_text
+from foundation_lab.formatting import duration_text, joined, share_text
 
 SERVICES: Final = {
     "service": pl.String,
@@ -245,7 +245,7 @@ class Investigation(Redirecting):
         causes = spikes.filter(evidence="strong").group_by("service", maintain_order=True).len()
         explained = [f"{service} probably explains {number:,}" for service, number in causes.rows()]
         text = f"there {count} of latency, for {_lengths(spikes)}, at {self._times(spikes)}"
-        return f"{text}; {listed(explained)} of them" if explained else text
+        return f"{text}; {joined(explained)} of them" if explained else text
 
     @property
     def _further(self) -> pl.DataFrame:
@@ -297,7 +297,7 @@ class Investigation(Redirecting):
         starts = [self.clock.text(each) for each in occasions["start"].sort().head(_MOST_TIMES)]
         if more := len(occasions) - len(starts):
             starts.append(f"{more:,} later times")
-        return listed(starts)
+        return joined(starts)
 
     def _list_events(self) -> list[str]:
         lines = [
@@ -377,7 +377,7 @@ class Investigation(Redirecting):
             return harm
         own = self.clues.filter(pl.col("strength") > 0, pl.col("text").ne_missing(self.traffic))
         sources = own["source"].replace(_CHANGED).unique(maintain_order=True)
-        changed = f"{listed(sources.to_list() or ['some calls'])} changed"
+        changed = f"{joined(sources.to_list() or ['some calls'])} changed"
         return describe_inner_change(changed, now, usual) if is_judged else changed
 
     def _causes(self) -> list[str]:
@@ -520,15 +520,10 @@ def basis(found: Investigation) -> str | None:
     names = {"traces": "calls"} if found.normal else _SEARCHED
     parts = []
     if found.examined:
-        parts.append(f"Examined: {listed([names.get(each, each) for each in found.examined])}.")
+        parts.append(f"Examined: {joined([names.get(each, each) for each in found.examined])}.")
     if found.unexamined:
-        lacking = listed(["calls" if each == "traces" else each for each in found.unexamined])
+        lacking = joined(["calls" if each == "traces" else each for each in found.unexamined])
         parts.append(f"Not examined, for lack of suitable data: {lacking}.")
     if not found.normal:
         parts.append("To compare all messages and metrics, give a start and an end.")
     return " ".join(parts)
-
-
-def listed(words: list[str]) -> str:
-    """Return words as in "a, b and c"."""
-    return " and ".join(filter(None, [", ".join(words[:-1]), words[-1]]))

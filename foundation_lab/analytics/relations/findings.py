@@ -14,7 +14,7 @@ from foundation_lab.analytics.relations.best_lags import FEWEST_PAIRS
 from foundation_lab.analytics.relations.correlation_significance import SIGNIFICANT
 from foundation_lab.analytics.relations.pairs import IS_SIGNIFICANT, as_stated
 from foundation_lab.analytics.relations.what_users_see import MOST_TARGETS
-from foundation_lab.formatting import count_text, share_text, value_text
+from foundation_lab.formatting import count_text, first_few, joined, share_text, value_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -213,6 +213,4 @@ def _value_text(series: NamedSeries, value: float) -> str:
 
 def _listed(names: Sequence[str]) -> str:
     """Return the first names as in "a, b and c", with the number of the others."""
-    others = len(names) - _MOST_DESCRIBED
-    *first, last = [*names[:_MOST_DESCRIBED], f"{others:,} more"] if others > 1 else names
-    return f"{', '.join(first)} and {last}" if first else last
+    return joined(names) if len(names) <= _MOST_DESCRIBED + 1 else first_few(names, _MOST_DESCRIBED)

@@ -9,7 +9,7 @@ from foundation_lab.experiments.comparison.parameters import are_alternatives, v
 from foundation_lab.experiments.comparison.trends import Trend
 from foundation_lab.experiments.comparison.verdicts import SAME_RUNS
 from foundation_lab.experiments.settings import printable
-from foundation_lab.formatting import count_text
+from foundation_lab.formatting import count_text, first_few, joined
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -104,9 +104,7 @@ def listed(names: Sequence[str]) -> str:
     >>> listed("ab"), listed("abcdef")
     ('a and b', 'a, b, c, d and 2 more')
     """
-    others = len(names) - _MOST_NAMED
-    *first, last = [*names[:_MOST_NAMED], f"{others:,} more"] if others > 1 else names
-    return f"{', '.join(first)} and {last}" if first else last
+    return joined(names) if len(names) <= _MOST_NAMED + 1 else first_few(names, _MOST_NAMED)
 
 
 def _is_a_curve(results: Results) -> bool:

@@ -29,7 +29,7 @@ from foundation_lab.experiments.forecasts.ranges import meaning
 from foundation_lab.experiments.forecasts.reliability import COLLAPSE_MEANS
 from foundation_lab.experiments.outcome import FINAL_WINDOWS, WINDOWS
 from foundation_lab.experiments.settings import VARIANT
-from foundation_lab.formatting import count_text, duration_text
+from foundation_lab.formatting import count_text, duration_text, first_few
 from foundation_lab.reporting.svg.page import picture
 from foundation_lab.reporting.tables import table_of
 from foundation_lab.reporting.views.drawing import Windows, area, legend, safe, stretched
@@ -205,13 +205,11 @@ def _clause(column: Judged, verdict: Verdict, labels: list[str]) -> str:
     places = [place for place, each in enumerate(column.verdicts) if each == verdict]
     places.sort(key=lambda place: abs(column.rows[place]["difference"]), reverse=True)
     named = []
-    for place in places[:_MOST_NAMED]:
+    for place in places:
         label = safe(labels[place], _LONGEST_LABEL)
         value = column.metric.text(column.rows[place]["estimate"])
         named.append(f'<b class="{verdict}">{label}</b> ({safe(value)})')
-    unnamed = len(places) - len(named)
-    more = f" and {unnamed} more" if unnamed else ""
-    return f"{verdict} with {', '.join(named)}{more}"
+    return f"{verdict} with {first_few(named, _MOST_NAMED)}"
 
 
 def _method(results: Results, *, has_rows: bool) -> str:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.experiments.cautions.unsettled import has_backlog
 from foundation_lab.experiments.settings import printable
-from foundation_lab.formatting import share_text
+from foundation_lab.formatting import first_few, share_text
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -133,8 +133,7 @@ def caution_lines(trusts: Sequence[Trust], labels: Sequence[str]) -> list[str]:
             settings[caution].append(label)
     lines = []
     for caution, own in settings.items():
-        unnamed = len(own) - _MOST_NAMED
-        names = "; ".join(own[:_MOST_NAMED]) + (f" and {unnamed} more" if unnamed > 0 else "")
+        names = first_few(own, _MOST_NAMED, "; ")
         scope = "" if len(own) == len(labels) else f" ({names})"
         lines.append(printable(f"Caution{scope}: {caution}"))
     return lines

@@ -28,7 +28,7 @@ from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results
 from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, printable
 from foundation_lab.experiments.sweep import sweep
-from foundation_lab.formatting import count_text
+from foundation_lab.formatting import count_text, first_few
 from foundation_lab.reporting.text_tables import Table, Tables
 from foundation_lab.summary.judge import TOO_LONG, Reading, objection
 from foundation_lab.summary.objectives import Verdict
@@ -192,7 +192,7 @@ class Verdicts:
             if seed in runs.outcomes and (error := runs.outcomes[seed].error):
                 seeds_of[error].append(seed)
         lines = [
-            f"{'seeds' if seeds[1:] else 'seed'} {_listed(seeds)}: {error}"
+            f"{'seeds' if seeds[1:] else 'seed'} {first_few(seeds, _MOST_SEEDS)}: {error}"
             for error, seeds in seeds_of.items()
         ]
         if others := lines[_MOST_ERRORS:]:
@@ -247,7 +247,7 @@ class Verdicts:
                 "verdict": each.verdict,
                 "runs met": f"{len(each.observations) - len(each.misses)} of {len(self._complete)}",
                 "observed": each.observed,
-                "seeds not met": _listed(list(each.misses)),
+                "seeds not met": first_few(each.misses, _MOST_SEEDS),
             }
             for each in self.objectives
         )
@@ -269,7 +269,8 @@ class Verdicts:
     def __repr__(self) -> str:
         lines = [self.headline]
         for each in self.objectives:
-            seeds = f" (seeds not met: {_listed(list(each.misses))})" if each.misses else ""
+            missed = first_few(each.misses, _MOST_SEEDS)
+            seeds = f" (seeds not met: {missed})" if each.misses else ""
             lines.append(f"{each.name}: {each.verdict}, {each.observed}{seeds}")
         return printable("\n".join([*lines, *self.errors, *self.notes]))
 
@@ -323,9 +324,3 @@ class Verdicts:
         slower = [each.ends[SLOWER] for each in self._complete.values() if each.ends]
         (met,) = self.results.metrics(MET)
         return sum(not met.value(each) for each in slower)
-
-
-def _listed(seeds: Sequence[int]) -> str:
-    named = ", ".join(map(str, seeds[:_MOST_SEEDS]))
-    others = seeds[_MOST_SEEDS:]
-    return f"{named} and {len(others)} more" if others else named

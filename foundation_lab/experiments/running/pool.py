@@ -38,6 +38,7 @@ from foundation_lab.experiments.running.shipment import (
 from foundation_lab.experiments.running.timing import Timing
 from foundation_lab.experiments.running.trial import Trial
 from foundation_lab.experiments.settings import printable
+from foundation_lab.formatting import first_few
 
 TRIES: Final = 3
 """How often a run is started before the death of its worker counts as its failure."""
@@ -301,8 +302,7 @@ class Pool:
         new = [each for each in inputs if each not in self._compared_inputs]
         self._compared_inputs.update(new)
         if different := [each.subject for each in new if each.differs_here()]:
-            first, *others = different
-            listing = f"{first} and {len(others)} more" if others else first
+            listing = first_few(different, 1)
             _warn(
                 f"the executor's workers read another version of {listing} than this process "
                 "has, so their results may differ; restart or update them, or give no executor"

@@ -31,6 +31,7 @@ from foundation_lab.experiments.reuse.fingerprint import (
 from foundation_lab.experiments.reuse.inputs import Watch
 from foundation_lab.experiments.reuse.installation import product_digest
 from foundation_lab.experiments.running import forwarding, structs
+from foundation_lab.formatting import first_few
 from foundation_lab.telemetry.event import catalogue
 
 if TYPE_CHECKING:
@@ -251,8 +252,7 @@ def _with_cache(function: Any, parameters: dict[str, Any]) -> Any:
 
 
 def _listing(variables: Iterable[Variable]) -> str:
-    first, *others = sorted(variables)
-    return f"{first} and {len(others)} more" if others else str(first)
+    return first_few(sorted(variables), 1)
 
 
 @contextmanager

@@ -9,7 +9,7 @@ import polars as pl
 
 from foundation_lab.formats.agents.description import agent_totals
 from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE
-from foundation_lab.formatting import count_text, duration_text, share_text
+from foundation_lab.formatting import count_text, duration_text, first_few, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -77,8 +77,7 @@ def _counts(tables: list[pl.LazyFrame], name: pl.Expr) -> dict[str, int]:
 
 
 def _listed(counts: dict[str, int]) -> str:
-    text = ", ".join(f"{name} ({count:,})" for name, count in list(counts.items())[:LISTED])
-    return text if len(counts) <= LISTED else f"{text} and {len(counts) - LISTED:,} more"
+    return first_few((f"{name} ({count:,})" for name, count in counts.items()), LISTED)
 
 
 def _period(start: str | None, seconds: float) -> str:

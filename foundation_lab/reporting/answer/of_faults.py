@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.series.latency_drift import drift_of
-from foundation_lab.formatting import share_text
+from foundation_lab.formatting import joined, share_text
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, OF_SIMPY_MODELS
 from foundation_lab.reporting.answer.streams import Subject
 from foundation_lab.reporting.answer.wording import LISTED, Line, drift_text
 from foundation_lab.reporting.answer.work import has_failures
 from foundation_lab.reporting.impact import sentences
-from foundation_lab.reporting.impact.faults import capitalised, joined, named_with_times
+from foundation_lab.reporting.impact.faults import capitalised, named_with_times
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.replays.ledger import Ledger

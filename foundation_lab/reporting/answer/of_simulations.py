@@ -10,6 +10,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.replays.periods import overlaps_any
+from foundation_lab.formatting import joined
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
     MODEL_CALLS,
@@ -37,7 +38,6 @@ from foundation_lab.reporting.answer.work import (
     overall,
     rise,
 )
-from foundation_lab.reporting.impact.faults import joined
 from foundation_lab.reporting.of_agents.findings import unannounced
 from foundation_lab.reporting.of_agents.idle_agents import silence
 from foundation_lab.summary import bottleneck

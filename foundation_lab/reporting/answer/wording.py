@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
-from foundation_lab.formatting import duration_text
+from foundation_lab.formatting import duration_text, first_few
 from foundation_lab.reporting.impact.faults import capitalised
 
 if TYPE_CHECKING:
@@ -48,5 +48,4 @@ def drift_text(drift: Drift) -> str:
 
 def listed(texts: list[str], separator: str = "; ") -> str:
     """Return the first texts, and the number of the others."""
-    more = f" and {len(texts) - LISTED:,} more" if texts[LISTED:] else ""
-    return separator.join(texts[:LISTED]) + more
+    return first_few(texts, LISTED, separator)

@@ -6,7 +6,7 @@ import unicodedata
 from collections.abc import Iterable
 from typing import Any, Final
 
-from foundation_lab.formatting import duration_text, moment_text
+from foundation_lab.formatting import duration_text, first_few, moment_text
 from foundation_lab.recording.work.kinds import Kind, words_for
 
 LONGEST_NAME: Final = 40
@@ -51,10 +51,7 @@ def as_title(clause: str) -> str:
 
 def some_names(names: Iterable[str]) -> str:
     """Return the first distinct names, and the number of the others."""
-    distinct = list(dict.fromkeys(names))
-    listed = ", ".join(distinct[:_MOST_NAMES])
-    others = len(distinct) - _MOST_NAMES
-    return f"{listed} and {others} more" if others > 0 else listed
+    return first_few(dict.fromkeys(names), _MOST_NAMES)
 
 
 def stream_words(kind: Kind, group: str | None) -> str:

@@ -6,6 +6,7 @@ import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.analytics.replays.episodes import Occurrence, overlapping
+from foundation_lab.formatting import first_few, joined
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -115,11 +116,6 @@ def when(times: pl.Series, clock: Clock) -> str:
     return f"at {clock.text(first)}" if is_moment else f"from {clock.period(first, last)}"
 
 
-def joined(texts: Sequence[str], last: str = " and ") -> str:
-    """Return an enumeration such as "a, b and c"."""
-    return last.join(filter(None, [", ".join(texts[:-1]), *texts[-1:]]))
-
-
 def capitalised(text: str) -> str:
     """Return a text with a capital first letter; the names in it stay as they are."""
     begins_with_event_name = re.match(r"[a-z][\w.]*[._]\w+ events?\b", text)
@@ -137,8 +133,7 @@ def _times(faults: Sequence[Occurrence], clock: Clock) -> str:
 
 
 def _name(kind: str, targets: list[str]) -> str:
-    if len(targets) > _MOST_TARGETS:
-        shown = targets[: _MOST_TARGETS - 1]
-        targets = [*shown, f"{len(targets) - len(shown):,} more"]
+    are_few = len(targets) <= _MOST_TARGETS
+    names = joined(targets) if are_few else first_few(targets, _MOST_TARGETS - 1)
     usual = f"the {kind.replace('_', ' ')} of"
-    return f"{_PHRASES.get(kind, usual)} {joined(targets)}"
+    return f"{_PHRASES.get(kind, usual)} {names}"

@@ -13,9 +13,9 @@ import numpy as np
 
 from foundation_lab.analytics.replays.reactions import FALLBACKS, OPENINGS, is_clearly_more
 from foundation_lab.analytics.replays.rule import DEVIATIONS, TOLERANCE, is_much_slower
-from foundation_lab.formatting import count_text, duration_text, share_text
+from foundation_lab.formatting import count_text, duration_text, joined, share_text
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS
-from foundation_lab.reporting.impact.faults import capitalised, joined, named_with_times
+from foundation_lab.reporting.impact.faults import capitalised, named_with_times
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

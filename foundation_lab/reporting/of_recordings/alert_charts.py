@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import polars as pl
 
 from foundation_lab.analytics.frames import Timed, require_result
-from foundation_lab.formatting import number_text, share_text, unit_of
+from foundation_lab.formatting import first_few, number_text, share_text, unit_of
 from foundation_lab.recording.dataframes import is_frame, to_polars
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
@@ -187,10 +187,7 @@ def _label_points(canvas: Canvas, points: pl.DataFrame, colours: dict[str, str],
         in_the_way = [height for at, height in placed if abs(at - x) < _LABEL_WIDTH * most]
         height = max([y, *(each + line for each in in_the_way)])
         placed.append((x, height))
-        first, *others = point["rules"]
-        text = shortened(first, _LONGEST_SETTING)
-        if others:
-            text += f" and {len(others)} more"
+        text = first_few((shortened(rule, _LONGEST_SETTING) for rule in point["rules"]), 1)
         if point["found"] < point["incidents"]:
             text += f" (finds {point['found']} of {point['incidents']})"
         start = Position(x, height, right=_LABEL_DISTANCE)

@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 import numpy as np
 import polars as pl
 
-from foundation_lab.formatting import duration_text, unit_of, window_for
+from foundation_lab.formatting import duration_text, joined, unit_of, window_for
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker
 from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, as_title, shortened, stream_words
 from foundation_lab.reporting.drawing.timeline import Timeline
-from foundation_lab.reporting.impact.faults import joined, named
+from foundation_lab.reporting.impact.faults import named
 from foundation_lab.reporting.of_recordings.comparison import marker_sizes, windows_of
 from foundation_lab.reporting.palette import BLACK, GREEN, ORANGE, PINK, RED, SKY
 

@@ -139,7 +139,9 @@ def test_nothing_is_significant_if_all_seeds_gave_the_same_run():
     [
         pytest.param(0.1, (12, 3), (11, 3), id="ten more than the 1.4 that are open on average"),
         pytest.param(10, (177, 10), (176, 10), id="half as many again as 117.7"),
-        pytest.param(0.1, (50, 2.6), (50, 2.4), id="arrived within more than a twentieth of the run"),
+        pytest.param(
+            0.1, (50, 2.6), (50, 2.4), id="arrived within more than a twentieth of the run"
+        ),
         pytest.param(10, (500, 5.1), (500, 4.9), id="older than half a latency"),
     ],
 )
