@@ -34,15 +34,19 @@ if TYPE_CHECKING:
 
 _USUAL_AGE: Final = 3
 """The mean age of healthy open work, in median durations, with a margin. It is 1.4 for exponential
-durations, and 2.2 for lognormal ones with a sigma of 1."""
+durations, and 2.2 for lognormal ones with a sigma of 1. Of the 339 losses in the trial of the
+module `overdue`, doubling it left 7 more without a look; halving it found 9 more, for 22 more
+looks."""
 
 _ONE_SLOW_PIECE: Final = 10
-"""One open piece may be older by this many median durations; one in a thousand exponential ones
-is. A needless look is short, because it stops once the open work has ended."""
+"""One open piece may be older by this many median durations; one in a thousand exponential ones is.
+A needless look is short, because it stops once the open work has ended. Without this allowance, 107
+of 534 healthy groups got a look instead of 79, and 11 more losses were found."""
 
 _NEGLIGIBLE_AGE: Final = 0.01
 """Open work whose ages add up to less than this share of the run gets no look for its totals.
-Otherwise most runs would get one in which the median duration is that of a cache hit."""
+Otherwise most runs would get one in which the median duration is that of a cache hit: 24 of 40 did,
+instead of 6. It cost no verdict, but doubling it cost one."""
 
 
 class Suspect(NamedTuple):

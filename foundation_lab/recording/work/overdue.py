@@ -21,6 +21,9 @@ with the earlier gaps between ends. If that time is too long, the group *stood s
 open work is overdue.
 
 Aggregates do not keep individual ages, so `estimate` applies the rule to the mean age.
+
+Each threshold says what halving, doubling or removing it did to the guesses for 873 groups with
+open work, of which 339 had lost some. docs/evidence.md describes these runs.
 """
 
 from __future__ import annotations
@@ -38,45 +41,54 @@ if TYPE_CHECKING:
     from foundation_lab.recording.schema import LaterWork
 
 _TOLERATED_SLOWDOWN: Final = 2
-"""Healthy work may take this many times as long as earlier work. The value is a convention."""
+"""Healthy work may take this many times as long as earlier work. With 4, the guess missed 20 more
+losses. With 1, it missed 15 fewer, but aggregates gave 6 more false alarms."""
 
 _SLOWEST_SHARE: Final = 0.1
 """Only the slowest tenth of the ended work is compared rank by rank. All further open pieces are
 compared with the fastest of that tenth, because an overloaded queue may hold more work than it has
-ever served."""
+ever served. With all ranks, 28 of 60 overloaded queues had doubtful work instead of one."""
 
 _WORST_EPISODE: Final = 4
 """The worst episode counts as at most this many times as slow as the rest of the run. Queues with
-heavy tails have episodes of that size by chance; see benchmarks/verdicts.py."""
+heavy tails have episodes of that size by chance. Without the cap, the guess missed 7 more
+losses."""
 
 _TAIL_SAMPLE_SIZE: Final = 20
-"""The tail is fitted to this many of the longest durations, which gives its index within 25 %."""
+"""The tail is fitted to this many of the longest durations, which gives its index within 25 %. Half
+as many gave one more false alarm, and twice as many missed one more loss."""
 
 _FALSE_ALARM_RATE: Final = 0.001
 """Work is overdue if a healthy run would leave it open with less than this probability. The value
-is a tenth of the false alarms that are acceptable, because the fitted tail is only rough."""
+is a tenth of the false alarms that are acceptable, because the fitted tail is only rough. Halving
+or doubling it changed at most 3 guesses."""
 
 _BEYOND_ANY_TAIL: Final = 10
 """A tail that is fitted to a few dozen durations would explain almost any age. So once ten pieces
-have ended, an age of more than ten times the longest duration is always overdue."""
+have ended, an age of more than ten times the longest duration is always overdue. That decided one
+guess, rightly; small runs need it most."""
 
 _FEWEST_FOR_OVERTAKING: Final = 100
-"""The number of ended pieces that are needed to learn how far work usually falls behind. With only
-15, the test for overtaken work tripled the false alarms."""
+"""The number of ended pieces that are needed to learn how far work usually falls behind. This test
+found 21 losses that no other did. Without a minimum, it gave 2 false alarms."""
 
 _SHARE_OF_RUN: Final = 0.1
-"""Without durations to compare with, a wait for this share of the run is too long; a convention."""
+"""Without durations to compare with, a wait for this share of the run is too long. With twice the
+share, 14 of 148 standstills went unnoticed even after a look ahead."""
 
 _SILENT_INTERVALS: Final = 20
 """A silence, in which no work ends, is not chance if it lasts for this many mean intervals between
-pieces. Among a million exponential intervals, the longest is about 14 times the mean."""
+pieces. Among a million exponential intervals, the longest is about 14 times the mean. Without this
+condition, aggregates stated 35 more standstills."""
 
 _SILENT_DURATIONS: Final = 100
 """One slow piece does not explain a silence of this many median durations. Only one in a thousand
-lognormal durations with a sigma of 1.5 is longer."""
+lognormal durations with a sigma of 1.5 is longer. Without this rule, the guess missed 6 more
+losses, and 19 more from aggregates."""
 
 _ESTIMATE_SAMPLE_SIZE: Final = 1000
-"""An estimate considers at most this many open pieces; more would not make it more certain."""
+"""An estimate considers at most this many open pieces, which bounds its cost. Halving or doubling
+it changed no guess."""
 
 
 class OpenWork(NamedTuple):
