@@ -329,11 +329,11 @@ def _is_worse(now, usual):
 
 
 def _check_is_over(now, usual, time):
-    """Reject a time of recovery that is too early: most of the work right after it is bad."""
-    bad, usually = (
-        _bad(tally.begun(time.high, math.inf), usual)[:FEW].sum() for tally in (now, usual)
-    )
-    require(bad < usually + 0.75 * FEW, f"{bad} of the next {FEW} pieces failed or were very slow")
+    """Reject a time of recovery that is too early: the work right after it is still bad."""
+    bad, usually = (_bad(t.begun(time.high, math.inf), usual)[:FEW] for t in (now, usual))
+    require(bad.sum() < usually.sum() + 0.75 * FEW, f"{bad.sum()} of the next {FEW} pieces are bad")
+    is_seldom_bad = _bad(usual, usual).sum() < 0.03 * len(usual)
+    require(not is_seldom_bad or bad[:3].sum() < 3, "the next 3 pieces are bad")
 
 
 def _has_lasted(now, usual, since, time):
