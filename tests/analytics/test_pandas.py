@@ -160,7 +160,7 @@ OF_OTHER_FRAMES = {
 OF_EVENTS = {
     "known_messages": ("ada", 1),
     "metric": (None,),
-    **dict.fromkeys(("messages", "model_usage", "worker_pools"), ()),
+    **dict.fromkeys(("messages", "model_usage", "sequence_diagram", "worker_pools"), ()),
     **dict.fromkeys(("breakers", "coordination", "event_rates", "hit_ratio", "incidents"), ()),
     **dict.fromkeys(("pools", "queue_depth", "replicas", "utilisation"), ()),
 }
