@@ -63,12 +63,16 @@ def patterns(evidence: Evidence) -> list[Pattern]:
 
 def _percentiles(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> Pattern:
     durations = rows["duration"].filter(rows["outcome"] == "ok")
-    has_outcomes = work_named(evidence.recording, kind.name).has_outcomes
-    which = f"successful {kind.plural}" if has_outcomes else kind.plural
+    work = work_named(evidence.recording, kind.name)
+    which = f"successful {kind.plural}" if work.has_outcomes else kind.plural
     if not durations.count():
         return Pattern(_PERCENTILES, f"No {which} have a duration.")
     figures = [f"{name} {duration_text(durations.quantile(q, 'linear'))}" for name, q in _SHOWN]
-    return Pattern(_PERCENTILES, f"Of {which}: {', '.join(figures)}.")
+    # Without this, a system that hangs would read as fast.
+    left_out = (
+        f" This leaves out {work.overdue_text} that never ended." if work.overdue_text else ""
+    )
+    return Pattern(_PERCENTILES, f"Of {which}: {', '.join(figures)}.{left_out}")
 
 
 def _anomalies(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> Pattern:

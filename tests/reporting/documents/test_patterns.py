@@ -38,10 +38,14 @@ def requests(shape, seed=1, service="api", count=4000):
     return pl.DataFrame(columns)
 
 
+def lines(evidence, *headings):
+    by_heading = {line.heading: line for line in patterns(evidence)}
+    return [by_heading[heading] for heading in headings]
+
+
 def findings(recording):
     evidence = Evidence(recording)
-    found = answer(evidence, summarise(recording))
-    return found, *patterns(evidence)[1:3]
+    return answer(evidence, summarise(recording)), *lines(evidence, "Trend", "Correlations")
 
 
 def of_rows(*frames):
@@ -127,7 +131,7 @@ def test_the_queue_behind_a_caller_is_named():
     api.endpoint(lambda _request: db.request(), "get")
     Workload(sim, "users", poisson(10), lambda: api.request("get"))
     sim.run(until=100)
-    _, _, correlations, _ = patterns(Evidence(sim.recording))
+    (correlations,) = lines(Evidence(sim.recording), "Correlations")
     assert correlations.sentence.startswith("The latency of users goes with the queue of db (0.")
 
 
@@ -192,7 +196,8 @@ def test_slight_trend_of_a_simulation_is_a_finding_but_no_trouble():
 
 def test_percentiles_and_anomalies_have_their_figures():
     rows = requests(lambda share: 1 + 19 * (abs(share - 0.55) < 0.04))
-    percentiles, *_, anomalies = patterns(Evidence(formats.read_calls(rows, unit="s")))
+    evidence = Evidence(formats.read_calls(rows, unit="s"))
+    percentiles, anomalies = lines(evidence, "Percentiles", "Anomalies")
     assert f"p50 {1000 * rows['duration'].median():.3g} ms" in percentiles.sentence
     assert re.fullmatch(r"The requests were slow from 30\d s to 35\d s\.", anomalies.sentence)
 
@@ -201,9 +206,27 @@ def test_percentiles_are_those_of_the_successes():
     rows = pl.DataFrame(
         {"time": [20, 21, 22], "duration": [1.0, 2, 9], "outcome": ["ok", "ok", "error"]}
     )
-    percentiles, *_, anomalies = patterns(Evidence(formats.read_calls(rows, unit="s")))
+    evidence = Evidence(formats.read_calls(rows, unit="s"))
+    percentiles, anomalies = lines(evidence, "Percentiles", "Anomalies")
     assert "successful" in percentiles.sentence
     assert re.findall(r"([\d.]+) s", percentiles.sentence) == ["1.5", "1.9", "1.95", "1.99", "2"]
     assert "too few" in anomalies.sentence
-    failed, *_ = patterns(Evidence(formats.read_calls(rows.tail(1), unit="s")))
+    (failed,) = lines(Evidence(formats.read_calls(rows.tail(1), unit="s")), "Percentiles")
     assert failed.sentence.startswith("No successful")
+
+
+def test_a_line_on_ended_work_says_how_much_work_never_ended():
+    sim = Simulation(1)
+    db = Backend(sim, "db", concurrency=1000, service_time=0.01)
+    Workload(sim, "web", poisson(5), lambda: db.request() if sim.now < 30 else never())
+
+    def never():
+        yield sim.event()
+
+    sim.run(until=100)
+    (percentiles,) = lines(Evidence(sim.recording), "Percentiles")
+    overdue = summarise(sim.recording).clients[0].overdue
+    assert overdue > 300
+    assert percentiles.sentence.endswith(
+        f"10 ms. This leaves out {overdue} requests of web that never ended."
+    )

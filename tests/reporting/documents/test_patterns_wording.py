@@ -27,7 +27,7 @@ def test_trend_says_what_it_leaves_out():
     evidence.drift, evidence.hidden_drifts = Drift(pl.DataFrame(), 0.1, 0.05, object()), {}
     evidence.passing_periods = [(0, 1)]
     expected = "Apart from the faults, latency fell from about 100 ms to 50 ms, but not evenly."
-    assert patterns(evidence)[1] == ("Trend", expected)
+    assert dict(patterns(evidence))["Trend"] == expected
 
 
 @pytest.mark.parametrize("do_losses_delay", [True, False])
@@ -41,9 +41,9 @@ def test_sessions_are_compared_with_their_lost_messages(do_losses_delay):
         answer = (name, f"{name}-answer", "bela", "ada", "pong")
         script += [(start, c.MessageSent(*answer)), (start, c.MessageHandled(*answer, 0.0, 0))]
         script += [(start + took, c.PeerCompleted(name, "up", took))]
-    _, _, found, _ = patterns(Evidence(play(script, until=300)))
+    found = dict(patterns(Evidence(play(script, until=300))))["Correlations"]
     linked = "The latency of probe goes with the losses of agent messages (0."
-    assert found.sentence.startswith(linked if do_losses_delay else "No series goes with")
+    assert found.startswith(linked if do_losses_delay else "No series goes with")
 
 
 def patterns_of(durations, outcome="ok"):
