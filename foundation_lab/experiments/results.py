@@ -391,7 +391,7 @@ class Results:
     ) -> go.Figure:
         """Return a figure with a panel for each metric: estimates, intervals and single runs.
 
-        A numeric parameter with three or more values gives curves, and so do `x`, `log_x` and
+        Three or more settings with a numeric parameter give curves, and so do `x`, `log_x` and
         `log_y`. Otherwise, up to 16 settings give a forest plot: a row for each, marked as in
         `view` by how it differs from the first. Single runs are left out if they would hide the
         estimates; their range is then given in words. If runs failed or did not finish, the title

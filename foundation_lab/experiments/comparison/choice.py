@@ -96,9 +96,8 @@ def chart_of_columns(
 def _suits_a_forest(results: Results, options: Options) -> bool:
     """Return whether the settings are a few alternatives, and no option asks for two axes."""
     asks_for_axes = any(option is not None for option in (options.x, options.log_x, options.log_y))
-    has_curve = any(
-        len(set(parameter.numbers or ())) >= LEAST_FOR_A_CURVE for parameter in varied(results.runs)
-    )
+    has_number = any(parameter.numbers for parameter in varied(results.runs))
+    has_curve = has_number and len(results.runs) >= LEAST_FOR_A_CURVE
     return 1 < len(results.runs) <= _MOST_ROWS and not has_curve and not asks_for_axes
 
 

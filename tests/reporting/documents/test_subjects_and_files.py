@@ -227,13 +227,14 @@ def test_command_writes_a_workbook_and_warns_of_an_unknown_ending(run, tmp_path)
     assert results["r.docx"].stderr.startswith(f"warning: {tmp_path / 'r.docx'} holds HTML")
 
 
-def test_sweep_of_two_parameters_opens_with_its_plot(tmp_path):
+def test_sweep_of_two_parameters_opens_with_its_extremes_and_its_plot(tmp_path):
     results = lab.sweep(
         lambda seed, a, b: a * b + seed, {"a": range(4), "b": range(4)}, seeds=2, workers=0
     )
     text = write_report(results, tmp_path / "r.html").read_text(encoding="utf-8")
     page = BeautifulSoup(text, "html.parser")
-    assert (page.h1.text, page.section["id"]) == ("value by a and b", "view")
+    assert (page.h1.text, page.section["id"]) == ("value by a and b", "answer")
+    assert "value ranges from" in page.section.text
     assert "b=3" in page.select_one(".fl > .figure:first-child svg").text
     assert not results.view().body.startswith('<div class="figure"')
 
