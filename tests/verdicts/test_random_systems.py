@@ -30,8 +30,8 @@ ONCE_MISJUDGED = (
     5495,  # two thirds of the heartbeats stay away, which is just within the noise at the end
 )
 MILD = range(NUMBERS.start // 3, NUMBERS.stop // 3)
-QUICK_MILD = (0, 7)
-"""These run by default: background errors with three clients, and requests that call agents."""
+QUICK_MILD = (0, 31)
+"""These run by default: background errors with three clients; a late recovery, and agents."""
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")  # broken systems get cautions
 
@@ -49,7 +49,10 @@ def test_system_gets_no_wrong_verdict(number, tmp_path):
 
 @pytest.mark.parametrize(
     "number",
-    [pytest.param(n, marks=() if n in QUICK_MILD else pytest.mark.trials) for n in MILD],
+    [
+        *QUICK_MILD,
+        *(pytest.param(n, marks=pytest.mark.trials) for n in MILD if n not in QUICK_MILD),
+    ],
 )
 def test_all_that_is_said_of_a_mild_system_is_true(number, tmp_path):
     case = Case(number, tmp_path, "mild")

@@ -94,6 +94,11 @@ def lost_agent_messages(scene, count):
     count.equals(len(lost_drops(scene.run)))
 
 
+@reads("{count} more in the report")
+def further_routes(scene, count):
+    count.equals(len({row["service_id"] for row in scene.run.rows("server.finished")}) - 5)
+
+
 @reads("{count} events")
 def events(scene, count):
     count.equals(sum(scene.run.counts.values()))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+from statistics import fmean, median
 
 import numpy as np
 
@@ -34,6 +35,10 @@ TYPES |= {
     "more_streams": rf"(?:, {NAME})* and {NAME}",
     "has_faults": "True|False",
     "comparison": "smaller|larger",
+    "column": "route|service|client",
+    "more": "more|less|fewer",
+    "speed": "slower|faster",
+    "side": "earlier|later",
     "run": "before|after",
 }
 _OF = "[ of {stream:name}]"
@@ -149,15 +154,69 @@ def seed(scene, seed):
 # -- Slices by route, and notes --------------------------------------------------------------------
 
 
+_SLICE = "<requests with {column} = {value:name}|the other requests>"
+
+
 @reads(
-    "requests with route = {route:name} became a {comparison} share of the traffic: "
-    "{after:share} instead of {before:share}"
+    _SLICE + " became a {comparison} share of the traffic: {after:share} instead of {before:share}"
 )
-def share_of_a_route(scene, route, comparison, after, before):
-    scene.verb = comparison
+def share_of_a_slice(scene, *, column, value, comparison, after, before):
     for run, share in ((scene.usual, before), (scene.run, after)):
-        share.equals(len(_of_route(run, route)) / Tally.of(run, "requests").ended)
+        ended = Tally.of(run, "requests").ended
+        share.equals_that_of(_slices(run, column, value), lambda own, ended=ended: len(own) / ended)
     require((after.value > before.value) == (comparison == "larger"), "it is the other way round")
+
+
+@reads(_SLICE + " failed {more} often: {after:share} failed instead of {before:share}")
+def failures_of_a_slice(scene, *, column, value, more, after, before):
+    scene.verb = f"failed {more} often"
+    for run, share in ((scene.usual, before), (scene.run, after)):
+        share.equals_that_of(_slices(run, column, value), lambda own: fmean(p.failed for p in own))
+    require((after.value > before.value) == (more == "more"), "it is the other way round")
+
+
+@reads(
+    _SLICE
+    + " became {speed}[: the median latency is {after:duration} instead of {before:duration}]"
+)
+def latency_of_a_slice(scene, *, column, value, speed, after, before):
+    scene.verb, typical = f"became {speed}", []
+    for run, figure in ((scene.usual, before), (scene.run, after)):
+        durations = [[p.age for p in own if p.ok] for own in _slices(run, column, value)]
+        durations = [own for own in durations if own]
+        durations = figure.equals_that_of(durations, median) if figure else durations
+        typical.append([np.log(np.add(own, 1e-3)).mean() for own in durations])
+    earlier, later = typical if speed == "slower" else typical[::-1]
+    require(max(later) > min(earlier), "it is the other way round")
+
+
+@reads(_SLICE + " had {more} slow outliers: {after:share} instead of {before:share}")
+def outliers_of_a_slice(scene, *, column, value, more, after, before):
+    """The text does not say from which duration a request is an outlier."""
+    scene.verb = f"had {more} slow outliers"
+    rare, frequent = (before, after) if more == "more" else (after, before)
+    rare.lies_between(0, frequent.low)
+    frequent.lies_between(rare.high, 1)
+    require(_slices(scene.run, column, value), "there are no such requests")
+
+
+@reads(
+    "Not compared: the latency of {share} of the {side} requests, "
+    "whose routes have no {other:side} durations"
+)
+def new_routes(scene, share, side, other):
+    run = scene.run if side == "later" else scene.usual
+    ok = Tally.of(run, "requests").count("ok")
+    parts = [*_slices(run, "route", "buy"), *_slices(run, None, None)]
+    share.equals_that_of(parts, lambda own: sum(piece.ok for piece in own) / ok)
+    require(side != other, "both are the same side")
+
+
+@reads("The two sides cannot be compared")
+def no_comparison(scene):
+    kind = next(kind for kind in EVENTS if scene.usual.pieces(kind))
+    fewest = min(Tally.of(run, kind).ended for run in (scene.usual, scene.run))
+    require(fewest < 100, f"at least {fewest} {kind} ended in each run")
 
 
 @reads("Not compared: {measure:name}; it needs {count} {work} on each side")
@@ -175,10 +234,17 @@ def no_durations(scene):
     require(not all(has_durations), "work succeeded in both runs")
 
 
-def _of_route(run, route):
-    """Return the requests that have ended, and for which an endpoint was called."""
-    ids = {row["correlation_id"] for row in run.rows("server.finished", endpoint=route)}
-    return [p for p in run.pieces("requests") if p.last and p.first["correlation_id"] in ids]
+def _slices(run, column, value):
+    """Return the ended requests of a slice. "The other requests" may leave out any one slice."""
+    ended = [piece for piece in run.pieces("requests") if piece.last]
+    routes = {row["correlation_id"]: row["endpoint"] for row in run.rows("server.finished")}
+    labels = [{piece.group, routes.get(piece.first["correlation_id"])} for piece in ended]
+    values = [value] if column else set().union(*labels) - {None}
+    slices = [
+        [piece for piece, own in zip(ended, labels, strict=True) if (name in own) == bool(column)]
+        for name in values
+    ]
+    return [own for own in slices if own]
 
 
 # -- The table, with single spaces between its cells -----------------------------------------------

@@ -19,7 +19,7 @@ TYPES |= {"fate": "failed|never ended", "others": "others"}
 # -- Which faults ----------------------------------------------------------------------------------
 
 
-@reads("<because of|during|after> {faults}", "{faults}")
+@reads("because of {faults}", "{faults}")
 def episode(scene, faults):
     own = faults_named(faults, scene.run)
     later = [fault.start for fault in scene.run.faults if fault.start > max(f.start for f in own)]
@@ -28,6 +28,13 @@ def episode(scene, faults):
         scene.episodes.append(Episode(scene.run, scene.without(own), own, math.inf))
     else:
         scene.episodes.append(Episode(scene.run, scene.usual, own, cutoff))
+
+
+@reads("<during|after> {faults}")
+def observed_episode(scene, faults):
+    """These words say that the run was not repeated, so it is compared with its own past."""
+    scene.usual = None
+    episode(scene, faults)
 
 
 @reads("What each fault added to the others")
@@ -217,6 +224,12 @@ def struck_nothing(scene):
     for fault in scene.episode.faults:
         own = [row["time"] for row in strikes if row["kind"] == fault.kind]
         require(not any(fault.start <= time <= (fault.end or math.inf) for time in own), "it did")
+
+
+@reads("It slows an agent only in think()")
+def hint_on_slow_agents(scene):
+    require({fault.kind for fault in scene.episode.faults} == {"slow_down"}, "it is no slowdown")
+    require(scene.run.rows("mabeam.agent.registered"), "there is no agent")
 
 
 # -- How it ended ----------------------------------------------------------------------------------
