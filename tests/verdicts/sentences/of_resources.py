@@ -82,7 +82,7 @@ def mean_queue(scene, length):
     length.lies_between(waited / until, (waited + _unknown(scene, scene.service)) / until)
 
 
-@reads("requests waited {mean:duration} on average")
+@reads("<requests|messages> waited {mean:duration} on average")
 def mean_wait(scene, mean):
     waits = _seconds(scene, scene.service, WAITS)
     unseen = len(_seconds(scene, scene.service, GIVING_UP)) + len(_open(scene))
@@ -252,7 +252,19 @@ def _open(scene):
         else:
             starts.remove(min(starts, key=lambda start: abs(row["time"] - row["duration"] - start)))
     starts = [piece.start for piece in every if piece.end is None]
-    return starts + [start for starts in at_servers.values() for start in starts]
+    starts += [start for starts in at_servers.values() for start in starts]
+    # A backend that works on for a caller who has left emits its event only when it is done.
+    for row in scene.run.rows("retry.attempt_failure", "timeout.timed_out", "hedge.cancelled"):
+        ends = scene.run.rows(
+            "backend.served", "backend.abandoned", correlation_id=row["correlation_id"]
+        )
+        start = row["time"] - row.get("duration", row.get("timeout"))
+        has_left = row.get("error", "TimedOut") == "TimedOut"
+        if has_left and not any(
+            end["time"] >= row["time"] >= end["time"] - end["duration"] for end in ends
+        ):
+            starts.append(start)
+    return starts
 
 
 def _unknown(scene, name):
