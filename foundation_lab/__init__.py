@@ -26,33 +26,33 @@ model, `analytics` the analyses, and `testing` the expectations for pytest. In a
 
 import sys
 
-from foundation_lab import _repeats, _saved_sweeps
-from foundation_lab._former_modules import FormerModules
-from foundation_lab._lazy_names import lazy_names
-from foundation_lab._light import MissingDependencies
+from foundation_lab._interface.former_modules import FormerModules
+from foundation_lab._interface.lazy_names import lazy_names
+from foundation_lab._interface.light import MissingDependencies
+from foundation_lab._upward import repeats, saved_sweeps
 
 __version__ = "0.5.0"
 
 
-def _counterfactual_for_report(run):  # noqa: ANN001, ANN202  (`_repeats` has the types, which are slow to load)
+def _counterfactual_for_report(run):  # noqa: ANN001, ANN202  (`repeats` has the types, which are slow to load)
     from foundation_lab.experiments.replays.counterfactuals import counterfactual_for_report  # noqa: PLC0415  (heavy)
 
     return counterfactual_for_report(run)
 
 
-def _load_sweep(folder):  # noqa: ANN001, ANN202  (`_saved_sweeps` has the types)
+def _load_sweep(folder):  # noqa: ANN001, ANN202  (`saved_sweeps` has the types)
     from foundation_lab.experiments.results import Results  # noqa: PLC0415  (heavy)
 
     return Results.load(folder)
 
 
-_saved_sweeps.load = _load_sweep
-_repeats.counterfactual_for_report = _counterfactual_for_report
+saved_sweeps.load = _load_sweep
+repeats.counterfactual_for_report = _counterfactual_for_report
 sys.meta_path.insert(0, FormerModules())
 sys.meta_path.append(MissingDependencies())
 
 if "IPython" in sys.modules:
-    from foundation_lab._tracebacks import hide_our_frames_in_ipython
+    from foundation_lab._user_code.tracebacks import hide_our_frames_in_ipython
 
     hide_our_frames_in_ipython()
 

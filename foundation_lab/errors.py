@@ -282,7 +282,7 @@ class MissingExtra(FoundationLabError, ImportError):
     @classmethod
     def of(cls, module: str, extra: str) -> MissingExtra:
         """Return the error for a missing `module` that the optional `extra` installs."""
-        from foundation_lab._installation import missing  # noqa: PLC0415  (rarely needed)
+        from foundation_lab._commands.installation import missing  # noqa: PLC0415  (rarely needed)
 
         return cls(f"this needs {missing(module, extra)}")
 

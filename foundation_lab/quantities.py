@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeAlias, TypeVar
 
 from msgspec.structs import force_setattr
 
-from foundation_lab._suggestions import refuse_unknown_keywords
+from foundation_lab._interface.suggestions import refuse_unknown_keywords
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -7,7 +7,7 @@ from importlib import import_module
 import pytest
 
 from foundation_lab import experiments, recording, reporting, simulation
-from foundation_lab._former_modules import MOVED
+from foundation_lab._interface.former_modules import MOVED
 
 
 @pytest.mark.parametrize(("former", "present"), MOVED.items())

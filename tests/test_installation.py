@@ -16,8 +16,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from foundation_lab import _installation, _shell
-from foundation_lab._installation import how_to_install, missing, program
+from foundation_lab._commands import installation, shell
+from foundation_lab._commands.installation import how_to_install, missing, program
 from foundation_lab.errors import MissingExtra
 from tests.systems import WINDOWS
 
@@ -38,8 +38,8 @@ def environment(monkeypatch):
             return name if name in present else None
 
         monkeypatch.setattr(sys, "executable", PYTHON)
-        monkeypatch.setattr(_installation, "find_spec", find)
-        monkeypatch.setattr(_installation, "shutil", SimpleNamespace(which=find))
+        monkeypatch.setattr(installation, "find_spec", find)
+        monkeypatch.setattr(installation, "shutil", SimpleNamespace(which=find))
 
     return pretend
 
@@ -74,7 +74,7 @@ def test_command_for_a_notebook_is_a_cell(environment, monkeypatch):
 
 def test_command_for_windows_has_double_quotes(environment, monkeypatch):
     environment("pip")
-    monkeypatch.setattr(_shell, "_is_windows", lambda: True)
+    monkeypatch.setattr(shell, "_is_windows", lambda: True)
     monkeypatch.setattr(sys, "executable", r"C:\My Work\python.exe")
     assert how_to_install("a>=1") == r'run: "C:\My Work\python.exe" -m pip install "a>=1"'
 
@@ -97,7 +97,7 @@ def test_installed_package_takes_the_requirements_from_its_metadata(
     environment("pip")
     foreign = tmp_path / "pyproject.toml"  # some wheels put theirs into site-packages
     foreign.write_text('[project]\nname = "other"\noptional-dependencies = {excel = ["other"]}')
-    monkeypatch.setattr(_installation, "_PYPROJECT", foreign)
+    monkeypatch.setattr(installation, "_PYPROJECT", foreign)
     lines = ["simpy", "a>=1; extra == 'excel'", 'b<2,>=1 ; extra == "excel"', "c; extra == 'fix'"]
     monkeypatch.setattr(metadata, "requires", {"foundation-lab": lines}.get)
     assert words(missing("a", "excel"))[4:] == ["a>=1", "b<2,>=1"]
@@ -108,7 +108,7 @@ def test_sources_without_metadata_name_the_missing_package(environment, monkeypa
         raise metadata.PackageNotFoundError(name)
 
     environment("pip")
-    monkeypatch.setattr(_installation, "_PYPROJECT", tmp_path / "pyproject.toml")
+    monkeypatch.setattr(installation, "_PYPROJECT", tmp_path / "pyproject.toml")
     monkeypatch.setattr(metadata, "requires", requires)
     assert words(missing("psutil", "process"))[4:] == ["psutil"]
 

@@ -7,7 +7,7 @@ import pytest
 import simpy
 
 import foundation_lab
-from foundation_lab._own_code import is_installed_file, is_own_module
+from foundation_lab._user_code.own_code import is_installed_file, is_own_module
 
 
 @pytest.mark.parametrize(

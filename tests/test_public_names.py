@@ -56,9 +56,9 @@ def test_subpackages_load_lazily_as_attributes() -> None:
     program = (
         "import sys, foundation_lab\n"
         "before = {name for name in sys.modules if name.startswith('foundation_lab')}\n"
-        "light = {'foundation_lab._former_modules', 'foundation_lab._lazy_names'}\n"
-        "light |= {'foundation_lab._repeats', 'foundation_lab._saved_sweeps'}\n"
-        "light.add('foundation_lab._light')\n"
+        "light = '_interface _interface.former_modules _interface.lazy_names _interface.light '\n"
+        "light += '_upward _upward.repeats _upward.saved_sweeps'\n"
+        "light = {f'foundation_lab.{name}' for name in light.split()}\n"
         "assert before == {'foundation_lab', *light}, before\n"
         f"for part in {PARTS}:\n"
         "    assert getattr(foundation_lab, part).__name__ == f'foundation_lab.{part}'\n"

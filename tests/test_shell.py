@@ -9,8 +9,14 @@ from pathlib import PureWindowsPath
 
 import pytest
 
-from foundation_lab import _shell
-from foundation_lab._shell import command_line, expand_path, quoted, relative_path, split_command
+from foundation_lab._commands import shell
+from foundation_lab._commands.shell import (
+    command_line,
+    expand_path,
+    quoted,
+    relative_path,
+    split_command,
+)
 
 FOR_ALL_SHELLS = [
     *("tests/test_a.py::test_it[a b]", "--lab-replay=3:pct~0.1+expire.0d.1", "a>=1", "a&b|c^d"),
@@ -22,7 +28,7 @@ FOR_ONE_SYSTEM = ['t[{"a": "b&c"}]', "$HOME", "`a`", "a!b", "a b\\", r"\\server\
 
 @pytest.fixture
 def windows(monkeypatch):
-    monkeypatch.setattr(_shell, "_is_windows", lambda: True)
+    monkeypatch.setattr(shell, "_is_windows", lambda: True)
 
 
 def test_shell_hands_each_word_to_the_program():
@@ -36,7 +42,7 @@ def test_shell_hands_each_word_to_the_program():
 def test_most_words_are_spelt_alike_on_all_systems(monkeypatch):
     spellings = []
     for is_windows in (True, False):
-        monkeypatch.setattr(_shell, "_is_windows", lambda answer=is_windows: answer)
+        monkeypatch.setattr(shell, "_is_windows", lambda answer=is_windows: answer)
         spellings.append([quoted(word) for word in FOR_ALL_SHELLS])
     assert spellings[0] == spellings[1]
 

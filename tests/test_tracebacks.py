@@ -8,7 +8,7 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from foundation_lab._tracebacks import chain_of, down_to_original
+from foundation_lab._user_code.tracebacks import chain_of, down_to_original
 
 MODEL = """
 import asyncio, json

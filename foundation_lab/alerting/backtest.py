@@ -10,7 +10,7 @@ from math import inf, nextafter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.alerting.consumers import note_on_consumers
 from foundation_lab.alerting.evaluator import Pager
 from foundation_lab.alerting.history import AlertHistory

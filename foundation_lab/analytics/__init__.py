@@ -13,7 +13,7 @@ and `investigation` combines the others. Start with `samples/percentiles`.
 
 from typing import TYPE_CHECKING
 
-from foundation_lab._suggestions import refuse_calls_of_modules, unknown_attribute
+from foundation_lab._interface.suggestions import refuse_calls_of_modules, unknown_attribute
 from foundation_lab.analytics.calls.call_trees import (
     critical_path,
     incoming,

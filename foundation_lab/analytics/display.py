@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords, unknown_attribute
+from foundation_lab._interface.suggestions import explains_keywords, unknown_attribute
 from foundation_lab.analytics.kept_units import Units, hand_on
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.recording import dataframes, overview

@@ -20,8 +20,8 @@ from typing import Any, Final, TypedDict, cast
 
 import polars as pl
 
-from foundation_lab._keywords import Function, keyword, with_parameters
-from foundation_lab._suggestions import explains_keywords, refuse_unknown_keywords
+from foundation_lab._interface.keywords import Function, keyword, with_parameters
+from foundation_lab._interface.suggestions import explains_keywords, refuse_unknown_keywords
 from foundation_lab.analytics.display import about_of, described
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.runs import Sweep

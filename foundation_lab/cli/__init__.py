@@ -13,7 +13,7 @@ Commands import heavy modules only when they need them.
 
 import sys
 
-from foundation_lab._light import MissingDependency
+from foundation_lab._interface.light import MissingDependency
 
 try:
     from foundation_lab.cli import (

@@ -20,7 +20,7 @@ import typer
 from typer.core import TyperGroup
 
 from foundation_lab import __version__
-from foundation_lab._shell import expand_path
+from foundation_lab._commands.shell import expand_path
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -217,7 +217,7 @@ def notebooks(
     ] = Path("notebooks"),
 ) -> None:
     """Copy the bundled notebooks, their data and outputs into a folder; existing files are kept."""
-    from foundation_lab._installation import missing
+    from foundation_lab._commands.installation import missing
     from foundation_lab.scenario.shipped import shipped
 
     bundled = shipped("notebooks")

@@ -16,8 +16,8 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from foundation_lab import formats
-from foundation_lab._shell import split_command
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._commands.shell import split_command
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.collecting.alarms import Change
 from foundation_lab.collecting.command import Command
 from foundation_lab.collecting.environment import notes_on_environment

@@ -16,6 +16,6 @@ Start reading at `sweep.py`, then `experiment.py` and `results.py`.
 Worker processes import this package before they can ignore Ctrl-C, so it loads none of its modules.
 """
 
-from foundation_lab._former_modules import modules_on_first_use
+from foundation_lab._interface.former_modules import modules_on_first_use
 
 __getattr__ = modules_on_first_use(__name__)

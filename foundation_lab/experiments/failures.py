@@ -8,8 +8,8 @@ import warnings
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from foundation_lab._own_code import is_installed_file
-from foundation_lab._tracebacks import ENGINES, down_to_original
+from foundation_lab._user_code.own_code import is_installed_file
+from foundation_lab._user_code.tracebacks import ENGINES, down_to_original
 from foundation_lab.errors import ModelFailed
 from foundation_lab.experiments.settings import labels, printable
 from foundation_lab.formatting import count_text

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab._suggestions import refuse_unknown_keywords
+from foundation_lab._interface.suggestions import refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.kept_units import with_units
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName

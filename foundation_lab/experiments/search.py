@@ -18,7 +18,7 @@ from typing import Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab._suggestions import explains_options
+from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.experiments.cautions import cautions_of
 from foundation_lab.experiments.cautions.broken import bad_news, on_unjudged_work

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab._suggestions import explains_options
+from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.errors import MissingExtra, SimulationFailed, warn
 from foundation_lab.experiments import intervals
 from foundation_lab.experiments.arguments import scalar

@@ -9,7 +9,7 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any, Final
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.intervals import Interval
 from foundation_lab.experiments.metrics import Limits, limits_of

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 import msgspec
 
-from foundation_lab._suggestions import ExplainsKeywords
+from foundation_lab._interface.suggestions import ExplainsKeywords
 from foundation_lab.quantities import HOW_TO_WRITE_SECONDS, Seconds, convert_fields
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.telemetry import events

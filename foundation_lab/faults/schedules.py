@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Protocol, Self
 import msgspec
 from msgspec.structs import force_setattr, replace
 
-from foundation_lab._suggestions import ExplainsKeywords
+from foundation_lab._interface.suggestions import ExplainsKeywords
 from foundation_lab.clock import Clock, clock_time
 from foundation_lab.distributions.distribution import Distribution
 from foundation_lab.faults.fault import drawn, seconds_are_wrong

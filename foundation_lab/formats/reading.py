@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, TypeAlias, cast
 import msgspec
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import InvalidFile, TooLarge, warn
 from foundation_lab.formats.assembly.recordings import recording_of
 from foundation_lab.formats.assembly.samples import recording_of_samples

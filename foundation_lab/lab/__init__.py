@@ -12,7 +12,7 @@
 The names are listed in `__init__.pyi` and loaded on first use. Start reading at `running`.
 """
 
-from foundation_lab._lazy_names import lazy_names
+from foundation_lab._interface.lazy_names import lazy_names
 
 __getattr__, __dir__, __all__ = lazy_names(
     __name__, __file__, suggested="reporting.charts reporting.views analytics testing"

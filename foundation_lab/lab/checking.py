@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.forecasts.validation import FIGURES, Checked, Period
 from foundation_lab.experiments.models.files import reference_in

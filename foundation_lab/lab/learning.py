@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.learning.model import MAX_REQUESTS, Form, Model
 from foundation_lab.recording.recording import Recording
 

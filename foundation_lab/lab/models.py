@@ -7,7 +7,7 @@ from contextlib import contextmanager, nullcontext
 from numbers import Real
 from typing import TYPE_CHECKING
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.simulation.simpy_models.block import recorded
 from foundation_lab.simulation.simpy_models.script import run_script

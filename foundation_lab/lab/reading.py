@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.alerting import Recipients
 from foundation_lab.scenario.alerts.alert_rules import rules_in
 from foundation_lab.scenario.alerts.alertmanager import recipients_in

@@ -9,7 +9,7 @@ import warnings
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.errors import RunInterrupted, warn
 from foundation_lab.output.reservation import interrupts
 from foundation_lab.quantities import seconds

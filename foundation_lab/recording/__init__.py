@@ -5,6 +5,6 @@ Start with `recorder`, which writes, and `recording`, which reads; both use `sto
 `aggregates` and `metrics` summarise events during a run. `exports` writes calls as traces.
 """
 
-from foundation_lab._former_modules import modules_on_first_use
+from foundation_lab._interface.former_modules import modules_on_first_use
 
 __getattr__ = modules_on_first_use(__name__)

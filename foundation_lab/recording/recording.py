@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 import polars as pl
 
-from foundation_lab import _saved_sweeps
-from foundation_lab._suggestions import explains_keywords, unknown_attribute
+from foundation_lab._interface.suggestions import explains_keywords, unknown_attribute
+from foundation_lab._upward import saved_sweeps
 from foundation_lab.clock import Clock
 from foundation_lab.errors import InvalidRecording, UnknownName
 from foundation_lab.output.ownership import RECORDING, is_experiment
@@ -923,7 +923,7 @@ def opened(given: _Subject | str | PathLike[str]) -> _Subject | Recording:
 def opened_result(given: Any) -> Any:
     """Return the recording or the sweep in a folder, and anything but a path unchanged."""
     if isinstance(given, str | PathLike) and is_experiment(expanded(fspath(given))):
-        return _saved_sweeps.load(given)
+        return saved_sweeps.load(given)
     return opened(given)
 
 

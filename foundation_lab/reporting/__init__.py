@@ -9,7 +9,7 @@ Start with `report`. It shows the `summary`, the `views`, and the charts `of_rec
 `text_tables` the tables of experiments.
 """
 
-from foundation_lab._former_modules import modules_on_first_use
+from foundation_lab._interface.former_modules import modules_on_first_use
 from foundation_lab.reporting.export import FORMATS, export
 from foundation_lab.reporting.report import write_report
 from foundation_lab.reporting.tables import Table, cell_text, tables

@@ -23,7 +23,7 @@ Import this module only where needed: plotly takes half a second to import.
 from functools import wraps
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab._suggestions import (
+from foundation_lab._interface.suggestions import (
     refuse_calls_of_modules,
     refuse_unknown_keywords,
     unknown_attribute,

@@ -25,7 +25,7 @@ from typing import Literal, get_args
 import msgspec
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.output.ownership import export_of, mark_unchanged
 from foundation_lab.output.reservation import reserved
 from foundation_lab.recording.exports.files import write_chrome, write_otlp

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 import msgspec
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import duration_text, event_text, number_text, share_text
 from foundation_lab.output.memory import free_bytes

@@ -13,6 +13,6 @@ Public names are listed in `__init__.pyi` and loaded on first use, so that impor
 the engine does not load the others.
 """
 
-from foundation_lab._lazy_names import lazy_names
+from foundation_lab._interface.lazy_names import lazy_names
 
 __getattr__, __dir__, __all__ = lazy_names(__name__, __file__)

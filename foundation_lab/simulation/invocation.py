@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import simpy
 
-from foundation_lab._own_code import is_installed_file
+from foundation_lab._user_code.own_code import is_installed_file
 from foundation_lab.errors import FAILURES, ServiceError, nearest
 from foundation_lab.simulation.arguments import a_function
 from foundation_lab.simulation.delegated_call import DelegatedCall

@@ -8,6 +8,6 @@ Importing this package is cheap, because pytest does so in every run: the public
 `__init__.pyi` are loaded on first use.
 """
 
-from foundation_lab._lazy_names import lazy_names
+from foundation_lab._interface.lazy_names import lazy_names
 
 __getattr__, __dir__, __all__ = lazy_names(__name__, __file__)

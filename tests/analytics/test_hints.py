@@ -6,7 +6,7 @@ import warnings
 import pytest
 
 from foundation_lab import analytics
-from foundation_lab._suggestions import _ANSWERS, _OF_ALL_CALLS
+from foundation_lab._interface.suggestions import _ANSWERS, _OF_ALL_CALLS
 from tests.analytics.kinds import KINDS
 
 CALL = re.compile(r"analytics\.\w+\(run(?:\.work\(\))?(?:, (?:\w+=)?'\w+')*\)")

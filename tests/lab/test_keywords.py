@@ -6,7 +6,7 @@ from itertools import count
 import pytest
 
 from foundation_lab import Simulation, lab
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 
 
 @pytest.mark.parametrize(

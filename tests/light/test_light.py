@@ -12,7 +12,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from foundation_lab import _light
+from foundation_lab._interface import light
 
 ROOT = Path(__file__).parents[2]
 
@@ -71,14 +71,14 @@ def test_sleep(virtual_time):
 def test_missing_package_is_named_with_the_source_that_has_it(origin, advice, monkeypatch):
     installed = SimpleNamespace(read_text=lambda _name: origin and json.dumps(origin))
     monkeypatch.setattr(metadata, "distribution", lambda _name: installed)
-    monkeypatch.setattr(_light, "_BEYOND_LIGHT", {"absent_frames"})
+    monkeypatch.setattr(light, "_BEYOND_LIGHT", {"absent_frames"})
     with pytest.raises(ModuleNotFoundError, match="needs the package 'absent_frames'") as caught:
         exec("import absent_frames", {"__name__": "foundation_lab.analytics"})
     assert advice in str(caught.value)
 
 
 def test_other_code_misses_a_package_as_always(monkeypatch):
-    monkeypatch.setattr(_light, "_BEYOND_LIGHT", {"absent_frames"})
+    monkeypatch.setattr(light, "_BEYOND_LIGHT", {"absent_frames"})
     assert find_spec("absent_frames") is None
     with pytest.raises(ModuleNotFoundError, match="No module named"):
         import absent_frames  # noqa: F401

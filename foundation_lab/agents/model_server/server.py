@@ -11,7 +11,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote
 
-from foundation_lab._installation import missing
+from foundation_lab._commands.installation import missing
 from foundation_lab.agents.model_server.answers import Answer, ModelAnswer, ModelError
 from foundation_lab.agents.model_server.call import ModelCall
 from foundation_lab.agents.model_server.callers import CALLER, HEADER, Attempts

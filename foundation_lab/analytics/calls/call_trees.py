@@ -16,8 +16,8 @@ from typing import Any, Final, cast
 
 import polars as pl
 
-from foundation_lab._keywords import older_keywords
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.keywords import older_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     require_columns,
     require_unused_names,

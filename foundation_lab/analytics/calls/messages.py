@@ -11,7 +11,7 @@ from typing import Final, cast
 
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.traced_messages import traced_messages
 from foundation_lab.analytics.display import About, described

@@ -8,7 +8,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import require_recording

@@ -10,7 +10,7 @@ from typing import Any, Final, Literal, get_args
 import numpy as np
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.changes import significance
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure, cells_of

@@ -10,7 +10,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.calls.call_trees import requests as requests_of
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.investigation.backlogs import with_backlogs

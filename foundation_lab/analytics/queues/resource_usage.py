@@ -11,7 +11,7 @@ from typing import Any, Final, cast
 import numpy as np
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import positive_seconds, require_columns
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, as_polars

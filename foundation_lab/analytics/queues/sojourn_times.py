@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_columns, require_numbers
 from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.frames import Timed, as_polars

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Unpack, cast
 import numpy as np
 import polars as pl
 
-from foundation_lab._keywords import older_keywords
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.keywords import older_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     require_columns,
     require_count,

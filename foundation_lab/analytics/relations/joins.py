@@ -8,8 +8,8 @@ from typing import Any, Literal, cast, get_args
 
 import polars as pl
 
-from foundation_lab._keywords import older_keywords
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.keywords import older_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.request_causes import Account, explain_call, explain_request
 from foundation_lab.analytics.calls.session_causes import details_of, explain, session_named

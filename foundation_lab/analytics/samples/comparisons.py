@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import (
     group_columns,
     positive_seconds,

@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 import polars as pl
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.autocorrelation import inflation_of_share, is_correlated
 from foundation_lab.analytics.display import About, Described, about_of, as_sentence, described

@@ -10,7 +10,7 @@ from typing import Any, Final, Unpack, cast
 import numpy as np
 import polars as pl
 
-from foundation_lab._keywords import older_keywords
+from foundation_lab._interface.keywords import older_keywords
 from foundation_lab.analytics.arguments import (
     group_columns,
     require_columns,

@@ -9,7 +9,7 @@ from datetime import timedelta
 from functools import cached_property
 from typing import Any, Final, Literal, NamedTuple
 
-from foundation_lab._suggestions import explains_options
+from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.experiments.cautions.broken import on_unjudged_work
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries

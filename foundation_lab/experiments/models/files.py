@@ -25,7 +25,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, Final, NamedTuple
 
-from foundation_lab._own_code import is_own_module
+from foundation_lab._user_code.own_code import is_own_module
 from foundation_lab.errors import InvalidFile, UnknownName, warn
 from foundation_lab.experiments.failures import error_text
 from foundation_lab.output.reservation import expanded

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.replays.episodes import Episode
 from foundation_lab.errors import warn
 from foundation_lab.experiments.models.source import ModelFunction, with_function

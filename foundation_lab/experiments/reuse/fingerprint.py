@@ -44,7 +44,7 @@ from types import (
 )
 from typing import Any, Final, NamedTuple
 
-from foundation_lab._own_code import PRODUCT, is_own_module
+from foundation_lab._user_code.own_code import PRODUCT, is_own_module
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION, entries_of
 from foundation_lab.experiments.reuse.references import Uses, compiled_reading
 

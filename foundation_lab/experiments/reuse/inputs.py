@@ -20,8 +20,8 @@ from pathlib import Path
 from types import BuiltinFunctionType, FrameType
 from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
-from foundation_lab._own_code import is_installed_file
-from foundation_lab._shell import relative_path
+from foundation_lab._commands.shell import relative_path
+from foundation_lab._user_code.own_code import is_installed_file
 
 Kind: TypeAlias = Literal["file", "folder", "path", "variable", "environment", "unchecked"]
 

@@ -8,7 +8,7 @@ import sys
 from functools import cache
 from pathlib import Path
 
-from foundation_lab._own_code import FOLDERS_OF_PACKAGES, PRODUCT_FOLDER
+from foundation_lab._user_code.own_code import FOLDERS_OF_PACKAGES, PRODUCT_FOLDER
 
 
 @cache

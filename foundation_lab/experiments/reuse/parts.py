@@ -15,8 +15,13 @@ from itertools import islice
 from types import CodeType, FunctionType, MethodType, SimpleNamespace
 from typing import Any, Final, NamedTuple
 
-from foundation_lab._bytecode import ATTRIBUTE_LOADS, steps_of, subject_of, with_inner_code
-from foundation_lab._own_code import PRODUCT
+from foundation_lab._user_code.bytecode import (
+    ATTRIBUTE_LOADS,
+    steps_of,
+    subject_of,
+    with_inner_code,
+)
+from foundation_lab._user_code.own_code import PRODUCT
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
 from foundation_lab.experiments.reuse.fingerprint import (
     Variable,

@@ -19,7 +19,7 @@ from functools import cached_property, lru_cache
 from types import CodeType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from foundation_lab._own_code import is_own_module
+from foundation_lab._user_code.own_code import is_own_module
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
 from foundation_lab.experiments.reuse.fingerprint import (
     MISSING,

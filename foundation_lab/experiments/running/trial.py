@@ -13,7 +13,7 @@ import warnings
 from contextlib import ExitStack, contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab._bytecode import names_in
+from foundation_lab._user_code.bytecode import names_in
 from foundation_lab.experiments.running import forwarding
 from foundation_lab.simulation.ending.model_call import reporting_progress
 from foundation_lab.simulation.ending.outside import (

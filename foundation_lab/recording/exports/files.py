@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.clock import LATEST, latest, nanoseconds
 from foundation_lab.output.ownership import Kind
 from foundation_lab.output.reservation import reserved

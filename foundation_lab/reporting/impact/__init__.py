@@ -4,6 +4,6 @@
 `lab.impact` returns, with an `effect` for each fault. The figures come from `analytics.replays`.
 """
 
-from foundation_lab._former_modules import modules_on_first_use
+from foundation_lab._interface.former_modules import modules_on_first_use
 
 __getattr__ = modules_on_first_use(__name__)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from foundation_lab import _repeats
+from foundation_lab._upward import repeats
 from foundation_lab.analytics.replays.episodes import Effect, Episode, period_of
 from foundation_lab.analytics.replays.periods import observed_spans
 from foundation_lab.recording.recording import Recording
@@ -57,7 +57,7 @@ def faults_of(run: Recording, *, may_call_function: bool, most_events: int | Non
     elif run.facts.function is not None and not may_call_function:
         counterfactual = "only lab.impact and lab.report repeat a model function"
     else:
-        counterfactual = _repeats.counterfactual_for_report(run)
+        counterfactual = repeats.counterfactual_for_report(run)
 
     if not measured.ledger.kinds and (
         isinstance(counterfactual, str) or not counterfactual.ledger.kinds

@@ -7,7 +7,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab._keywords import older_keywords
+from foundation_lab._interface.keywords import older_keywords
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.formatting import count_text, duration_text, nice_width, unit_of
 from foundation_lab.recording.calls import OUTCOMES

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import polars as pl
 
-from foundation_lab._keywords import older_keywords
+from foundation_lab._interface.keywords import older_keywords
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart

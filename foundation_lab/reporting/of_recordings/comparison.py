@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 import polars as pl
 
-from foundation_lab._keywords import older_keywords
+from foundation_lab._interface.keywords import older_keywords
 from foundation_lab.analytics import tumbling
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.errors import UnknownName

@@ -9,7 +9,7 @@ from typing import Final, Unpack
 import numpy as np
 import polars as pl
 
-from foundation_lab._keywords import older_keywords
+from foundation_lab._interface.keywords import older_keywords
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.analytics.selection import InPeriod, WithOutcomeInPeriod, selects_rows

@@ -7,7 +7,7 @@ from typing import Final
 
 import numpy as np
 
-from foundation_lab._keywords import older_keywords
+from foundation_lab._interface.keywords import older_keywords
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.analytics.usage.history import Array
 from foundation_lab.analytics.usage.reading import Usage

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from foundation_lab._keywords import older_keywords
+from foundation_lab._interface.keywords import older_keywords
 from foundation_lab.analytics.calls.call_trees import request_calls
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.formatting import Unit, duration_text, moment_text, unit_of

@@ -12,7 +12,7 @@ from typing import Any, Final, ParamSpec
 import plotly.graph_objects as go
 from plotly.io import templates
 
-from foundation_lab._suggestions import explains_keywords
+from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.plotly.reading import from_plotly
 from foundation_lab.reporting.plotly.theme import notebook_style

@@ -7,8 +7,8 @@ from functools import partial, wraps
 from inspect import getattr_static, iscoroutinefunction, isfunction, isgeneratorfunction, unwrap
 from typing import Any, Final
 
-from foundation_lab._bytecode import with_inner_code
-from foundation_lab._own_code import PRODUCT
+from foundation_lab._user_code.bytecode import with_inner_code
+from foundation_lab._user_code.own_code import PRODUCT
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.kernel.process import Process
 

@@ -26,8 +26,8 @@ from pathlib import PurePath
 from types import CodeType, CoroutineType, FrameType, FunctionType, GeneratorType, MethodType
 from typing import Any, Final, NamedTuple
 
-from foundation_lab._bytecode import with_inner_code
-from foundation_lab._own_code import PRODUCT
+from foundation_lab._user_code.bytecode import with_inner_code
+from foundation_lab._user_code.own_code import PRODUCT
 from foundation_lab.simulation.ending.unused_results import CallSites, call_sites
 from foundation_lab.simulation.ending.user_code import UserCode
 

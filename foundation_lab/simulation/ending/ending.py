@@ -208,7 +208,7 @@ def _where(error: Exception) -> str:
     """Return the words for the last line of the user's code that an exception passed, if any."""
     from traceback import walk_tb
 
-    from foundation_lab._own_code import is_installed_file
+    from foundation_lab._user_code.own_code import is_installed_file
     from foundation_lab.simulation.ending.call_watch import place_text
 
     places = [

@@ -15,7 +15,7 @@ from inspect import CO_COROUTINE, CO_GENERATOR
 from types import CodeType
 from typing import Final, NamedTuple
 
-from foundation_lab._bytecode import ATTRIBUTE_LOADS, CALLS, steps_of, subject_of
+from foundation_lab._user_code.bytecode import ATTRIBUTE_LOADS, CALLS, steps_of, subject_of
 
 _CONSTANTS: Final = ("LOAD_CONST", "LOAD_SMALL_INT", "LOAD_COMMON_CONSTANT")
 _COMPARISONS: Final = ("COMPARE_OP", "IS_OP")

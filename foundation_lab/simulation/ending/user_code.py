@@ -13,8 +13,8 @@ from itertools import islice
 from types import CellType, CoroutineType, FunctionType, GeneratorType, MethodType, ModuleType
 from typing import Any, Final
 
-from foundation_lab._bytecode import with_inner_code
-from foundation_lab._own_code import PRODUCT, is_own_module
+from foundation_lab._user_code.bytecode import with_inner_code
+from foundation_lab._user_code.own_code import PRODUCT, is_own_module
 
 _HOLDERS: Final = (CellType, CoroutineType, GeneratorType, MethodType, partial, staticmethod)
 _SEQUENCES: Final = (list, tuple, deque)

@@ -21,8 +21,8 @@ from types import (
 )
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab._bytecode import names_in
-from foundation_lab._own_code import PRODUCT, is_own_module
+from foundation_lab._user_code.bytecode import names_in
+from foundation_lab._user_code.own_code import PRODUCT, is_own_module
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping

@@ -22,7 +22,7 @@ from functools import cache
 from types import FrameType, ModuleType
 from typing import Any, ClassVar, Final
 
-from foundation_lab._installation import how_to_install
+from foundation_lab._commands.installation import how_to_install
 from foundation_lab.simulation.patching.c_functions import Redirection
 from foundation_lab.simulation.patching.originals import (
     CLOCKS,

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from traceback import format_exception_only, walk_tb
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab._own_code import is_installed_file
+from foundation_lab._user_code.own_code import is_installed_file
 from foundation_lab.simulation.patching.patches import replaced_below_mocks
 
 if TYPE_CHECKING:

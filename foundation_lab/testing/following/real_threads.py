@@ -14,8 +14,8 @@ from traceback import walk_stack
 from types import CellType, FunctionType
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab._bytecode import with_inner_code
-from foundation_lab._own_code import is_installed_file
+from foundation_lab._user_code.bytecode import with_inner_code
+from foundation_lab._user_code.own_code import is_installed_file
 from foundation_lab.simulation.ending.user_code import UserCode
 from foundation_lab.simulation.patching.originals import TOOLS, running_thread
 from foundation_lab.telemetry.application import emit

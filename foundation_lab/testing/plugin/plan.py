@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from foundation_lab._bytecode import with_inner_code
+from foundation_lab._user_code.bytecode import with_inner_code
 from foundation_lab.testing import thread_origins
 from foundation_lab.testing.plugin.name_conflicts import (
     is_declared_by_others,

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from _pytest.runner import runtestprotocol
 
-from foundation_lab._shell import quoted
+from foundation_lab._commands.shell import quoted
 from foundation_lab.testing.plugin.plan import plan_of, runs_unchanged
 
 if TYPE_CHECKING:

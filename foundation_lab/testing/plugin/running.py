@@ -155,7 +155,7 @@ def pytest_hide_our_frames(item: pytest.Item, call: pytest.CallInfo[Any]) -> Non
     """
     if call.excinfo is None or item.config.getoption("fulltrace", default=False):
         return
-    from foundation_lab._tracebacks import hide_our_frames  # noqa: PLC0415  (rarely needed)
+    from foundation_lab._user_code.tracebacks import hide_our_frames  # noqa: PLC0415  (rarely needed)
 
     failure = call.excinfo
     if hide_our_frames(failure.value):  # the traceback may have grown since pytest read it
@@ -220,7 +220,7 @@ def _hang(bench: Bench, error: BaseException) -> Iterator[tuple[str, str]]:
 
 def _refusals(failure: BaseException | None, report: str) -> Iterator[tuple[str, str]]:
     """Yield why a connection was refused, if a library replaced that error by its own."""
-    from foundation_lab._tracebacks import chain_of  # noqa: PLC0415  (rarely needed)
+    from foundation_lab._user_code.tracebacks import chain_of  # noqa: PLC0415  (rarely needed)
 
     for error in () if failure is None else chain_of(failure):
         if isinstance(error, ConnectionRefusedError) and "in memory" in str(error):

@@ -6,7 +6,7 @@ import linecache
 from traceback import walk_tb
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab._tracebacks import chain_of
+from foundation_lab._user_code.tracebacks import chain_of
 from foundation_lab.errors import DeadlockError, LivelockError
 from foundation_lab.simulation.asyncio_loop.locations import file_name
 from foundation_lab.testing.searching.tracing import is_under_test

@@ -10,7 +10,7 @@ from contextlib import contextmanager, nullcontext
 from traceback import format_exception_only
 from typing import Any, Final, NamedTuple
 
-from foundation_lab._tracebacks import chain_of
+from foundation_lab._user_code.tracebacks import chain_of
 from foundation_lab.errors import LivelockError
 from foundation_lab.simulation.asyncio_loop.handles import TimerHandle
 from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop

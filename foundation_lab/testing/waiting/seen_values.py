@@ -13,7 +13,7 @@ from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from foundation_lab._own_code import is_installed_file
+from foundation_lab._user_code.own_code import is_installed_file
 from foundation_lab.testing.formatting import describe_differences, describe_got, source_of_lambda
 
 if TYPE_CHECKING:

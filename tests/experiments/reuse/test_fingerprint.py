@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from foundation_lab._own_code import is_own_module
+from foundation_lab._user_code.own_code import is_own_module
 from foundation_lab.experiments.reuse import installation
 from foundation_lab.experiments.reuse.fingerprint import Variable, fingerprint, package_of
 from tests.cli.running import ROOT

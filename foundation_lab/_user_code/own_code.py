@@ -10,7 +10,7 @@ from typing import Final
 
 PRODUCT: Final = "foundation_lab"
 
-PRODUCT_FOLDER: Final = Path(__file__).parent
+PRODUCT_FOLDER: Final = Path(__file__).parents[1]
 FOLDERS_OF_PACKAGES: Final = frozenset({"site-packages", "dist-packages"})
 _LIBRARY_OF_PYTHON: Final = Path(os.__file__).parent
 

@@ -12,6 +12,7 @@ from typing import Final
 _PACKAGE: Final = "foundation_lab."
 
 MOVED: Final = {
+    "_suggestions": "_interface.suggestions",
     "alerting.on_series.beginning": "alerting.on_series.missing_history",
     "alerting.on_servers.cutting": "alerting.on_servers.pushdown",
     "alerting.series_rules": "alerting.on_series.rules",
@@ -29,7 +30,7 @@ MOVED: Final = {
     "experiments.fingerprint": "experiments.reuse.fingerprint",
     "experiments.forecasts.checked": "experiments.forecasts.validation",
     "experiments.forecasts.trust": "experiments.forecasts.reliability",
-    "experiments.own_code": "_own_code",
+    "experiments.own_code": "_user_code.own_code",
     "experiments.plot": "experiments.comparison.plot",
     "experiments.pool": "experiments.running.pool",
     "experiments.reuse.uses": "experiments.reuse.references",

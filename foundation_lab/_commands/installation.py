@@ -13,10 +13,10 @@ from contextlib import suppress
 from importlib.util import find_spec
 from pathlib import Path
 
-from foundation_lab._shell import command_line
+from foundation_lab._commands.shell import command_line
 
 _PROJECT = "foundation-lab"
-_PYPROJECT = Path(__file__).parents[1] / "pyproject.toml"
+_PYPROJECT = Path(__file__).parents[2] / "pyproject.toml"
 """Exists if the package runs from a clone."""
 
 _NAME = re.compile(r"[\w.-]+")

@@ -11,7 +11,7 @@ from importlib import import_module
 from os.path import dirname
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab._former_modules import module_of
+from foundation_lab._interface.former_modules import module_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -38,7 +38,7 @@ def lazy_names(package: str, file: str, *, completed: str = "", suggested: str =
             return getattr(import_module(homes[name]), name)
         if module := module_of(package, name):
             return module
-        from foundation_lab._suggestions import unknown_attribute  # noqa: PLC0415  (rarely needed)
+        from foundation_lab._interface.suggestions import unknown_attribute  # noqa: PLC0415  (rarely needed)
 
         own = [*homes, *_modules(file)]
         raise unknown_attribute(f"module {package!r}", name, own, packages=suggested)

@@ -18,7 +18,7 @@ from pathlib import Path
 from types import FunctionType, MethodType, TracebackType
 from typing import Any, Final
 
-from foundation_lab._own_code import PRODUCT, PRODUCT_FOLDER, is_own_module
+from foundation_lab._user_code.own_code import PRODUCT, PRODUCT_FOLDER, is_own_module
 from foundation_lab.errors import FoundationLabError, SimulationFailed, TaskFailed
 
 ENGINES: Final = frozenset({PRODUCT, "simpy", "asyncio", "contextlib"})

@@ -1,6 +1,6 @@
 """Lets `read`, `report` and `plot` open the folder of a sweep, although they lie in lower layers.
 
-As in `_repeats`, the root of the package provides the function of `experiments`.
+As in `repeats`, the root of the package provides the function of `experiments`.
 """
 
 from __future__ import annotations

@@ -1,0 +1,1 @@
+"""Commands that messages tell the user to run: `shell` quotes them, `installation` makes some."""
