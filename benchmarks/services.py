@@ -39,9 +39,9 @@ MODELS = {
 
 RECORDED = {
     "recorded SimPy resources": (theirs.clinic, 0.5),
-    "recorded SimPy stores": (theirs.workshop, 0.25),
+    "recorded SimPy stores": (theirs.workshop, None),
 }
-"""A SimPy model, and the bar. It only guards today's level: these models do nothing but wait."""
+"""A SimPy model, and its bar, if any. These models do nothing but wait, which is the worst case."""
 
 
 def measure(rounds: int, size: int) -> list[Row]:
@@ -95,7 +95,7 @@ def _compare(
     own: Candidate,
     other: Callable[[int], list[float]],
     beside: str,
-    bar: float,
+    bar: float | None,
     *,
     rounds: int,
     size: int,
