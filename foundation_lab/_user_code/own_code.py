@@ -10,6 +10,9 @@ from typing import Final
 
 PRODUCT: Final = "foundation_lab"
 
+CYTHON: Final = "_cython_"
+"""The start of the name of a module without a file, which has the type of Cython's functions."""
+
 PRODUCT_FOLDER: Final = Path(__file__).parents[1]
 FOLDERS_OF_PACKAGES: Final = frozenset({"site-packages", "dist-packages"})
 _LIBRARY_OF_PYTHON: Final = Path(os.__file__).parent
@@ -29,7 +32,7 @@ def is_own_module(name: str) -> bool:
     package = name.partition(".")[0]
     if package == "__main__":  # its file is that of the launcher in a notebook
         return True
-    if package == PRODUCT:
+    if package == PRODUCT or package.startswith(CYTHON):
         return False
     location = _location(package)
     if location is None:

@@ -7,11 +7,15 @@ outside the process, and if it fails: it may fail only here, as `asyncio.run` do
 
 from __future__ import annotations
 
+import decimal
 import gc
+import logging
 import threading
 import warnings
 from contextlib import ExitStack, contextmanager, suppress
 from typing import TYPE_CHECKING, Final
+
+import numpy as np
 
 from foundation_lab._user_code.bytecode import names_in
 from foundation_lab.experiments.running import forwarding
@@ -93,6 +97,7 @@ class Trial:
             warnings.resetwarnings()  # the caller's filters act when the warnings are passed on
             for category in _IGNORED_BY_PYTHON:
                 warnings.simplefilter("ignore", category)
+            stack.enter_context(_settings_put_back())
             stack.callback(self._variables.restore)
             self._variables.replace_counters()
             stack.enter_context(_freed_at_once())
@@ -112,6 +117,18 @@ class Trial:
 def _risks_the_process(names: set[str]) -> bool:
     # The word "abort" alone is common in models of transactions.
     return bool(names & _NAMES_THAT_RISK_THE_PROCESS) or {"os", "abort"} <= names
+
+
+@contextmanager
+def _settings_put_back() -> Iterator[None]:
+    """Undo the settings that models commonly make for their whole process."""
+    level, handlers = logging.root.level, list(logging.root.handlers)
+    try:
+        with decimal.localcontext(), np.errstate(), np.printoptions():
+            yield
+    finally:
+        logging.root.handlers[:] = handlers
+        logging.root.setLevel(level)
 
 
 @contextmanager

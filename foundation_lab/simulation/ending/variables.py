@@ -8,7 +8,7 @@ import sys
 from array import array
 from collections import deque
 from collections.abc import Iterator
-from functools import cache, partial
+from functools import cache, cached_property, partial, partialmethod
 from itertools import count
 from operator import is_
 from types import (
@@ -22,7 +22,7 @@ from types import (
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab._user_code.bytecode import names_in
-from foundation_lab._user_code.own_code import PRODUCT, is_own_module
+from foundation_lab._user_code.own_code import CYTHON, PRODUCT, is_own_module
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping
@@ -36,11 +36,14 @@ _MODULES_OF_HOLDERS: Final = frozenset(
 
 _KNOWN_PACKAGES: Final = frozenset(
     {
-        "__future__", "_abc", "array", "builtins", "functools", "logging", "numpy", "pandas",
-        "polars", "random", "typing",
+        "__future__", "_abc", "_collections", "array", "builtins", "dataclasses", "functools",
+        "logging", "numpy", "operator", "pandas", "polars", "random", "typing",
     }
 )  # fmt: skip
 """The objects of these packages are put back, or hold nothing that a model changes."""
+
+_MODULES_THAT_DRAW: Final = frozenset({"matplotlib.pyplot", "seaborn"})
+"""Their functions draw on the current figure of the process."""
 
 _CACHED_FUNCTION: Final = type(cache(abs))
 
@@ -48,6 +51,9 @@ _WRAPPED_PARTS: Final[dict[type, tuple[str, ...]]] = {
     MethodType: ("__self__", "__func__"),
     BuiltinMethodType: ("__self__",),
     partial: ("func", "args", "keywords"),
+    partialmethod: ("func", "args", "keywords"),
+    property: ("fget", "fset", "fdel"),
+    cached_property: ("func",),
     staticmethod: ("__func__",),
     classmethod: ("__func__",),
 }
@@ -125,6 +131,7 @@ class Variables:
         if kind is CellType:
             return self._note_attributes(value, ["cell_contents"])
         if kind is ModuleType or issubclass(kind, type):
+            self.has_hidden_state |= value.__name__ in _MODULES_THAT_DRAW
             is_own = self._is_own(value.__name__ if kind is ModuleType else value.__module__)
             return self._note_namespace(value, vars(value)) if is_own else ()
         return self._note_object(value)
@@ -135,6 +142,8 @@ class Variables:
             self.can_be_restored = False
         if kind.__module__ in _MODULES_OF_HOLDERS or self._is_own(kind.__module__):
             return [*self._note_content(value), *self._note_instance(value)]
+        if str(kind.__module__).startswith("scipy.stats") and hasattr(kind, "random_state"):
+            return self._note_attributes(value, ["random_state", "kwds"])  # a distribution
         self.has_hidden_state |= _may_hide_state(value)
         return self._note_content(value)
 
@@ -171,8 +180,13 @@ class Variables:
             for name, member in members.items()
             if type(member) is FunctionType or not name.startswith("__")
         }
+        names = set(members)
 
         def restore() -> None:
+            for name in members.keys() - names:
+                # An import adds a module to its package only once.
+                if not name.startswith("__") and type(members[name]) is not ModuleType:
+                    delattr(owner, name)
             for name, member in values.items():
                 if members.get(name, _ABSENT) is not member:
                     setattr(owner, name, member)
@@ -193,14 +207,22 @@ class Variables:
             return members
         if kind in (array, bytearray):
             self._restorers.append(partial(_restore_buffer, value, value[:]))
+        return self._note_object_of_library(value)
+
+    def _note_object_of_library(self, value: Any) -> Iterable[object]:
+        kind = type(value)
         match str(kind.__module__).partition(".")[0], kind.__name__:
             case "random", "Random":
                 self._restorers.append(partial(value.setstate, value.getstate()))
             case "numpy", "RandomState":
                 self._restorers.append(partial(value.set_state, value.get_state()))
             case "numpy", "Generator":
-                bits = value.bit_generator
-                self._restorers.append(partial(setattr, bits, "state", bits.state))
+                return [value.bit_generator]
+            case "numpy", _ if hasattr(kind, "seed_seq"):  # a bit generator, such as PCG64
+                self._restorers.append(partial(setattr, value, "state", value.state))
+                return [value.seed_seq]
+            case "numpy", "SeedSequence":  # it counts the generators that it has spawned
+                self._restorers.append(partial(value.__setstate__, value.__reduce__()[2]))
             case "numpy", "ndarray" if value.flags.writeable and kind.__module__ == "numpy":
                 self._restorers.append(partial(value.__setitem__, ..., value.copy()))
             case "pandas", "DataFrame" | "Series":
@@ -212,7 +234,7 @@ class Variables:
         slots = [
             name
             for base in kind.__mro__
-            if self._is_own(base.__module__)
+            if self._is_own(base.__module__) and "__slots__" in vars(base)
             for name, member in vars(base).items()
             if type(member) is MemberDescriptorType
         ]
@@ -244,7 +266,8 @@ def _may_hide_state(value: object) -> bool:
         return True
     # Only an object that cannot change has a hash of its value, as paths and distributions do.
     is_immutable = kind.__hash__ not in (None, object.__hash__)
-    is_known = str(kind.__module__).partition(".")[0] in _KNOWN_PACKAGES
+    package = str(kind.__module__).partition(".")[0]
+    is_known = package in _KNOWN_PACKAGES or package.startswith(CYTHON)
     return not (is_immutable or is_known or isinstance(value, ModuleType))
 
 

@@ -1,13 +1,18 @@
 """By default, a short experiment stays in this process, and has the results of workers."""
 
+import decimal
+import logging
 import os
+import sys
 import time
 import warnings
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from functools import cache
 from itertools import count
 from string import Template
+from types import ModuleType
 
+import numpy as np
 import pytest
 
 from foundation_lab import Simulation, exponential, lab
@@ -150,6 +155,65 @@ def model(seed):
     assert (names["waits"], names["Patient"].arrived, next(names["ids"])) == ([5], 0, 0)
     assert "latest" not in names
     assert workers.runs == 0
+
+
+@pytest.mark.parametrize(
+    ("definitions", "draw"),
+    [
+        ("class Job:\n    size = property(lambda _: rng.random())", "Job().size"),
+        ("class Job:\n    size = cached_property(lambda _: rng.random())", "Job().size"),
+        ("draw = rng.random", "draw()"),
+        ("", "default_rng(1).random()"),
+        ("", "rng.spawn(1)[0].random()"),
+        ("seeds = SeedSequence(1)", "default_rng(seeds.spawn(1)[0]).random()"),
+        ("bits = PCG64(1)", "Generator(bits).random()"),
+        ("from scipy.stats import expon\ntimes = expon()\ntimes.random_state = rng", "times.rvs()"),
+        ("class G: ...", "setattr(G, 'runs', getattr(G, 'runs', 0) + 1) or G.runs"),
+        (
+            "@dataclass\nclass Shop:\n    line: list = field(default_factory=list)",
+            "len(Shop().line)",
+        ),
+        ("Size = namedtuple('Size', 'mean')", "Size(2).mean"),
+    ],
+)
+def test_common_ways_to_keep_state_give_each_run_the_same_start(workers, definitions, draw):
+    names = in_a_cell(f"""
+from collections import namedtuple
+from dataclasses import dataclass, field
+from functools import cached_property
+from numpy.random import PCG64, Generator, SeedSequence, default_rng
+rng = default_rng(1)
+{definitions}
+def model(seed):
+    return seed + ({draw})
+""")
+    values = values_of(names["model"], 2)
+    first_draw = names["model"](0)
+    assert (values, workers.runs) == ([first_draw, 1 + first_draw], 0)
+
+
+def test_a_model_leaves_the_settings_of_the_process_alone(workers):
+    def model(seed):
+        logging.getLogger().setLevel(1)
+        logging.getLogger().addHandler(logging.NullHandler())
+        decimal.getcontext().prec = 3
+        np.seterr(all="ignore")
+        np.set_printoptions(precision=1)
+        return seed
+
+    def settings():
+        of_numbers = decimal.getcontext().prec, np.geterr(), np.get_printoptions()
+        return logging.root.level, list(logging.root.handlers), of_numbers
+
+    before = settings()
+    values_of(model)
+    assert (settings(), workers.runs) == (before, 0)
+
+
+def test_a_model_does_not_draw_on_the_callers_figure(monkeypatch):
+    plt = ModuleType("matplotlib.pyplot")
+    monkeypatch.setitem(sys.modules, plt.__name__, plt)
+    assert Trial(lambda: plt.plot([1]), None, bool).run(lambda: Finished(Outcome(), [])) is None
 
 
 def test_abandoned_processes_change_no_variable_later(workers):
