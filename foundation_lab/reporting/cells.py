@@ -101,6 +101,10 @@ _MAIN_COLUMNS: Final = {
 }
 """The tables that a recording shows, with their columns; ``None`` for all of them."""
 
+_QUICK_COLUMNS_OF_QUEUES: Final = (
+    "queue", "published", "acknowledged", "dead lettered", "dropped", "depth", "age p95",
+)  # fmt: skip
+
 _MOMENTS: Final = (
     "time",
     "start",
@@ -285,6 +289,9 @@ def _quick_findings(recording: Recording) -> list[str]:
             has_few_messages = len(recording) <= MOST_EVENTS_OF_AGENTS
             parts.append(_figures_of_agents(recording, summary) if has_few_messages else "")
             parts += _main_tables(summary, ("objectives", "clients"))
+            # A request that only publishes succeeds at once, whatever becomes of its message.
+            queues = chosen_tables(summary, lambda name: name == "queues")
+            parts += [_table(table, _QUICK_COLUMNS_OF_QUEUES) for table in queues]
     hint = f"With {len(recording):,} events, the answer takes a while: "
     if recording.facts.files:
         return [*parts, _note(f"{hint}lab.investigate(recording) gives it.")]

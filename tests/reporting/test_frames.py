@@ -1,5 +1,7 @@
 """The tables of a summary are frames of the run, and agree with its events."""
 
+import re
+
 import msgspec
 import numpy as np
 import polars as pl
@@ -155,6 +157,35 @@ def test_large_run_shows_its_clients_and_says_where_the_rest_is(monkeypatch):
 
     assert ">buyers<" in page
     assert "lab.report(run, path) gives it. The tables are in run.periods" in page
+
+
+def overloaded_mailer():
+    sim = Simulation(seed=1)
+    outbox = Queue(sim, "outbox", max_deliveries=2, retry_delay=3)
+    smtp = Backend(sim, "smtp", service_time=1, error_rate=0.5)
+    Consumer(sim, "sender", outbox, lambda _: smtp.request())
+    Workload(sim, "web", constant_rate(5), lambda: outbox.publish("hello"))
+    return sim
+
+
+def test_large_run_shows_what_became_of_its_messages(monkeypatch):
+    run = lab.run(overloaded_mailer, until=40)
+    monkeypatch.setattr(cells, "MOST_EVENTS", len(run) - 1)
+
+    texts = re.findall(r">([^<]+)</t[hd]>", run._repr_html_())
+
+    shown = dict(zip(texts[:7], texts[7:14], strict=True))
+    published, done, dropped = (
+        len(run.frame(event)) for event in (Queue.Published, Queue.Acknowledged, Queue.Dropped)
+    )
+    assert (shown["acknowledged"], shown["dropped"]) == (str(done), str(dropped))
+    assert shown["depth"] == str(published - done - dropped)
+
+
+def test_backlog_counts_a_redelivered_message_once():
+    run = lab.run(overloaded_mailer, until=40)
+    published = len(run.frame(Queue.Published))
+    assert f" of {published} messages of outbox still waited" in run._repr_html_()
 
 
 def test_cell_does_not_repeat_a_long_scenario(monkeypatch):

@@ -77,9 +77,13 @@ def backlogs(summary: Summary) -> list[str]:
     if not crowded:
         return []
     waiting, usage = max(crowded, key=lambda pair: pair[0])
-    is_queue = any(queue.name == usage.resource for queue in summary.queues)
-    work = f"messages of {usage.resource}" if is_queue else f"calls to {usage.resource}"
-    return [f"the run ended with a backlog: {waiting:,} of {usage.requests:,} {work} still waited"]
+    total, work = usage.requests, f"calls to {usage.resource}"
+    for queue in summary.queues:
+        if queue.name == usage.resource:
+            # A message that is delivered again has waited twice, but is one message.
+            total = max(queue.published, waiting) if queue.redelivered else total
+            work = f"messages of {queue.name}"
+    return [f"the run ended with a backlog: {waiting:,} of {total:,} {work} still waited"]
 
 
 def other_trouble(evidence: Evidence, summary: Summary, stated: Collection[str] = ()) -> list[str]:
