@@ -131,6 +131,7 @@ class TwoRuns:
         wording = Wording(rows, shifts, in_model_time=self._in_model_time)
         lost = {shift.pair.kind.name for shift in shifts if self._has_lost_work(shift)}
         statements = wording.statements(lost)
+        slices = [change for change in slices if not self._repeats(change, shifts)]
         # Another mix, or a slice that changed, is a better reason for a figure than chance.
         is_explained = has_other_mix or any(change.measure != "traffic" for change in slices)
         figures = [figure for figure, measure in _MEASURE_OF.items() if measure in self._measures]
@@ -153,12 +154,27 @@ class TwoRuns:
                 for other in searched.findings
                 if other.measure == change.measure
             )
+        return not (by_stream and self._is_stream(change))
+
+    def _is_stream(self, change: Change) -> bool:
+        """Return whether a finding of the search is about exactly one client, queue or protocol."""
         streams = {
             f"{pair.kind.group} = {pair.group}"
             for pair in self.pairs
             if pair.kind.noun == change.noun and pair.group is not None
         }
-        return not by_stream or streams.isdisjoint([change.slice, *change.same_as])
+        return not streams.isdisjoint([change.slice, *change.same_as])
+
+    def _repeats(self, change: Change, shifts: Sequence[Shift]) -> bool:
+        """Return whether the statements on streams say already what the search has found."""
+        own = [shift for shift in shifts if shift.pair.kind.noun == change.noun]
+        if change.measure == "traffic":  # the table has the throughput of each stream
+            return bool(own) and self._is_stream(change)
+        is_of_all = change.slice == f"all {change.noun}s"
+        return is_of_all and any(
+            _PART_OF[shift.measure] == change.measure and shift.is_harm == change.is_regression
+            for shift in own
+        )
 
     def _groups_of(self, whole: Pair) -> list[Pair]:
         return [pair for pair in self.pairs if pair.kind == whole.kind and pair.group is not None]

@@ -45,6 +45,8 @@ _FIGURES: Final[dict[str, Figure]] = {
     "rate": "throughput",
 }
 
+_DURATIONS: Final[tuple[Figure, ...]] = ("p50", "p99")
+
 _OF_SURVIVORS: Final = (
     "but that counts only those that succeeded",
     "but that includes those that failed before",
@@ -169,12 +171,14 @@ class Wording:
             if move.figure != "success" and self._states(move.row, "failures", not move.is_harm)
         ]
         remarks = [self._remark(move, _OF_SURVIVORS[move.is_harm]) for move in of_survivors[:1]]
-        # A doubtful figure matters only if it points to a side that no statement has.
-        sides = {is_harm for _, topic, is_harm in self._topics if topic != "rate"}
+        # A doubtful figure matters only if no statement puts its own stream on that side. A verdict
+        # that names only another stream would suggest that this one was spared.
+        topics = "failures", "hangs", "speed"
         doubtful = [
             move
             for move in unstated
-            if move.factor > MUCH_SLOWER and move.size > TAIL and move.is_harm not in sides
+            if move.factor > MUCH_SLOWER and move.size > TAIL
+            if not any(self._states(move.row, topic, move.is_harm) for topic in topics)
             if all(move is not other for other in of_survivors)
         ]
         remarks += [self._remark(move, "which may be chance") for move in doubtful[:1]]
@@ -234,7 +238,14 @@ class Wording:
             kind = row.pair.kind.name
             if before != after and place in topics.get((kind, "speed", after), ()):
                 topics[kind, "backlog", after][place] = None
-        return dict(topics)
+            # Work that hangs raises the mean wait by its age, although no other work is slower.
+            for is_harm in (True, False):
+                delayed = topics.get((kind, "speed", is_harm), {})
+                if place in delayed and place in topics.get((kind, "hangs", is_harm), ()):
+                    moves = (_Move.of(row, figure, delayed[place]) for figure in _DURATIONS)
+                    if not any(move.is_large(is_harm=is_harm) for move in moves):
+                        del delayed[place]
+        return {key: periods for key, periods in topics.items() if periods}
 
     def _states(self, row: Row, topic: str, is_harm: bool) -> bool:  # noqa: FBT001 - part of a key
         places = self._topics.get((row.pair.kind.name, topic, is_harm), ())

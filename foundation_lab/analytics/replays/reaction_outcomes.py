@@ -61,11 +61,13 @@ def reached_servers(run: Recording, event: type[Event], is_counted: pl.Expr) -> 
     return len(starts) - in_vain if has_called or len(arrived) else None
 
 
-def answered_by_fallbacks(run: Recording, event: type[Event], is_counted: pl.Expr) -> int:
+def answered_by_fallbacks(run: Recording, event: type[Event], is_counted: pl.Expr) -> int | None:
     """Return for how many of some failed calls a fallback had an answer.
 
     A fixed value cannot fail. Another substitute has failed if the next call to end failed, and
-    either the request failed as well or a further fallback took over.
+    either the request failed as well or a further fallback took over. The result is ``None`` if a
+    request failed only later: no event marks the end of a substitute, so the failure may be that
+    of its second step, or that of a step after it.
     """
     part = _requests_with(run, event, is_counted)
     is_failed = pl.col("outcome") != "ok"
@@ -87,11 +89,10 @@ def answered_by_fallbacks(run: Recording, event: type[Event], is_counted: pl.Exp
         check_sortedness=False,
     )
     was_replaced = pl.col("next_use").eq_missing(pl.col("next_end"))
-    has_failed = (
-        (pl.col("source") != "value")
-        & pl.col("next_failed")
-        & (pl.col("request_failed") | was_replaced)
-    )
+    can_fail = pl.col("source") != "value"
+    if len(uses.filter(can_fail, ~pl.col("next_failed"), "request_failed")):
+        return None
+    has_failed = can_fail & pl.col("next_failed") & (pl.col("request_failed") | was_replaced)
     return len(uses) - uses.filter(has_failed).height
 
 

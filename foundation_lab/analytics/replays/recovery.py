@@ -23,6 +23,9 @@ _STILL_WORSE: Final = 2.0
 """The standard deviations from which harm that is already known counts as going on. This is one
 test of the rest of the run, so it needs no allowance for many periods."""
 
+_ARRIVALS: Final = 4 * FEW, 8 * FEW
+"""Among so many random arrivals of both runs, a halved rate differs by about 2 and 3 deviations."""
+
 _LEAST_EVIDENCE: Final = 3
 """The pieces of work that must follow a recovery. One or two may get through a broken system."""
 
@@ -142,8 +145,12 @@ def _end_of_harm(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> flo
             goes_on |= is_worse(pair, delay, times, last)
     # A backlog, or a pause in which no work begins, sinks into the noise long before it has gone.
     soon = times[np.minimum(places + FEW, len(times) - 1)]
-    if "wait" in harmed or harmed == ("rate",):
+    if "wait" in harmed or "rate" in harmed:
         goes_on |= is_worse(pair, "wait" if "wait" in harmed else "rate", times, soon, deviations=0)
+    if "rate" in harmed:  # while users come back one by one, a few arrivals look usual by chance
+        for count in _ARRIVALS:
+            later = times[np.minimum(places + count, len(times) - 1)]
+            goes_on |= is_worse(pair, "rate", times, later, deviations=_STILL_WORSE)
     return float(times[np.argmin(goes_on)])
 
 

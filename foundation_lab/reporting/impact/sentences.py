@@ -146,7 +146,9 @@ def _reaction(reaction: Reaction) -> str:
         actors, calls = _actors(reaction, "fallback"), count_text(times, "failed call")
         if effective == times:
             return f"{actors} stood in for {calls}{instead}"
-        return f"{actors} got {calls}{instead}, of which {times - (effective or 0):,} failed again"
+        if effective is None:
+            return f"{actors} got {calls}{instead}, and some of their requests failed all the same"
+        return f"{actors} got {calls}{instead}, of which {times - effective:,} failed again"
     services = reaction.services
     actors = repr(services[0]) if len(services) == 1 else count_text(len(services), "service")
     made = f"{actors} made {times:,} {reaction.word}{instead}"

@@ -142,3 +142,53 @@ def test_the_plot_draws_the_figure_of_each_statement():
     left = replayed(slots=2).streams["left_waiting"].to_list()
     assert [before.y[-1], after.y[-1]] in [left[:2], left[2:]]
     assert len(lab.plot(replayed()).data) == 6  # p50, p99 and success
+
+
+def library(seed=1, *, exports=0.6, slots=4, loss=0):
+    sim = fl.Simulation(seed)
+    db = fl.Backend(sim, "db", concurrency=slots, service_time=fl.exponential(0.12))
+
+    def export():
+        for _ in range(8):
+            yield from db.request()
+
+    fl.Workload(sim, "readers", fl.poisson(7), db.request)
+    fl.Workload(sim, "exports", fl.poisson(exports), export)
+    if loss:
+        fl.inject(sim, db, fl.LostResponse(probability=loss, start=40, duration=10))
+    return sim
+
+
+def verdict_on_library(slots, **change):
+    before = lab.run(library, until=120, overrides={"slots": slots})
+    return verdict(analytics.what_changed(before, lab.run(before, overrides=change)))
+
+
+def test_another_mix_of_clients_adds_no_figures_of_all_requests():
+    assert verdict_on_library(4, exports=2.5) == (
+        "With exports=2.5, requests became slower: p99 of exports is 3.82 s instead of 1.8 s. "
+        "Requests of exports began more often: throughput is 2.48/s instead of 0.658/s."
+    )
+
+
+def test_work_that_hangs_makes_no_other_work_slower():
+    assert verdict_on_library(8, loss=0.03) == (
+        "With loss=0.03, requests hung more often: 5 of readers were left waiting instead of 0."
+    )
+
+
+def fleet(seed=3, slowest=0.3):
+    sim = fl.Simulation(seed)
+    means = {"a": 0.15, "b": 0.15, "c": slowest}
+    hosts = [fl.Backend(sim, name, service_time=fl.exponential(means[name])) for name in means]
+    balancer = fl.LoadBalancer(sim, "lb", hosts)
+    fl.Workload(sim, "app", fl.poisson(6), balancer.request)
+    fl.ClosedLoop(sim, "admin", users=2, think_time=1, call=balancer.request)
+    return sim
+
+
+def test_a_stream_whose_harm_is_not_proven_does_not_seem_spared():
+    before = lab.run(fleet, until=120, seed=1)
+    text = verdict(analytics.what_changed(before, lab.run(before, overrides={"slowest": 0.4})))
+    assert "requests of admin became slower" in text
+    assert "For requests of app, p99 is 6.96 s instead of 3.25 s, which may be chance." in text

@@ -125,6 +125,24 @@ def with_a_second_fallback(sim):
     return partial(fl.Fallback(sim, "last", value=0).call, first)
 
 
+def with_two_steps(sim, error_rate):
+    steps = [
+        fl.Backend(sim, "login", service_time=1),
+        fl.Backend(sim, "spare", service_time=1, error_rate=error_rate),
+    ]
+
+    def substitute():
+        for step in steps:
+            yield from step.request()
+
+    return with_fallback(sim, call=substitute)
+
+
+@pytest.mark.parametrize(("error_rate", "answered"), [(0, 3), (1, None)])
+def test_a_good_first_step_does_not_show_that_a_fallback_stood_in(error_rate, answered):
+    assert effective(FALLBACKS, partial(with_two_steps, error_rate=error_rate)) == answered
+
+
 @pytest.mark.parametrize(
     ("make_call", "answered"),
     [

@@ -135,3 +135,15 @@ def test_a_permanent_fault_gets_no_benefit_of_the_doubt():
 def test_open_work_is_no_evidence_of_a_recovery():
     pair = pair_of(steady(33), steady(33, failed=range(30), waiting=[32]), 33)
     assert recovery_of(pair, period(30, 33), ("errors",)) == UNKNOWN
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_arrivals_that_come_back_late_delay_a_recovery_from_failures(seed):
+    """The faults end at 10 s, but two thirds of the users stay away until 25 s."""
+    random = np.random.default_rng(seed)
+    usual, starts = np.sort(random.uniform(0, 200, (2, 2000)))
+    starts = starts[(starts > 25) | (np.arange(len(starts)) % 3 == 0)]
+    before = pieces_of([0.1] * len(usual), starts=usual)
+    after = pieces_of([0.1] * len(starts), starts=starts, failed=np.flatnonzero(starts < 10))
+    recovery = recovery_of(pair_of(before, after, 200), period(10, 200), ("errors", "rate"))
+    assert recovery.time == pytest.approx(25, abs=3)

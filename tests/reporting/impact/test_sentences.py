@@ -180,6 +180,10 @@ def test_a_recurring_fault_is_the_reason_why_no_recovery_is_known():
         (Reaction(OPENINGS, ("a", "b"), 9, 1), "2 circuit breakers opened 9 times instead of 1"),
         (Reaction(FALLBACKS, ("spare",), 3, 0).with_effective(3), "stood in for 3 failed calls"),
         (
+            Reaction(FALLBACKS, ("spare",), 3, 0),
+            "got 3 failed calls, and some of their requests failed all the same",
+        ),
+        (
             Reaction(FALLBACKS, ("spare",), 3, 0).with_effective(1),
             "got 3 failed calls, of which 2 failed again",
         ),

@@ -70,6 +70,20 @@ def fallbacks(scene, name, count, usual):
     _check_counts(scene, lambda run: run.rows("fallback.used", service_id=name), count, usual)
 
 
+@reads(
+    "the fallback '{name}' got {count} failed call[s]"
+    + _INSTEAD
+    + ", and some of their requests failed all the same"
+)
+def doubtful_fallbacks(scene, name, count, usual):
+    _, uses = _check_counts(
+        scene, lambda run: run.rows("fallback.used", service_id=name), count, usual
+    )
+    ends = scene.run.rows("request.finished")
+    failed = {row["correlation_id"] for row in ends if row["outcome"] != "ok"}
+    require(any(row["correlation_id"] in failed for row in uses), "none of their requests failed")
+
+
 def _check_counts(scene, rows_of, count, usual):
     """Check the counts of both runs; return the rows up to the earliest and the latest end."""
     episode = scene.episode
