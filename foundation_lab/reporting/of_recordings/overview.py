@@ -64,7 +64,7 @@ def harmed_streams(recording: Recording, harms: Sequence[Effect]) -> list[Shown]
     for effect in harms:
         if effect.pair.kind not in OF_SIMPY_MODELS:  # these have a figure of their own
             measures.setdefault((effect.pair.kind, effect.group), set()).update(effect.harmed)
-    shown = []
+    shown: list[Shown] = []
     for (kind, group), harmed in measures.items():
         ended = work_named(recording, kind.name).timings
         ended = ended if group is None else ended.filter(group=group)
