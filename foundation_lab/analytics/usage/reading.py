@@ -43,6 +43,9 @@ Overview = tuple[list[dict[str, Any]], Bottleneck]
 
 _OVERVIEWS: Final[WeakKeyDictionary[Recording, tuple[Facts, Overview]]] = WeakKeyDictionary()
 
+_LAST_HISTORY: Final[WeakKeyDictionary[Recording, History]] = WeakKeyDictionary()
+"""A report asks for the same history four times. It is large, so only the last one is kept."""
+
 
 @dataclass(frozen=True)
 class Usage:
@@ -177,6 +180,14 @@ def is_too_large(recording: Recording) -> bool:
 
 
 def _history(recording: Recording) -> History:
+    history = _LAST_HISTORY.get(recording)
+    if history is None:
+        _LAST_HISTORY.clear()
+        history = _LAST_HISTORY[recording] = _read_history(recording)
+    return history
+
+
+def _read_history(recording: Recording) -> History:
     if ResourceChanged.event_name in recording.counts:
         changes = recording.frame(ResourceChanged, ["sequence", *COLUMNS])
         if has_first_states(changes):
