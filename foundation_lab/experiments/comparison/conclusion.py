@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from foundation_lab.experiments.cautions.broken import bad_news
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
 from foundation_lab.experiments.comparison.trends import Trend
-from foundation_lab.experiments.comparison.verdicts import SAME_RUNS
+from foundation_lab.experiments.comparison.verdicts import SAME_RUNS, may_be_worse
 from foundation_lab.experiments.settings import printable
 from foundation_lab.formatting import count_text, first_few, joined
 
@@ -199,6 +199,10 @@ def _ratings(columns: Sequence[Judged], labels: list[str]) -> Iterator[str]:
         if places := [place for place in range(len(labels)) if _kind(columns, place) == kind]:
             first = max(places, key=lambda place: _distance(columns, place))
             yield f"{labels[first]} is {kind} than {labels[0]}: {_differences(columns, first)}."
+            doubtful = [each for each in columns if may_be_worse(each, first)][:_MOST_FIGURES]
+            if kind == "better" and doubtful:
+                figures = "; ".join(_difference(each, first) for each in doubtful)
+                yield f"But {figures}, which may be chance; more seeds can tell."
             leading = next(each for each in columns if each.verdicts[first] in {"better", "worse"})
             others = [place for place in places if place != first]
             alike = [at for at in others if leading.verdicts[at] == leading.verdicts[first]]

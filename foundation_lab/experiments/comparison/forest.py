@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.experiments.comparison.parameters import parameters_of
 from foundation_lab.experiments.comparison.plot import Estimates, notes_on_runs, scaled_title
-from foundation_lab.experiments.comparison.verdicts import NEEDS_SEEDS, excludes_zero
+from foundation_lab.experiments.comparison.verdicts import NEEDS_SEEDS, needs_seeds
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import USUAL_MARGINS, Axis, Panel
 from foundation_lab.reporting.drawing.marks import Intervals, Marker, Points, vertical_rule
@@ -138,9 +138,7 @@ def _values_axis(values: Sequence[float], most_ticks: int) -> Axis:
 
 
 def _verdict(column: Judged, place: int) -> str:
-    verdict, row = column.verdicts[place] or "same", column.rows[place]
-    is_doubtful = verdict == "same" and excludes_zero(row) and not row["significant"]
-    return NEEDS_SEEDS if is_doubtful and row["p_value"] is not None else verdict
+    return NEEDS_SEEDS if needs_seeds(column, place) else column.verdicts[place] or "same"
 
 
 def _add_marks(

@@ -210,6 +210,28 @@ def excludes_zero(row: Row) -> bool:
     return low is not None and (low > 0 or high < 0)
 
 
+def needs_seeds(column: Judged, place: int) -> bool:
+    """Return whether a setting's difference is significant alone, but not among all tests."""
+    row = column.rows[place]
+    is_doubtful = (column.verdicts[place] or "same") == "same" and excludes_zero(row)
+    return is_doubtful and not row["significant"] and row["p_value"] is not None
+
+
+def may_be_worse(column: Judged, place: int) -> bool:
+    """Return whether a setting's harm to a latency or a success rate `needs_seeds` to be sure."""
+    metric, row = column.metric, column.rows[place]
+    if not needs_seeds(column, place):
+        return False
+    if is_negligible(metric, row["difference"], column.rows[0]["estimate"]):
+        return False
+    is_higher = bool(row["difference"] > 0)
+    return (
+        is_higher
+        if metric.is_latency
+        else metric.name.endswith(_HIGHER_IS_BETTER) and not is_higher
+    )
+
+
 def is_negligible(metric: Metric, difference: float, baseline: float | None) -> bool:
     """Return whether a time differs by so little that nobody would notice, however surely."""
     is_time = metric.is_latency or metric.is_wait

@@ -234,3 +234,18 @@ def test_latency_that_is_not_rated_is_no_reason_for_a_rating():
 def test_settings_that_are_worse_in_another_metric_are_named_apart(count, subject):
     results = plans(served(), served(0.1), *[served(p99=0.7)] * count)
     assert f"{subject} worse only in other respects" in text(results)
+
+
+@pytest.mark.parametrize("sign", [1, -1])
+def test_better_setting_names_a_latency_that_may_be_worse(sign):
+    before = [served(0.92, mean=1, p99=9) for _ in range(4)]
+    after = [
+        served(0.99 + extra / 1000, mean=1 + (extra - 3) / 100, p99=9 + sign * extra)
+        for extra in (1, 2, 3, 5)
+    ]
+    found = text(results_of([{"plan": "a"}, {"plan": "b"}], [before, after]))
+    assert found.startswith("plan=b is better than plan=a: the success rate is")
+    doubt = (
+        "But the p99 latency is 11.8 s instead of 9 s, which may be chance; more seeds can tell."
+    )
+    assert ("But" in found, doubt in found) == (sign > 0, sign > 0)
