@@ -119,6 +119,9 @@ def _is_about_a_model(summary: Summary) -> bool:
 
 
 def _sentence(clauses: list[str]) -> list[str]:
+    """Return clauses as one sentence, or each as its own if commas would not keep them apart."""
+    if any(", " in clause or ": " in clause for clause in clauses[:-1]):
+        return [as_sentence(clause) for clause in clauses]
     return [as_sentence(joined(clauses, ", and "))] if clauses else []
 
 

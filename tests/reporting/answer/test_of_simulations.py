@@ -400,3 +400,14 @@ def test_faults_without_a_counterfactual_are_ranked_by_failures_and_then_by_late
 def test_page_describes_the_repeat_among_the_methods_and_not_among_the_findings():
     above, _, method = render(lab.run(shop(OUTAGE), until=35)).partition('id="method"')
     assert ["<dt>Basis</dt>" in each for each in (above, method)] == [False, True]
+
+
+def test_other_times_do_not_extend_to_the_next_finding():
+    sim = shop(OUTAGE, error_rate=0.1)()
+    slow = Backend(sim, "printer", concurrency=1, service_time=1)
+    Workload(sim, "labels", constant_rate(2), slow.request)
+    sentences = answer_on(lab.run(sim, until=60)).lines[1].split(". ")
+    assert sentences[0].startswith("At other times, ")
+    assert "printer" not in sentences[0]
+    assert "labels" not in sentences[0]
+    assert len(sentences) > 1
