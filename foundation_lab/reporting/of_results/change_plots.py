@@ -31,6 +31,9 @@ if TYPE_CHECKING:
 MAX_PANELS: Final = 8
 
 _LONGEST_HEADING: Final = 125
+_HEADING_ROOM: Final = 16
+"""The pixels that keep the first panel's heading apart from the subtitle."""
+
 _ENDS: Final = ("low", "high")
 _TITLE: Final = "What changed, and for whom"
 _SHARES: Final = {
@@ -126,6 +129,7 @@ def _of_runs(result: Changes, found: OfStreams) -> Chart:
         for line in lines:
             values = np.asarray(line.y, dtype=np.float64) * factor
             canvas.add(replace(line, y=values, panel=panel, unit=unit, marker=Marker(4)))
+    canvas.finding = headings[0] if found.statements else ""
     return _with_headings(canvas.finish(), headings)
 
 
@@ -135,7 +139,8 @@ def _with_headings(chart: Chart, texts: Sequence[str]) -> Chart:
         replace(panel, heading=shortened(text, _LONGEST_HEADING))
         for panel, text in zip(chart.panels, texts, strict=True)
     ]
-    return replace(chart, panels=panels)
+    margins = chart.margins._replace(top=chart.margins.top + _HEADING_ROOM)
+    return replace(chart, panels=panels, margins=margins, height=chart.height + _HEADING_ROOM)
 
 
 def _of_statement(statement: Statement) -> list[Line]:

@@ -103,6 +103,12 @@ def test_the_plot_shows_when_work_stopped():
     assert [rate > 0 for rate in after.y] == [time < 50 for time in after.x]
 
 
+def test_the_title_of_the_plot_is_the_first_statement():
+    change = analytics.what_changed(run(), run(packing=50))
+    title = lab.plot(change).layout.title.text.replace("<br>", " ")
+    assert title.lower() in str(change).lower()
+
+
 def test_a_gross_change_of_failures_in_telemetry_is_never_nothing():
     few, many = (
         pl.DataFrame({"outcome": ["ok"] * 300 + ["error"] * count + ["ok"] * (700 - count)})
