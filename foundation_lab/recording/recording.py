@@ -355,6 +355,8 @@ class Recording:
         - `root_service`: what it called. This is the request's own `service` if no call explains
           the failure, as when a client gives up.
 
+        If a request failed with a session of agents, they are that session's `error` and `service`.
+
         Examples:
             >>> from foundation_lab import lab
             >>> recording = lab.run("first_run", until=1)

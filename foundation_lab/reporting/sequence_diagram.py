@@ -171,7 +171,7 @@ def _diagram(messages: Recording | pl.DataFrame, *, fold: bool, **filters: Any) 
 
 def _example(source: Recording | pl.DataFrame) -> tuple[str, str] | None:
     """Return the id of the session that explains most, and why it is shown."""
-    found = example_session(source) if isinstance(source, Recording) else None
+    found = example_session(source, with_messages=True) if isinstance(source, Recording) else None
     if isinstance(source, pl.DataFrame) or found is None or not found.session["messages"]:
         return None
     which = f"{role_of(source, found).lower()} {noun_for([found.session['protocol']])}"

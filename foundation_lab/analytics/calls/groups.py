@@ -13,7 +13,7 @@ import polars as pl
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.calls import SCHEMA
-from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of
+from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of, with_ids_of_requests
 from foundation_lab.telemetry.events import coordination, load_balancer
 
 if TYPE_CHECKING:
@@ -111,12 +111,11 @@ def work_of_agents(recording: Recording, calls: pl.DataFrame) -> tuple[pl.DataFr
     members = parties.group_by("protocol").agg(pl.col("agent").unique().sort()).sort("protocol")
     groups = [Group(name, AGENTS, agents, {}) for name, agents in members.iter_rows()]
 
+    known = sessions.ended.filter(pl.col("protocol") != NO_PROTOCOL)
     shared = ("sequence", "opened", "start", "time", "outcome", "correlation_id")
     work = pl.concat(
         [
-            sessions.ended.filter(pl.col("protocol") != NO_PROTOCOL).select(
-                *shared, service="protocol"
-            ),
+            with_ids_of_requests(recording, known).select(*shared, service="protocol"),
             _single_messages(recording, sent).select(*shared, service=pl.lit(_OUTSIDE_SESSIONS)),
         ],
         how="vertical_relaxed",

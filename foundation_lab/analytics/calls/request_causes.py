@@ -17,7 +17,7 @@ from foundation_lab.errors import DeadlinePassed, TimedOut
 from foundation_lab.formatting import count_text, duration_text, event_text
 from foundation_lab.instants import passed
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.recording.sessions.table import failed_sessions
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.traces.attributes import shown_calls
 from foundation_lab.recording.traces.failures import FAILED, RELAYS, inner_failures
@@ -278,7 +278,7 @@ def _breaker_opening(recording: Recording, call: Row) -> dict[int, str]:
 
 def _failed_sessions(recording: Recording, correlation_id: str | None) -> dict[int, str]:
     """Return the explanation of the last session of agents that failed within a request."""
-    failed = sessions_of(recording).ended.filter(pl.col("outcome") != "ok", _has_id(correlation_id))
+    failed = failed_sessions(recording).filter(_has_id(correlation_id))
     return {each["sequence"]: explain(recording, each).text for each in failed.tail(1).to_dicts()}
 
 

@@ -12,17 +12,20 @@ from foundation_lab.recording.sessions.table import later_ends, open_sessions, s
 from foundation_lab.recording.work.kinds import SESSIONS, Work
 
 
-def example_session(recording: Recording) -> Explanation | None:
+def example_session(recording: Recording, *, with_messages: bool = False) -> Explanation | None:
     """Return the session that explains most about a run; ``None`` if none ended or is overdue.
 
     A session that ended twice comes first. Next is the middle one of the sessions with the most
-    frequent error, then the oldest overdue session, and last the slowest one.
+    frequent error, then the oldest overdue session, and last the slowest one. A diagram needs one
+    `with_messages`, which a vote that fails at once, as all agents are busy, does not have.
     """
     overdue = overdue_sessions(recording)
     if recording.sessions.is_empty() and overdue.is_empty():
         return None
     every = sessions_of(recording)
     ended = every.ended
+    if with_messages and ended["messages"].sum():
+        ended = ended.filter(pl.col("messages") > 0)
     disputed = ended.filter(pl.col("number").is_in(later_ends(recording)["number"].implode()))
     if len(disputed):
         return explain(recording, disputed.row(0, named=True))

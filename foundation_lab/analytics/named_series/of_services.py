@@ -23,6 +23,7 @@ from foundation_lab.analytics.named_series.grid import (
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.recording.call_roles import has_role, kinds_with_role
 from foundation_lab.recording.calls import incoming_among
+from foundation_lab.recording.traces.failures import fatal_sessions
 from foundation_lab.recording.traces.placed import working_calls
 from foundation_lab.recording.traces.times import measure_own_times
 from foundation_lab.recording.traces.trees import NO_ROW, find_parents, rows_of
@@ -117,7 +118,11 @@ def _of_simulated_calls(
     parents = find_parents(calls)
     own_times = measure_own_times(calls, parents) - _waits_for_slots(recording, history)
     is_unanswered = pl.col("outcome").is_in(["rejected", "timeout"])
-    rows = _with_outcomes(calls, parents).select(
+    failed_by_agents = pl.col("sequence").is_in(
+        fatal_sessions(recording, calls)["parent"].implode()
+    )
+    rows = _with_outcomes(calls, parents).with_columns(pl.col("is_excused") | failed_by_agents)
+    rows = rows.select(
         *_OF_CALLS,
         own_time=own_times.clip(lower_bound=0),
         works=pl.col("kind").is_in(kinds_with_role(recording, "server", "consumer", "task")),

@@ -88,8 +88,8 @@ def time_series(
       simulation, the wait for a worker is left out, too.
     - ``load``: the calls that arrived, per second
     - ``errors``: the share of its calls that did not succeed
-    - ``own errors``: the same without the calls that failed together with one that they made, or
-      that their caller abandoned. Only a service that has such calls has this series.
+    - ``own errors``: the same without the calls that failed together with a call or a session that
+      they began, or that their caller abandoned. Only a service with such calls has this series.
     - ``refusals``: the calls that a breaker, limiter or pool did not pass on, per second
     - ``utilisation``, ``queue``: the means of `resource_usage`
 

@@ -142,6 +142,35 @@ def open_sessions(recording: Recording) -> pl.DataFrame:
     return rows.select("session_id", "protocol", "start", age, "result", *traffic, "service")
 
 
+def with_ids_of_requests(recording: Recording, sessions: pl.DataFrame) -> pl.DataFrame:
+    """Return rows of `Sessions.all` with the `correlation_id` of the request that began each.
+
+    A coordinator gives a session an id of its own, so only the cause of its first event names the
+    request. A session that no request began keeps its id.
+    """
+    if coordination.Started.event_name not in recording.counts or sessions.is_empty():
+        return sessions
+    own_ids = recording.frame(coordination.Started, ["correlation_id"]).to_series()
+    events = recording.lazy().select("sequence", "cause", "correlation_id")
+    is_of_session = pl.col("correlation_id").is_in(own_ids.implode())
+    first_events = events.filter(is_of_session).unique("correlation_id", keep="first").collect()
+    causes = events.filter(
+        pl.col("sequence").is_in(first_events["cause"].implode()), ~is_of_session
+    )
+    ids = first_events.join(
+        causes.select(cause="sequence", of_request="correlation_id").collect(), on="cause"
+    )
+    return sessions.with_columns(
+        pl.col("correlation_id").replace(ids["correlation_id"], ids["of_request"])
+    )
+
+
+def failed_sessions(recording: Recording) -> pl.DataFrame:
+    """Return the failed rows of `Sessions.ended`, `with_ids_of_requests`."""
+    failed = sessions_of(recording).ended.filter(pl.col("outcome") != "ok")
+    return with_ids_of_requests(recording, failed)
+
+
 def has_peer_sessions(recording: Recording) -> bool:
     """Return whether a recording has the start of a session without a coordinator."""
     is_stated = coordination.PeerStarted.event_name in recording.counts

@@ -1,7 +1,8 @@
 """The call in which a failure began.
 
 A recording does not say which exception caused which. A failed call is traced to the last call that
-failed within it, unless it went on after that one or ran into a time limit of its own.
+failed within it, unless it went on after that one or ran into a time limit of its own. A session of
+agents counts as such a call if its failure ended the call that began it.
 """
 
 from __future__ import annotations
@@ -12,8 +13,9 @@ import polars as pl
 
 from foundation_lab.instants import latest
 from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
+from foundation_lab.recording.sessions.table import failed_sessions
 from foundation_lab.recording.traces.placed import served_calls
-from foundation_lab.telemetry.events import queue
+from foundation_lab.telemetry.events import coordination, queue
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -115,6 +117,27 @@ def inner_failures(calls: pl.DataFrame, *, are_simulated: bool) -> pl.DataFrame:
     )
 
 
+def fatal_sessions(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+    """Return the failed sessions of agents as calls, each within the call that failed with it.
+
+    No event says that a call waits for a session. One that did fails at the instant of its end.
+    """
+    failures = (coordination.Failed.event_name, coordination.PeerFailed.event_name)
+    if recording.facts.files or recording.counts.keys().isdisjoint(failures):
+        return calls.clear()
+    sessions = failed_sessions(recording).select(
+        "sequence", "start", "time", "service", "outcome", "error", "correlation_id"
+    )
+    callers = calls.filter(pl.col("outcome").is_in(FAILED), pl.col("kind") != "backend").select(
+        "correlation_id", "time", parent="sequence", since="start"
+    )
+    around = sessions.join(callers, on=["correlation_id", "time"]).filter(
+        pl.col("parent") > pl.col("sequence"), (pl.col("start") - pl.col("since")).round(9) >= 0
+    )
+    innermost = around.sort("parent").unique("sequence", keep="first", maintain_order=True)
+    return pl.concat([calls.clear(), innermost.drop("since")], how="diagonal_relaxed")
+
+
 def _may_have_inner_calls(recording: Recording) -> bool:
     """Return whether calls can be nested; the lines of an access log are not."""
     return not recording.facts.files or recording.calls["parent"].count() > 0
@@ -123,7 +146,11 @@ def _may_have_inner_calls(recording: Recording) -> bool:
 def _roots(recording: Recording, failed: pl.DataFrame) -> pl.DataFrame:
     """Return the `sequence` and the `ROOT_COLUMNS` of failed requests."""
     calls = _calls_of(recording, failed["correlation_id"].drop_nulls())
-    links = inner_failures(calls, are_simulated=not recording.facts.files)
+    sessions = fatal_sessions(recording, calls)
+    # The error of a session is a reason, such as no_bids, and never the type that its caller saw.
+    unnamed = sessions.with_columns(error=pl.lit(None, pl.String))
+    links = inner_failures(pl.concat([calls, unnamed]), are_simulated=not recording.facts.files)
+    calls = pl.concat([calls, sessions])
     steps = links.join(calls.select("service", "error", inner="sequence"), on="inner").select(
         "inner", "service", "error", reached="sequence"
     )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections import Counter, defaultdict
 from itertools import product
 
@@ -268,10 +269,13 @@ def with_error(scene, failed, error, service):
     for row in scene.run.rows(*scene.run.counts):
         fields = ("error", "final_error", "service_id", "pool_id", "session_id")
         words[row["correlation_id"]].update(map(row.get, fields))
+    ends = (name for name in scene.run.counts if re.search(r"coordination\.(peer_)?failed", name))
+    ends_of_sessions = {(row["time"], row["error"]) for row in scene.run.rows(*ends)}
     return [
         piece
         for piece in failed
         if {error, service or error} <= words[piece.first["correlation_id"]]
+        or (piece.last["time"], error) in ends_of_sessions
     ]
 
 
