@@ -173,7 +173,10 @@ def _periods(recording: Recording) -> Table:
             outcomes = (failed, overdue, success) if work.has_outcomes else (None, overdue, None)
             rate = count / (part.end - part.start) if part.end > part.start else None
             rows.append((name, *part, count, *outcomes, rate, *durations))
-    note = "Work counts in the period in which it began. Durations are those of successful work."
+    note = (
+        "Work counts in the period in which it began; a sentence on a fault also counts the work "
+        "that was already under way. Durations are those of successful work."
+    )
     return Table("periods", "Work by stream and period", _columns(_PERIODS), tuple(rows), note)
 
 

@@ -19,7 +19,7 @@ from foundation_lab.analytics.replays.reactions import (
 from foundation_lab.analytics.replays.shifts import are_equal_until
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.spans import fault_spans
-from foundation_lab.telemetry.events import fault
+from foundation_lab.telemetry.events import agent, fault
 
 
 class Counterfactual(NamedTuple):
@@ -34,12 +34,20 @@ class Counterfactual(NamedTuple):
     edits: tuple[str, ...] = ()
 
 
-class Finding(NamedTuple):
-    """An episode, how the system reacted to it, and whether its faults struck any call."""
-
+class _FindingPlaces(NamedTuple):
     episode: Episode
     reactions: list[Reaction]
     has_struck: bool
+
+
+class Finding(_FindingPlaces):
+    """An episode, how the system reacted to it, and whether its faults struck any call.
+
+    `is_on_agent` says whether the target of a fault is an agent. It is no place of the tuple, which
+    programs unpack into three names.
+    """
+
+    is_on_agent: bool = False
 
 
 class FaultEffects:
@@ -52,6 +60,7 @@ class FaultEffects:
         self._run = run
         self._reactions = reactions_of(run)
         self._strikes = run.frame(fault.Struck, ["time"])["time"]
+        self._agents = set(run.frame(agent.Registered, ["agent_id"])["agent_id"])
 
     def jointly(self, counterfactual: Counterfactual) -> list[Finding]:
         """Return the episodes, given the counterfactual without any fault."""
@@ -93,4 +102,8 @@ class FaultEffects:
         start = episode.period.start
         added = added_reactions(usual, self._reactions, start, end)
         reactions = [with_effect(self._run, reaction, start, end) for reaction in added]
-        return Finding(episode, reactions, self._strikes.is_between(start, end).any())
+        finding = Finding(episode, reactions, self._strikes.is_between(start, end).any())
+        finding.is_on_agent = any(
+            occurrence.target in self._agents for occurrence in episode.faults
+        )
+        return finding

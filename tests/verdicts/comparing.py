@@ -10,7 +10,7 @@ from tests.verdicts.oracle import CALM
 CLAIMS_RECOVERY = re.compile(r"\brecovered")
 DENIES_RECOVERY = re.compile(r"(not|never) (yet |fully )?recover|lasted until the run ended")
 DENIES_CHANGE = re.compile(
-    r"(?i)nothing changed|no group|no difference stands out|exactly as before"
+    r"(?i)nothing changed|no group|no difference stands out|is undecided|exactly as before"
 )
 
 NEUTRAL = {"traffic", "rate"}
@@ -32,6 +32,9 @@ def check_agreement(case: Case) -> None:
     harmed = {harm.pair.kind.noun for finding in impact.episodes for harm in finding.episode.harms}
     worse = {change.noun for change in changes.regressions}
     case.expect("what_changed and impact name the same harms", harmed == worse, impact, changes)
+    for text, is_clear in zip(impact.sentences, impact.frame["is_clear"], strict=True):
+        is_at_odds = is_clear and "no clear harm" in text and len(impact.episodes) == 1
+        case.expect("the words of impact agree with is_clear", not is_at_odds, impact)
     is_denied = "Because of" in str(impact) and DENIES_CHANGE.search(str(changes))
     case.expect("what_changed denies no harm that impact states", not is_denied, impact, changes)
 

@@ -74,9 +74,10 @@ def what_changed(
 
     Of two simulations, every stream is compared by the rule of `lab.impact`: a change must exceed
     the noise of the calmer run, and a fifth. If they have the same seed, their requests are held
-    against each other, and periods are tested, too. Swapping them turns each harm into a cure, and
-    nothing is `undecided`. The result prints as a verdict above the table `streams`. Work is not
-    faster if its slow part failed instead. A slower mix of routes is a regression if a cache, a
+    against each other, and periods are tested, too. Swapping them turns each harm into a cure.
+    The result prints as a verdict above the table `streams`. If a large difference may be chance,
+    the verdict says so, but `undecided` stays empty, since seeds often differ that much. Work is
+    not faster if its slow part failed instead. A slower mix of routes is a regression if a cache, a
     fallback or a fault has diverted the requests. The `tail` of a stream is its share beyond 1.5
     times the lower p99. Further findings are:
 

@@ -135,13 +135,16 @@ class TwoRuns:
         # Another mix, or a slice that changed, is a better reason for a figure than chance.
         is_explained = has_other_mix or any(change.measure != "traffic" for change in slices)
         figures = [figure for figure, measure in _MEASURE_OF.items() if measure in self._measures]
+        figures = [] if is_explained else figures
+        undecided = "" if statements or slices else wording.undecided(figures)
         return OfStreams(
             frame=frame_of(rows),
             statements=tuple(statements),
-            remarks=tuple(wording.remarks([] if is_explained else figures)),
+            remarks=tuple(wording.remarks([] if undecided else figures)),
             slices=tuple(slices),
             overview=() if statements or slices else tuple(wording.overview()),
             in_model_time=self._in_model_time,
+            undecided=undecided,
         )
 
     def _adds_to_streams(self, change: Change, searched: Changes, *, by_stream: bool) -> bool:

@@ -167,6 +167,7 @@ class OfStreams(NamedTuple):
         slices: The findings on routes or attributes.
         overview: What a plot shows if nothing changed.
         in_model_time: As in `Change`.
+        undecided: If nothing changed clearly: a clause on the largest difference, if it is large.
     """
 
     frame: pl.DataFrame
@@ -175,6 +176,7 @@ class OfStreams(NamedTuple):
     slices: tuple[Change, ...]
     overview: tuple[Statement, ...]
     in_model_time: bool
+    undecided: str
 
     @property
     def texts(self) -> list[list[str]]:

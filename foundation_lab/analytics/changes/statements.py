@@ -157,10 +157,20 @@ class Wording:
             is_load = topic == "rate" and kind not in lost
             course = move.row.course(move.figure)
             statement = Statement(text, move.figure, None if is_load else is_harm, period, course)
-            ranked.append(((not is_load, move.size), statement))
+            ranked.append(((not is_load, self._weight(move, period)), statement))
         return [
             statement for _, statement in sorted(ranked, key=lambda item: item[0], reverse=True)
         ]
+
+    def undecided(self, figures: Collection[Figure]) -> str:
+        """Return a clause on the figure that changed most, if it is large but no finding."""
+        move = max(self._unstated(figures), key=lambda move: move.size, default=None)
+        if move is None or move.size <= TAIL:
+            return ""
+        return (
+            f"it is undecided whether {move.row.words} changed: {self._figure(move)}, "
+            "which may be chance"
+        )
 
     def remarks(self, figures: Collection[Figure]) -> list[str]:
         """Return clauses on those of some figures that are no findings, but would mislead."""
@@ -203,6 +213,14 @@ class Wording:
             )
             for move in moves
         ]
+
+    def _weight(self, move: _Move, period: _Period) -> float:
+        """Return how much a change matters to the whole run, by which statements are ordered."""
+        is_gain_of_few = move.figure in {"p99", "mean_wait"} and not move.is_harm
+        if is_gain_of_few and self._states(move.row, "failures", is_harm=True):
+            return 0  # the slowest work may have failed instead, so the failures come first
+        first, last = move.row.pair.horizons[1]
+        return move.size * (min((period[1] - period[0]) / (last - first), 1) if period else 1)
 
     def _move(self, row: Row, topic: str, period: _Period, *, is_harm: bool) -> _Move:
         """Return the figure that shows a topic best."""

@@ -89,7 +89,9 @@ def _of_runs(found: OfStreams, replay: Replay | None) -> str:
     named += [f"but {text}" for text in opposite[:1]] + opposite[1:] + of_load
     named = named[:_NAMED]
     further = len(clauses) - len(named)
-    if not named:
+    if found.undecided:
+        named = [found.undecided, "to decide, compare sweeps over several seeds"]
+    elif not named:
         is_same = replay is not None and not replay.differs
         named = ["all work went exactly as before" if is_same else "no difference stands out"]
     if replay is not None and replay.change:

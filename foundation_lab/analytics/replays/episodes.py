@@ -102,22 +102,30 @@ class Effect(_EffectPlaces):
     @property
     def severity(self) -> float:
         """The share of this work in the whole run that was harmed, to rank effects by."""
+        return self._harmed_share(_WEIGHT_OF_DELAY)
+
+    @property
+    def reach(self) -> float:
+        """Like `severity`, but work that was slow or did not begin counts in full."""
+        return self._harmed_share(weight_of_delay=1)
+
+    def _harmed_share(self, weight_of_delay: float) -> float:
         if not self.harmed:
             return 0.0
         slow_from = np.quantile(self.usual.wait, 0.95) if len(self.usual) else math.inf
 
         def spoilt(pieces: Pieces) -> float:
             is_lost = pieces.is_failed | pieces.is_overdue
-            weights = np.where(is_lost, 1, _WEIGHT_OF_DELAY * (pieces.wait > slow_from))
+            weights = np.where(is_lost, 1, weight_of_delay * (pieces.wait > slow_from))
             return float(weights.mean()) if len(pieces) else 0.0
 
         missing = max(len(self.usual) - len(self.affected), 0) if "rate" in self.harmed else 0
         # Users who hang lose their further requests. Other missing work mostly follows from a
         # failure elsewhere, which should come first.
-        weight = 1 if "unfinished" in self.harmed else _WEIGHT_OF_DELAY**2
+        weight = 1 if "unfinished" in self.harmed else weight_of_delay**2
         # Shares are compared, since the usual work may be that of an earlier and longer period.
         worse = (spoilt(self.affected) - spoilt(self.usual)) * len(self.affected)
-        extra = max(worse, _WEIGHT_OF_DELAY) + weight * missing
+        extra = max(worse, weight_of_delay) + weight * missing
         return extra / max(len(self.pair.whole.before), len(self.pair.whole.after))
 
     @property

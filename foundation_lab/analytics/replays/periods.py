@@ -17,7 +17,7 @@ from foundation_lab.analytics.replays.episodes import (
     overlapping,
     period_of,
 )
-from foundation_lab.analytics.replays.ledger import Ledger, Pieces
+from foundation_lab.analytics.replays.ledger import ROUNDING, Ledger, Pieces
 from foundation_lab.analytics.replays.recovery import Period, Recovery
 from foundation_lab.analytics.replays.rule import DEVIATIONS, is_much_slower
 
@@ -60,6 +60,33 @@ def overlaps_any(
     # It does if more spans began before its end than had ended before its start.
     overlaps: np.ndarray = firsts.searchsorted(ends, "right") > lasts.searchsorted(starts, "right")
     return overlaps
+
+
+def failing_spans(effect: Effect, episode: Episode) -> list[tuple[float, float]]:
+    """Return the times after the faults of an episode in which some work still failed as in them.
+
+    An open breaker, or a queue of doomed work, outlasts its fault. Each span begins when a fault
+    ends, and has the work that began and ended within it.
+    """
+    if "errors" not in effect.harmed:
+        return []
+    pieces, groups = effect.pair.whole.after, overlapping(episode.faults)
+    usual_share = effect.usual.is_failed.mean() if len(effect.usual) else 0
+    halfway = (usual_share + effect.affected.is_failed.mean()) / 2
+    spans, is_within = [], np.zeros(len(pieces), dtype=bool)
+    next_starts = [*(group[0].start for group in groups[1:]), episode.period.until]
+    for group, next_start in zip(groups, next_starts, strict=True):
+        end = max(fault.end for fault in group)
+        is_later = ~pieces.is_open & (pieces.start >= end - ROUNDING) & (pieces.end < next_start)
+        order = np.argsort(pieces.end[is_later], kind="stable")
+        # The failures are over where their sum is furthest above a share halfway back to usual.
+        excess = np.cumsum(pieces.is_failed[is_later][order] - halfway)
+        if excess.max(initial=0) > 0:
+            last = float(pieces.end[is_later][order][np.argmax(excess)])
+            spans.append((end, last))
+            is_within |= is_later & (pieces.end <= last)
+    is_worse = spans and "errors" in _worse_measures(effect.pair, effect.usual, pieces[is_within])
+    return spans if is_worse else []
 
 
 def _effect(

@@ -65,10 +65,10 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     opening = [each.text for each in evidence.recording.facts.defects[:_MOST_DEFECTS]]
     opening += _sentence(grave_trouble(evidence, summary))
     trouble = _unexplained_trouble(evidence, summary)
-    anyway, has_losses = (
+    anyway, has_losses, reach = (
         of_faults.trouble_without_faults(faults.counterfactual.ledger)
         if faults.counterfactual
-        else ([], False)
+        else of_faults.Anyway()
     )
     is_trouble = bool(opening or faults.harms or trouble or has_losses)
 
@@ -84,8 +84,10 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
         rest = _sentence(_figures(evidence))
     lines = [" ".join([*anyway, *rest])]
     if faults.findings:
-        # The worst comes first, and trouble in the whole run is worse than a slight fault.
-        is_slight = not faults.harms or (bool(anyway) and faults.harms[0].severity < USUAL_FAILURES)
+        # Trouble in the whole run comes before a slight fault, unless that touched more work.
+        is_slight = all(
+            harm.severity < USUAL_FAILURES and harm.reach < reach for harm in faults.harms[:1]
+        )
         comes_second = is_slight and bool(anyway or trouble)
         lines.insert(comes_second, of_faults.worst_episode(faults, clock))
     if faults.obstacle and evidence.may_call_function:  # a cell is not expected to repeat a run
@@ -175,7 +177,13 @@ def _failures_beside_faults(evidence: Evidence, summary: Summary) -> list[str]:
         starts = rows["time"] - rows["duration"].fill_null(0)
         rows = rows.filter(~overlaps_any(starts.to_numpy(), rows["time"].to_numpy(), spans))
     clauses = failures_by_stream(evidence, kind, rows)
-    return [f"at other times, {clause}" for clause in clauses] if spans else clauses
+    if not (spans and clauses):
+        return clauses
+    outlasting: list[str] = []
+    if evidence.faults.counterfactual is None:  # with a repeat, the spans reach to the recovery
+        outlasting, rows = of_faults.aftermath(evidence, kind, rows)
+        clauses = failures_by_stream(evidence, kind, rows) if outlasting else clauses
+    return [*outlasting, *(f"at other times, {clause}" for clause in clauses)]
 
 
 def _without_faults(evidence: Evidence, trouble: list[str], *, is_broken: bool) -> list[str]:

@@ -60,7 +60,7 @@ def overall(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> str:
         share = share_text(1 - rows.filter(FAILED).height / len(rows))
         return f"{share} of {subject.counted(len(rows))} succeeded{latencies(rows)}"
     route = failing_route(evidence) if kind == REQUESTS else None
-    text = _failures(evidence, subject, rows)
+    text = failures(evidence, subject, rows)
     return text if route is None else f"{text}; {route}"
 
 
@@ -80,7 +80,19 @@ def failures_by_stream(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> li
     subjects = subjects_of(evidence, work, names)
     if len(counts) == 1 or any(subject.group is None for subject in subjects):
         return together
-    return [_failures(evidence, each, rows.filter(stream=each.group)) for each in subjects]
+    return [failures(evidence, each, rows.filter(stream=each.group)) for each in subjects]
+
+
+def failures(evidence: Evidence, subject: Subject, rows: pl.DataFrame) -> str:
+    """Return a clause on how much of some work failed, when, and by which error."""
+    failed, clock = rows.filter(FAILED), evidence.recording.clock
+    share, total = share_text(len(failed) / len(rows)), subject.counted(len(rows))
+    text = f"{share} of {total} failed, {when(failed['time'], clock)}"
+    if not evidence.is_searched and len(burst := _burst(rows)):
+        text += f" ({len(burst):,} of the {len(failed):,} {when(burst, clock)})"
+    errors = _errors_of(evidence, subject.kind, failed).fill_null(failed["outcome"])
+    error = errors.mode().sort()[0]
+    return text if error == "error" else f"{text}, most often with {error}"
 
 
 def latencies(rows: pl.DataFrame) -> str:
@@ -120,15 +132,15 @@ def failing_route(evidence: Evidence) -> str | None:
     counts = (
         evidence.requests.join(routes, on="sequence").group_by("route").agg(FAILED.sum(), pl.len())
     )
-    route, failures, total = counts.sort("outcome", "route").row(-1)
+    route, failed, total = counts.sort("outcome", "route").row(-1)
     _, all_failures, all_total = counts.sum().row(0)
-    share_of_others = (all_failures - failures) / max(all_total - total, 1)
+    share_of_others = (all_failures - failed) / max(all_total - total, 1)
     needed = max(_LEAST_SHARE_OF_FAILURES * all_failures, _FEWEST_FAILURES)
-    is_main = failures >= needed and total < all_total
-    if route is None or not is_main or failures / total < _LEAST_FAILURE_RATIO * share_of_others:
+    is_main = failed >= needed and total < all_total
+    if route is None or not is_main or failed / total < _LEAST_FAILURE_RATIO * share_of_others:
         return None
-    part = "all" if failures == all_failures else f"{failures:,}"
-    often = f"which failed in {share_text(failures / total)} of its requests"
+    part = "all" if failed == all_failures else f"{failed:,}"
+    often = f"which failed in {share_text(failed / total)} of its requests"
     return f"{part} of the {all_failures:,} failures are of {route}, {often}"
 
 
@@ -146,18 +158,6 @@ def described(example: Example, heading: str, clock: Clock) -> list[Line]:
     """Return where the time of a request went, if it took any."""
     took, end = duration_text(example.request["duration"]), clock.text(example.request["time"])
     return [(heading, f"{took}, ended at {end}: {example.spent}.")] if example.spent else []
-
-
-def _failures(evidence: Evidence, subject: Subject, rows: pl.DataFrame) -> str:
-    """Return a clause on how much of some work failed, when, and by which error."""
-    failed, clock = rows.filter(FAILED), evidence.recording.clock
-    share, total = share_text(len(failed) / len(rows)), subject.counted(len(rows))
-    text = f"{share} of {total} failed, {when(failed['time'], clock)}"
-    if not evidence.is_searched and len(burst := _burst(rows)):
-        text += f" ({len(burst):,} of the {len(failed):,} {when(burst, clock)})"
-    errors = _errors_of(evidence, subject.kind, failed).fill_null(failed["outcome"])
-    error = errors.mode().sort()[0]
-    return text if error == "error" else f"{text}, most often with {error}"
 
 
 def _burst(rows: pl.DataFrame) -> pl.Series:

@@ -57,7 +57,8 @@ class Impact(Redirecting):
         - `extra_failures`, `extra_wait` and `extra_unfinished`: the failures, the sum of all
           durations and the work that had not ended, less those of the counterfactual. They cover
           the whole run, and work that had not ended has waited until its end.
-        - `is_clear`: whether the difference is more than the noise between the runs.
+        - `is_clear`: whether the difference is more than the noise between the runs. It may still
+          be too small to count as harm, or be an improvement.
         - `work`: the kind of work that these figures are about, which is the most harmed one.
         """
         rows = [_row(each) for each in self.effects]

@@ -14,7 +14,6 @@ import numpy as np
 from foundation_lab.analytics.replays.reactions import FALLBACKS, OPENINGS, is_clearly_more
 from foundation_lab.analytics.replays.rule import DEVIATIONS, TOLERANCE, is_much_slower
 from foundation_lab.formatting import count_text, duration_text, joined, share_text
-from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS
 from foundation_lab.reporting.impact.faults import capitalised, named_with_times
 
 if TYPE_CHECKING:
@@ -62,7 +61,7 @@ def addition(finding: Finding, clock: Clock) -> str:
     fault = named_with_times(episode.faults, clock)
     if episode.harms:
         return f"With {fault}, {harm(episode, clock)}."
-    added = "no clear harm" if _has_effect(episode) else f"{_nearly(episode)}nothing"
+    added = _short_of_harm(episode) if _has_effect(episode) else f"{_nearly(episode)}nothing"
     return f"{capitalised(fault)} added {added}."
 
 
@@ -79,7 +78,7 @@ def lack_of_harm(finding: Finding) -> str:
     if _hiding_fallback(finding):
         return "a fallback hid the failures"
     if _has_effect(finding.episode):
-        return "there was no clear harm"
+        return f"there was {_short_of_harm(finding.episode)}"
     if _struck_nothing(finding):
         return "nothing was struck"
     return f"there was {_nearly(finding.episode)}no effect"
@@ -177,16 +176,21 @@ def _harmless(finding: Finding, faults: str, clock: Clock) -> str:
         return f"{capitalised(faults)} did not show, because {_reaction(fallback)}."
     if _has_effect(episode):
         change = _small_change(episode.effects[0], episode.period, clock)
-        return f"{capitalised(faults)} did no clear harm{change}."
-    kinds = {each.kind for each in episode.faults}
+        verb = "had" if episode.effects[0].is_clear else "did"
+        return f"{capitalised(faults)} {verb} {_short_of_harm(episode)}{change}."
     if not _struck_nothing(finding):
         work = _subjects(episode.effects, " or ")
         return f"{capitalised(faults)} had {_nearly(episode)}no effect on {work}."
-    has_agents = {SESSIONS.name, AGENT_MESSAGES.name} & {
-        each.pair.kind.name for each in episode.effects
-    }
-    hint = " It slows an agent only in think()." if has_agents and kinds == {"slow_down"} else ""
+    slows_agent = {fault.kind for fault in episode.faults} == {"slow_down"} and finding.is_on_agent
+    hint = " It slows an agent only in think()." * slows_agent
     return f"{capitalised(faults)} struck nothing, and so had no effect.{hint}"
+
+
+def _short_of_harm(episode: Episode) -> str:
+    """Return the words for an effect that is no harm; they agree with the column `is_clear`."""
+    if episode.effects[0].is_clear:
+        return "a measurable effect, but none that counts as harm"
+    return "no clear harm"
 
 
 def _has_effect(episode: Episode) -> bool:

@@ -146,6 +146,8 @@ def _finding(impact: Impact) -> str:
     harmful = [finding.episode for finding in impact.episodes if finding.episode.harms]
     if not harmful:
         faults = [fault for finding in impact.episodes for fault in finding.episode.faults]
+        if impact.frame["is_clear"].any():
+            return as_title(f"{named(faults)} had no effect that counts as harm")
         return as_title(f"{named(faults)} did no clear harm")
     clauses = (f"{named(one.faults)} harmed {victims(one.harmed_streams)}" for one in harmful)
     if len(detailed := "; ".join(dict.fromkeys(clauses))) <= _TWO_LINES:

@@ -111,7 +111,8 @@ def _of_runs(result: Changes, found: OfStreams) -> Chart:
     if result.replay:
         canvas.notes += [f"with {result.replay.change}"] if result.replay.change else []
         canvas.notes.append(f"seed {result.replay.seed}")
-    canvas.notes += ["no difference stands out"] if found.overview else []
+    if found.overview:
+        canvas.notes.append("undecided" if found.undecided else "no difference stands out")
     canvas.notes += [f"{hidden} further changes are not drawn"] if hidden > 0 else []
     headings = []
     for panel, subject in enumerate(shown):

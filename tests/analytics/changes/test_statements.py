@@ -6,9 +6,13 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.changes.statements import Wording
+from foundation_lab.analytics.changes.stream_table import Row
 from foundation_lab.analytics.changes.verdict import verdict
+from foundation_lab.analytics.replays.shifts import Shift
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.documents.comparison import comparison
+from tests.analytics.replays.by_hand import pair_of, pieces_of
 
 
 def shop(seed=1, *, slots=3, timeout=1000, lifo=False, shed=1000, outage=0):
@@ -177,13 +181,14 @@ def test_work_that_hangs_makes_no_other_work_slower():
     )
 
 
-def fleet(seed=3, slowest=0.3):
+def fleet(seed=3, slowest=0.3, timeout=30):
     sim = fl.Simulation(seed)
     means = {"a": 0.15, "b": 0.15, "c": slowest}
     hosts = [fl.Backend(sim, name, service_time=fl.exponential(means[name])) for name in means]
     balancer = fl.LoadBalancer(sim, "lb", hosts)
-    fl.Workload(sim, "app", fl.poisson(6), balancer.request)
-    fl.ClosedLoop(sim, "admin", users=2, think_time=1, call=balancer.request)
+    call = partial(fl.Timeout(sim, "limit", timeout).call, balancer.request)
+    fl.Workload(sim, "app", fl.poisson(6), call)
+    fl.ClosedLoop(sim, "admin", users=2, think_time=1, call=call)
     return sim
 
 
@@ -192,3 +197,32 @@ def test_a_stream_whose_harm_is_not_proven_does_not_seem_spared():
     text = verdict(analytics.what_changed(before, lab.run(before, overrides={"slowest": 0.4})))
     assert "requests of admin became slower" in text
     assert "For requests of app, p99 is 6.96 s instead of 3.25 s, which may be chance." in text
+
+
+def test_failures_come_before_the_outliers_that_they_removed():
+    before = lab.run(fleet, until=120, seed=1)
+    text = verdict(analytics.what_changed(before, lab.run(before, overrides={"timeout": 1})))
+    assert text.startswith("With timeout=1, requests of app failed more often: success is 97.6 %")
+    assert "But requests of app had fewer slow outliers" in text
+
+
+def test_a_change_of_the_whole_run_comes_before_a_larger_one_of_a_short_period():
+    before = pieces_of([9] * 10 + [1] * 290)
+    pair = pair_of(before, pieces_of([1] * 300, failed=range(20, 300, 30)))
+    shifts = [
+        Shift(pair, "wait", is_harm=False, period=(0, 10)),
+        Shift(pair, "errors", is_harm=True, period=None),
+    ]
+    wording = Wording([Row("web", "requests", pair)], shifts, in_model_time=False)
+    assert [statement.figure for statement in wording.statements(())] == ["success", "p50"]
+
+
+def test_a_large_change_that_is_not_proven_is_undecided_but_no_alarm():
+    before = lab.run(fleet, until=60, seed=1)
+    found = analytics.what_changed(before, lab.run(before, overrides={"slowest": 0.33}))
+    assert verdict(found) == (
+        "With slowest=0.33, it is undecided whether requests of admin changed: p99 is 3.83 s "
+        "instead of 2.77 s, which may be chance. To decide, compare sweeps over several seeds."
+    )
+    assert not found.findings
+    assert not found.undecided

@@ -141,10 +141,14 @@ def test_two_defects_open_the_answer_and_the_others_open_the_reasons():
 
 def test_work_that_hangs_without_faults_is_a_loss_unless_it_is_a_use_of_a_resource():
     twin = as_ledger(pieces_of([1, 9, 9], hung=[1, 2]))
-    (sentence,), has_losses = trouble_without_faults(twin)
+    (sentence,), has_losses, _ = trouble_without_faults(twin)
     assert has_losses
     assert "2 requests never ended" in sentence
-    assert trouble_without_faults(twin._replace(kinds={"requests": RESOURCE_USES})) == ([], False)
+    assert trouble_without_faults(twin._replace(kinds={"requests": RESOURCE_USES})) == (
+        (),
+        False,
+        0,
+    )
 
 
 def test_other_faults_are_in_order_of_time_and_have_an_effect_only_with_a_twin():
@@ -214,3 +218,62 @@ def test_a_single_overdue_request_marks_the_success_rate(duration, is_marked):
         sim, "web", fl.timestamps(range(150)), lambda: sim.sleep(0.5 if sim.now else duration)
     )
     assert ('Success rate</span><b class="missed">' in render(lab.run(sim, until=150))) == is_marked
+
+
+@pytest.mark.parametrize("target", ["spare", "ann"])
+def test_only_the_slowdown_of_an_agent_gets_the_hint_on_thinking(target):
+    def team(seed=1):
+        sim = shop(seed=seed)
+        agents = AgentRegistry(sim, network=Network(sim, latency=0.01))
+        ann = agents.register("ann", behaviour=lambda agent, message: None)
+        agents.register("bob")
+        Coordinator(sim, agents).repeat(
+            ["bob"], MajorityVote("go?", ["yes"]), interval=5, timeout=1
+        )
+        spare = fl.Backend(sim, "spare", service_time=1)
+        fl.inject(sim, {"ann": ann, "spare": spare}[target], fl.SlowDown(factor=3, **WINDOW))
+        return sim
+
+    text = str(lab.impact(lab.run(team, until=40)))
+    assert "struck nothing" in text
+    assert ("think()" in text) == (target == "ann")
+
+
+@pytest.mark.parametrize(("error_rate", "opening"), [(0.02, "Because of"), (0.3, "Even without")])
+def test_a_pause_comes_before_failures_that_concern_less_work(error_rate, opening):
+    def desk(seed=1):
+        sim = fl.Simulation(seed)
+        db = fl.Backend(sim, "db", concurrency=2, service_time=0.1, error_rate=error_rate)
+        fl.ClosedLoop(sim, "clerks", users=8, think_time=fl.exponential(1), call=db.request)
+        fl.inject(sim, db, fl.Pause(**WINDOW))
+        return sim
+
+    text = render(lab.run(desk, until=100))
+    assert re.findall("Because of|Even without", text)[0] == opening
+    assert "Even without faults" in text
+
+
+def guarded(seed=1, error_rate=0):
+    sim = fl.Simulation(seed)
+    db = fl.Backend(sim, "db", concurrency=9, service_time=0.1, error_rate=error_rate)
+    breaker = fl.CircuitBreaker(sim, "breaker", failure_threshold=4, reset_timeout=8)
+    fl.Workload(sim, "web", fl.constant_rate(4), partial(breaker.call, db.request))
+    fl.inject(sim, db, fl.Outage(start=20.05, duration=10))
+    return sim
+
+
+@pytest.mark.parametrize("error_rate", [0, 0.1])
+def test_failures_that_outlast_a_fault_belong_to_it_without_a_repeat(error_rate):
+    run = lab.run(guarded, until=60, overrides={"error_rate": error_rate})
+    refused = run.requests.filter(run.requests["start"] > 30.05, error="CircuitOpen")
+    cell = run._repr_html_()
+    assert f"Right after the outage of db, 100 % of {len(refused)} requests failed, from 30" in cell
+    assert ("at other times" in cell.lower()) == bool(error_rate)
+
+
+def test_a_cell_says_why_its_sentence_counts_more_than_its_periods():
+    run = run_of(fl.Crash(start=20.1, down_for=10), fl.Outage(start=20.1, duration=10))
+    cell = run._repr_html_()
+    assert run.periods.filter(period="during")["count"].item() == 20
+    assert " of 21 requests failed" in cell
+    assert "also counts the work that was already under way" in cell

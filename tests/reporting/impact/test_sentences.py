@@ -1,13 +1,10 @@
 """The figures and the claims in the sentences on an episode."""
 
-from dataclasses import replace
-
 import pytest
 
 from foundation_lab.analytics.replays.episodes import Episode, period_of
 from foundation_lab.analytics.replays.reactions import FALLBACKS, OPENINGS, Reaction
 from foundation_lab.clock import Clock
-from foundation_lab.recording.work.kinds import SESSIONS
 from foundation_lab.reporting.impact import sentences
 from foundation_lab.summary.faults import Finding
 from tests.analytics.replays.by_hand import UNTIL, effect_of, fault, pieces_of
@@ -107,7 +104,7 @@ def test_an_observation_claims_only_a_time(found, start):
         (finding(UNCHANGED), "no effect on requests", "no effect"),
         (finding(effect_of(work(0.333), work(0.334))), "had next to no effect", "next to no"),
         (finding(UNCHANGED, has_struck=False), "struck nothing", "nothing was struck"),
-        (finding(effect_of(work(), work(1.1))), "instead of 1 s.", "no clear harm"),
+        (finding(effect_of(work(), work(1.1))), "had a measurable effect", "counts as harm"),
         (
             finding(effect_of(work(), work(failed=[0]))),
             "failed, which may be chance",
@@ -132,8 +129,8 @@ def test_a_harmless_fault_comes_with_its_reason(found, words, in_short):
 
 @pytest.mark.parametrize("kind", ["slow_down", "outage"])
 def test_only_a_slowdown_that_struck_no_agent_gets_a_hint(kind):
-    effect = UNCHANGED._replace(pair=replace(UNCHANGED.pair, kind=SESSIONS))
-    found = finding(effect, faults=[fault(5, kind=kind)], has_struck=False)
+    found = finding(UNCHANGED, faults=[fault(5, kind=kind)], has_struck=False)
+    found.is_on_agent = True
     assert ("think()" in sentences.statement(found, Clock())) == (kind == "slow_down")
 
 
@@ -142,7 +139,8 @@ def test_only_a_slowdown_that_struck_no_agent_gets_a_hint(kind):
     [
         (FAILED, "2 of 20"),
         (UNCHANGED, "added nothing"),
-        (effect_of(work(), work(1.1)), "no clear harm"),
+        (effect_of(work(), work(1.1)), "added a measurable effect, but none that counts as harm"),
+        (effect_of(work(), work(failed=[0])), "added no clear harm"),
     ],
 )
 def test_a_fault_added_nothing_only_if_all_work_is_equal(effect, words):

@@ -65,6 +65,7 @@ class Episode:
         cutoff: When the next episode begins.
         recoveries: The times of recovery that were stated.
         ends_with_faults: Whether the faults were called harmless, so that nothing outlasts them.
+        aftermath: For some work, the starts of the pieces that were said to follow right after.
     """
 
     run: Events
@@ -73,6 +74,7 @@ class Episode:
     cutoff: float
     recoveries: list = field(default_factory=list)
     ends_with_faults: bool = False
+    aftermath: dict[Work, np.ndarray] = field(default_factory=dict)
     _periods: dict[Work, list[Period]] = field(default_factory=dict)
 
     @property
@@ -101,6 +103,21 @@ class Episode:
         if work not in self._periods:
             self._periods[work] = self._all_periods(work) if self.usual else [self._observed(work)]
         return self._periods[work]
+
+    def work_right_after(self, work: Work) -> Tally:
+        """Return the work after each fault, for as long as it failed more as in it than before."""
+        every, (*_, now, usual) = Tally.of(self.run, *work), self._observed(work)
+        shares = [tally.count("failed") / max(len(tally), 1) for tally in (now, usual)]
+        chosen = np.zeros(len(every), bool)
+        for end in {fault.end for fault in self.faults} - {None}:
+            if any(fault.start <= end < (fault.end or math.inf) for fault in self.faults):
+                continue
+            starts = [fault.start for fault in self.run.faults if fault.start > end]
+            is_calm = (every["start"] >= end - EXACT) & (every["end"] < min([*starts, self.until]))
+            later = np.sort(every.rows[is_calm & ~every["open"]], order=["end", "start"])
+            if count := np.argmax(np.append(0, np.cumsum(later["failed"] - sum(shares) / 2))):
+                chosen |= is_calm & (every["end"] <= later["end"][count - 1])
+        return every.where(chosen)
 
     def keep(self, work: Work, check: Callable[[Period], None]) -> None:
         """Keep the periods that pass a check, of which there must be one."""
@@ -144,15 +161,20 @@ class Episode:
         return Period(0, math.inf, every.where(np.any(overlaps, axis=0) & ~hung_before), usual)
 
 
+def names_in(text: str) -> set[tuple[str, str]]:
+    """Return the kind and the target of each fault in a phrase without times."""
+    return {
+        (KINDS[named["kind"]], target)
+        for named in items(_NAMED, text)
+        for target in re.split(_AND, named["targets"])
+    }
+
+
 def faults_named(text: str, run: Events) -> list[Fault]:
     """Return the faults that a phrase names, after a check of its times."""
     found = []
     for timed in items(_TIMED, text):
-        names = {
-            (KINDS[named["kind"]], target)
-            for named in items(_NAMED, timed.pop("named"))
-            for target in re.split(_AND, named["targets"])
-        }
+        names = names_in(timed.pop("named"))
         alike = [fault for fault in run.faults if (fault.kind, fault.target) in names]
         own = _within_times(alike, run.until, **timed)
         require({(f.kind, f.target) for f in own} == names, f"not all of {names} were on then")

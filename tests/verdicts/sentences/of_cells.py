@@ -110,7 +110,8 @@ def overdue_beside_errors(scene, count):
 
 
 @reads(
-    "Work by stream and period · run.periods Work counts in the period in which it began. "
+    "Work by stream and period · run.periods Work counts in the period in which it began; "
+    "a sentence on a fault also counts the work that was already under way. "
     "Durations are those of successful work[. The frame has all {rows:count} rows]"
 )
 def periods_follow(scene, rows):

@@ -75,10 +75,25 @@ def no_difference(scene):
 
 @reads("no difference stands out")
 def no_clear_difference(scene):
+    runs = scene.usual, scene.run
     for work in scene.streams:
-        before, after = (Tally.of(run, *work).count("failed") for run in (scene.usual, scene.run))
+        before, after = (Tally.of(run, *work).count("failed") for run in runs)
         is_slight = abs(after - before) < 16 + 6 * math.sqrt(2 * min(before, after))
         require(is_slight, f"{after} of {work} failed instead of {before}")
+        for share in (0.5, 0.99):
+            low, high = sorted(Tally.of(run, *work).quantile(share) for run in runs)
+            require(not high > 1.21 * low, f"a quantile of {work} is {low} s and {high} s")
+
+
+@reads("it is undecided whether {work} changed")
+def undecided(scene):
+    remark(scene)
+    doubt(scene)
+
+
+@reads("to decide, compare sweeps over several seeds")
+def next_step(scene):
+    require(scene.verb is None, "a change was stated as certain")
 
 
 @reads("{work}[{more_streams}] {verb}[ from {start:time} to {end:time}]")

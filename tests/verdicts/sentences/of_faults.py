@@ -184,6 +184,13 @@ def no_clear_harm(scene):
         require(extra < 2 * FEW + 6 * noise, f"{extra} more of {work} failed or were very slow")
 
 
+@reads("<had|added|there was> a measurable effect, but none that counts as harm")
+def effect_without_harm(scene):
+    no_clear_harm(scene)
+    tallies = [scene.episode.tallies(work) for work in scene.streams]
+    require(any(not np.array_equal(now.rows, usual.rows) for now, usual in tallies), "it had none")
+
+
 @reads("did not show, because", "a fallback hid the failures")
 def hidden_by_a_fallback(scene):
     episode = scene.episode
@@ -229,7 +236,8 @@ def struck_nothing(scene):
 @reads("It slows an agent only in think()")
 def hint_on_slow_agents(scene):
     require({fault.kind for fault in scene.episode.faults} == {"slow_down"}, "it is no slowdown")
-    require(scene.run.rows("mabeam.agent.registered"), "there is no agent")
+    agents = {row["agent_id"] for row in scene.run.rows("mabeam.agent.registered")}
+    require(agents & {fault.target for fault in scene.episode.faults}, "it is on no agent")
 
 
 # -- How it ended ----------------------------------------------------------------------------------

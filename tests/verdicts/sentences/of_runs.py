@@ -10,6 +10,7 @@ from itertools import product
 import numpy as np
 
 from tests.verdicts.oracle import EVENTS, LIMIT
+from tests.verdicts.sentences.episodes import names_in
 from tests.verdicts.sentences.figures import UntrueError, require
 from tests.verdicts.sentences.reader import TYPES, Work, items, list_of, reads
 from tests.verdicts.sentences.tally import EXACT, Tally
@@ -112,10 +113,25 @@ def failures(scene, **figures):
     _check_failures(scene, scene.tally, **figures)
 
 
+@reads("right after {named}, " + _FAILURES, last=True)
+def failures_right_after(scene, named, **figures):
+    def check(episode):
+        tally = episode.work_right_after(scene.work)
+        _check_failures(scene, tally, **figures)
+        episode.aftermath[scene.work] = tally["start"]
+
+    names = names_in(named)
+    _any_fits(check, (e for e in scene.episodes if {(f.kind, f.target) for f in e.faults} == names))
+
+
 @reads("at other times, " + _FAILURES, last=True)
 def failures_at_other_times(scene, **figures):
     """Some choice of the episodes must fit, each up to an end that is rounded as it was stated."""
     tally = scene.tally
+    for episode in scene.episodes:
+        for work, starts in episode.aftermath.items():
+            if work == scene.work or None in {work.group, scene.work.group}:
+                tally = tally.where(~np.isin(tally["start"], starts))
     _any_fits(
         lambda rest: _check_failures(scene, rest, **figures),
         (tally.where(~meets) for meets in _ways_to_meet_episodes(scene, tally, by="start")),
