@@ -28,6 +28,8 @@ ONCE_MISJUDGED = (
     358,  # the harmed requests wait for a token before they reach their endpoint
     756,  # one request is lost just before one of two hosts hangs for a while
     5495,  # two thirds of the heartbeats stay away, which is just within the noise at the end
+    6011,  # late bids end a failed tender again
+    6019,  # a breaker refuses requests before they reach a route
 )
 MILD = range(NUMBERS.start // 3, NUMBERS.stop // 3)
 QUICK_MILD = (0, 31)

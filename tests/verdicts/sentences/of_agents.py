@@ -228,6 +228,14 @@ def lost_in_a_session(scene, lost, more):
         more.lies_between(1, len(losses) - len(listed))
 
 
+@reads("It was ended again with the <result '{result:name}'|error '{error:name}'> at {time}")
+def later_end(scene, result, error, time):
+    require(not scene.session.ok, "its first result is left out")
+    rows = _rows_of(scene, scene.session, "mabeam.coordination.peer_ended_again")
+    alike = [row for row in rows if row["error"] == error and result in {None, row["result"]}]
+    time.equals_that_of(alike, lambda row: row["time"])
+
+
 @reads("Too late: {late}")
 def late_in_a_session(scene, late):
     session = scene.session

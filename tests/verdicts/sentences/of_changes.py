@@ -10,7 +10,7 @@ import numpy as np
 
 from tests.verdicts.oracle import EVENTS
 from tests.verdicts.sentences.figures import require
-from tests.verdicts.sentences.reader import NAME, TYPES, reads
+from tests.verdicts.sentences.reader import NAME, TYPES, items, list_of, reads
 from tests.verdicts.sentences.tally import Tally
 
 VERBS = {
@@ -169,24 +169,28 @@ def seed(scene, seed):
 # -- Slices by route, and notes --------------------------------------------------------------------
 
 
-_SLICE = "<requests with {column} = {value:name}|the other requests>"
+_CONDITION = "{column} = {value:label}"
+TYPES["label"] = rf"{NAME}|\(none\)"
+TYPES["conditions"] = list_of(_CONDITION, " and ")
+_SLICE = "<requests with {conditions}|the other requests>"
 
 
 @reads(
     _SLICE + " became a {comparison} share of the traffic: {after:share} instead of {before:share}"
 )
-def share_of_a_slice(scene, *, column, value, comparison, after, before):
+def share_of_a_slice(scene, *, conditions, comparison, after, before):
     for run, share in ((scene.usual, before), (scene.run, after)):
         ended = Tally.of(run, "requests").ended
-        share.equals_that_of(_slices(run, column, value), lambda own, ended=ended: len(own) / ended)
+        slices = _slices(run, conditions) or [[]]  # a slice may be new, or gone
+        share.equals_that_of(slices, lambda own, ended=ended: len(own) / ended)
     require((after.value > before.value) == (comparison == "larger"), "it is the other way round")
 
 
 @reads(_SLICE + " failed {more} often: {after:share} failed instead of {before:share}")
-def failures_of_a_slice(scene, *, column, value, more, after, before):
+def failures_of_a_slice(scene, *, conditions, more, after, before):
     scene.verb = f"failed {more} often"
     for run, share in ((scene.usual, before), (scene.run, after)):
-        share.equals_that_of(_slices(run, column, value), lambda own: fmean(p.failed for p in own))
+        share.equals_that_of(_slices(run, conditions), lambda own: fmean(p.failed for p in own))
     require((after.value > before.value) == (more == "more"), "it is the other way round")
 
 
@@ -194,10 +198,10 @@ def failures_of_a_slice(scene, *, column, value, more, after, before):
     _SLICE
     + " became {speed}[: the median latency is {after:duration} instead of {before:duration}]"
 )
-def latency_of_a_slice(scene, *, column, value, speed, after, before):
+def latency_of_a_slice(scene, *, conditions, speed, after, before):
     scene.verb, typical = f"became {speed}", []
     for run, figure in ((scene.usual, before), (scene.run, after)):
-        durations = [[p.age for p in own if p.ok] for own in _slices(run, column, value)]
+        durations = [[p.age for p in own if p.ok] for own in _slices(run, conditions)]
         durations = [own for own in durations if own]
         durations = figure.equals_that_of(durations, median) if figure else durations
         typical.append([np.log(np.add(own, 1e-3)).mean() for own in durations])
@@ -206,13 +210,13 @@ def latency_of_a_slice(scene, *, column, value, speed, after, before):
 
 
 @reads(_SLICE + " had {more} slow outliers: {after:share} instead of {before:share}")
-def outliers_of_a_slice(scene, *, column, value, more, after, before):
+def outliers_of_a_slice(scene, *, conditions, more, after, before):
     """The text does not say from which duration a request is an outlier."""
     scene.verb = f"had {more} slow outliers"
     rare, frequent = (before, after) if more == "more" else (after, before)
     rare.lies_between(0, frequent.low)
     frequent.lies_between(rare.high, 1)
-    require(_slices(scene.run, column, value), "there are no such requests")
+    require(_slices(scene.run, conditions), "there are no such requests")
 
 
 @reads(
@@ -222,7 +226,7 @@ def outliers_of_a_slice(scene, *, column, value, more, after, before):
 def new_routes(scene, share, side, other):
     run = scene.run if side == "later" else scene.usual
     ok = Tally.of(run, "requests").count("ok")
-    parts = [*_slices(run, "route", "buy"), *_slices(run, None, None)]
+    parts = [*_slices(run, "route = buy"), *_slices(run, None)]
     share.equals_that_of(parts, lambda own: sum(piece.ok for piece in own) / ok)
     require(side != other, "both are the same side")
 
@@ -249,16 +253,18 @@ def no_durations(scene):
     require(not all(has_durations), "work succeeded in both runs")
 
 
-def _slices(run, column, value):
+def _slices(run, conditions):
     """Return the ended requests of a slice. "The other requests" may leave out any one slice."""
     ended = [piece for piece in run.pieces("requests") if piece.last]
     routes = {row["correlation_id"]: row["endpoint"] for row in run.rows("server.finished")}
-    labels = [{piece.group, routes.get(piece.first["correlation_id"])} for piece in ended]
-    values = [value] if column else set().union(*labels) - {None}
-    slices = [
-        [piece for piece, own in zip(ended, labels, strict=True) if (name in own) == bool(column)]
-        for name in values
-    ]
+    labels = [{piece.group, routes.get(piece.first["correlation_id"], "(none)")} for piece in ended]
+    labelled = list(zip(ended, labels, strict=True))
+    if conditions:
+        values = {item["value"] for item in items(_CONDITION, conditions)}
+        slices = [[piece for piece, own in labelled if values <= own]]
+    else:
+        names = set().union(*labels) - {"(none)"}
+        slices = [[piece for piece, own in labelled if name not in own] for name in names]
     return [own for own in slices if own]
 
 
