@@ -54,10 +54,21 @@ def test_unknown_scenario_raises_with_all_known_names() -> None:
         lab.run("zzz")
 
 
+def test_shipped_function_is_known_by_its_name(elsewhere: Path) -> None:
+    with pytest.raises(InvalidFile, match="did you mean 'food_delivery'"):
+        lab.run("food_delivry")
+    with pytest.raises(InvalidFile, match="food_delivery is a model function"):
+        scenario_file("food_delivery")
+    assert (
+        "food_delivery: valid" in command_line("validate", "food_delivery", folder=elsewhere).stdout
+    )
+
+
 def test_list_shows_the_shipped_scenarios_by_name(elsewhere: Path) -> None:
     names = sorted(path.stem for path in ROOT.glob("scenarios/*.yaml"))
     shown = command_line("list", folder=elsewhere).stdout.splitlines()
-    assert shown[::2] == names
+    assert shown[::2] == sorted([*names, "food_delivery"])
+    assert "    A food delivery platform, in which services and agents work together." in shown
     rows = json.loads(command_line("list", "--json", folder=elsewhere).stdout)
     assert [Path(row["file"]).is_file() for row in rows] == [True] * len(names)
 

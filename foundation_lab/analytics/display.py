@@ -67,6 +67,7 @@ class About:
         column: The analysed column; empty if there is none.
         is_seconds: Whether that column is known to hold seconds.
         seconds: The columns of the result that hold seconds.
+        moments: Those that hold times, in seconds since the start of the run.
         shares: Those that hold shares, beside the ones whose names say so.
         groups: The columns of `by`.
         main_columns: Those that a notebook shows of a wide result; by default all.
@@ -93,6 +94,7 @@ class About:
     column: str = ""
     is_seconds: bool = False
     seconds: Collection[str] = ()
+    moments: Collection[str] = ()
     shares: Collection[str] = ()
     groups: tuple[str, ...] = ()
     main_columns: tuple[str, ...] = ()
@@ -196,7 +198,7 @@ class Described(Redirecting):
 def described(result: Result, about: About) -> Result:
     """Return the result itself, which from now on has an `About`, and shows a caption and units."""
     if about.in_model_time:
-        about = replace(about, is_seconds=False, seconds=())
+        about = replace(about, is_seconds=False, seconds=(), moments=())
     if isinstance(result, (Described, pl.LazyFrame)):
         object.__setattr__(result, "_about", lambda: about)
         return result
@@ -204,7 +206,7 @@ def described(result: Result, about: About) -> Result:
     computed = frame.copy() if dataframes.is_pandas(frame) else frame.clone()
     shown = weakref.ref(frame)  # a cycle would keep large results in memory
     kinds = dict.fromkeys((*_SHARES, *about.shares), "share")
-    kinds |= dict.fromkeys(about.seconds, "seconds")
+    kinds |= dict.fromkeys(about.seconds, "seconds") | dict.fromkeys(about.moments, "time")
     sample = overview.text_of_sample_rate(dataframes.sample_rate_of(frame))
 
     def if_unchanged() -> About | None:

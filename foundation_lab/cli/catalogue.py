@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import re
 from importlib.util import find_spec
 from pathlib import Path
@@ -83,12 +84,14 @@ def validate(
     """
     from foundation_lab.errors import InvalidFile
     from foundation_lab.experiments.models.files import reference_in
+    from foundation_lab.scenario.shipped import shipped_function
 
     results: list[dict[str, Any]] = []
     for path in scenarios:
-        check = _check_function if reference_in(path) else _check_scenario
+        place = Path(shipped_function(path) or path)
+        check = _check_function if reference_in(place) else _check_scenario
         try:
-            about, notes, warnings = check(path, overrides or [])
+            about, notes, warnings = check(place, overrides or [])
         except InvalidFile as error:
             say(str(error))
             problems = [str(problem) for problem in error.problems]
@@ -168,7 +171,7 @@ def list_scenarios(
 ) -> None:
     """List scenarios with the first sentence of their description."""
     from foundation_lab.errors import InvalidFile
-    from foundation_lab.scenario.shipped import shipped
+    from foundation_lab.scenario.shipped import shipped, shipped_functions
 
     own = Path("scenarios") if folder is None else folder
     by_name = folder is None and not own.is_dir()
@@ -182,9 +185,15 @@ def list_scenarios(
         except InvalidFile as error:
             description = f"cannot be used: {str(error).splitlines()[0]}"
         rows.append({"file": str(path), "description": description})
-    if as_json:
+    if as_json:  # programs open each of these files as a scenario
         print_json(rows)
         return
+    if folder.resolve() == shipped("scenarios").resolve():
+        for name, file in shipped_functions().items():
+            docstring = ast.get_docstring(ast.parse(file.read_bytes())) or ""
+            place = name if by_name else f"{folder / file.name}:{name}"
+            rows.append({"file": place, "description": " ".join(docstring.split())})
+        rows.sort(key=lambda row: Path(row["file"]).name)
     for row in rows:
         question = re.split(r"(?<=[.?!]) ", row["description"], maxsplit=1)[0]
         show(f"{Path(row['file']).stem if by_name else row['file']}\n    {question}")

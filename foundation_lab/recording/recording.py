@@ -635,7 +635,7 @@ class Recording:
 
         - `stream`: the name of the client, queue or protocol
         - `period`: ``before``, ``during``, ``between`` or ``after``; ``all`` without faults
-        - `fault`: what was active, such as ``outage db``; `start` and `end` are in seconds
+        - `fault`: what was active, such as ``outage of db``; `start` and `end` are in seconds
         - `count`: the work that ended or is overdue; `per_second` is its rate
         - `failed`, `overdue`, and `success`, the share of the rest from 0 to 1
         - `mean`, `p50`, `p95`, `p99`: the duration of successful work in seconds

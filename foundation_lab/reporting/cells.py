@@ -15,6 +15,8 @@ from weakref import WeakKeyDictionary
 
 import polars as pl
 
+from foundation_lab.analytics.replays.episodes import Occurrence
+from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.formatting import (
     count_text,
     duration_text,
@@ -32,6 +34,7 @@ from foundation_lab.reporting.frames import (
     table_named,
     table_names,
 )
+from foundation_lab.reporting.impact.faults import named_with_times
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
 from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.palette import GREEN, GREY, RED
@@ -148,7 +151,7 @@ def frame_cell(
     hidden: Collection[str] = (),
     is_in_report: bool = False,
 ) -> str:
-    """Return a frame as an HTML table; `kinds` has the columns with seconds and with shares.
+    """Return a frame as an HTML table; `kinds` has the columns with seconds, times and shares.
 
     `sample` says which share of the traces the frame rests on. `hidden` columns are only counted.
     The reader of a report has no frame, so there the texts say nothing of one.
@@ -157,18 +160,23 @@ def frame_cell(
     size += f"; {len(hidden)} columns are not shown" if hidden else ""
     frame = frame.drop(hidden)
     columns = [Column(name, _kind_of(name, dtype, kinds)) for name, dtype in frame.schema.items()]
-    rows: list[Sequence[Any] | None] = [*frame.head(most_rows).rows()]
-    if len(frame) > most_rows:
+    numeric = {name for name, dtype in frame.schema.items() if dtype.is_numeric()}
+    moments = [column.name for column in columns if column.kind == "time"]
+    columns = [Column(name, "text" if name in moments else kind) for name, kind in columns]
+    is_cut = _rows_shown(len(frame), most_rows) < len(frame)
+    rows: list[Sequence[Any] | None] = [*frame.head(most_rows + 1).rows()]
+    if is_cut:
         half = most_rows // 2
         rows = [*rows[:half], None, *frame.tail(half).rows()]
+    places = {frame.columns.index(name) for name in moments}
+    rows = [row and _with_seconds(row, places) for row in rows]
     held = {"seconds": "durations in seconds", "share": "shares from 0 to 1"}
     units = [text for kind, text in held.items() if any(each.kind == kind for each in columns)]
     note = f"{size}; the frame itself holds {' and '.join(units)}" if units else size
     if is_in_report:
         caption = without_advice(caption)
-        note = size if hidden or len(frame) > most_rows or sample else ""
+        note = size if hidden or is_cut or sample else ""
     note += f"; of {sample}" if sample else ""
-    numeric = {name for name, dtype in frame.schema.items() if dtype.is_numeric()}
     table = [_grid(columns, rows, numeric), _note(note)] if rows else [_note("no rows")]
     parts = [_paragraph(caption), *table]
     return f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
@@ -280,8 +288,11 @@ def _most_events(recording: Recording) -> int:
 
 
 def _quick_findings(recording: Recording) -> list[str]:
-    """Return the defects, the figures of the requests, and where the other figures are."""
+    """Return the defects, the faults, the figures of the requests, and where the others are."""
     parts = [_answer(Answer(found.text, is_trouble=True), RED) for found in recording.facts.defects]
+    spans = fault_spans(recording).select("plan", "kind", "service", "start", "end", "open")
+    if faults := [Occurrence(*row) for row in spans.iter_rows()]:
+        parts.append(_paragraph(f"The run includes {named_with_times(faults, recording.clock)}."))
     if recording.counts.get("foundation.request.finished", 0) <= MOST_REQUESTS:
         summary, are_known = lazy_summary(recording), not recording.facts.unknown_outcomes
         parts.append(_figures(summary.requests, has_outcomes=are_known))
@@ -363,10 +374,9 @@ def _folded_tables(recording: Recording, summary: Summary) -> list[str]:
     folded = []
     for table in (table for table in (*own, *of_services) if table.rows):
         frame = expression_of(table.name)
-        shown = _on_the_clock(table._replace(rows=table.rows[:_MOST_ROWS]), recording.clock)
-        more = (
-            f" The frame has all {len(table.rows):,} rows." if len(table.rows) > _MOST_ROWS else ""
-        )
+        count = _rows_shown(len(table.rows), _MOST_ROWS)
+        shown = _on_the_clock(table._replace(rows=table.rows[:count]), recording.clock)
+        more = f" The frame has all {len(table.rows):,} rows." if len(table.rows) > count else ""
         content = _table(shown, None) + _note(table.note + more)
         folded.append(_folded(f"{_safe(table.title)} · <code>{_safe(frame)}</code>", content))
     return folded
@@ -409,7 +419,7 @@ def _table(table: Table, names: Sequence[str] | None) -> str:
         place for place, each in enumerate(table.columns) if names is None or each.name in names
     ]
     columns = [table.columns[place] for place in places]
-    rows = table.rows if names is None else table.rows[:_MAIN_ROWS]
+    rows = table.rows if names is None else table.rows[: _rows_shown(len(table.rows), _MAIN_ROWS)]
     numeric = {each.name for each in columns if each.kind != "text"}
     grid = _grid(columns, ([row[place] for place in places] for row in rows), numeric)
     hidden = len(table.rows) - len(rows)
@@ -441,6 +451,19 @@ def _grid(
         '<div style="overflow-x:auto"><table style="margin:8px 0 4px;table-layout:auto">'
         f"<thead><tr>{head}</tr></thead><tbody>{body}</tbody></table></div>"
     )
+
+
+def _rows_shown(count: int, most: int) -> int:
+    """Return how many rows of a table are shown. A note on one hidden row would take its room."""
+    return count if count <= most + 1 else most
+
+
+def _with_seconds(row: Sequence[Any], places: Collection[int]) -> list[Any]:
+    """Return a row in which the times at some places are texts with their unit."""
+    return [
+        f"{value:,.3f} s" if place in places and value is not None else value
+        for place, value in enumerate(row)
+    ]
 
 
 def _kind_of(name: str, dtype: pl.DataType, kinds: Mapping[str, Kind]) -> Kind:

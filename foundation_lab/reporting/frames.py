@@ -23,6 +23,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.recording.traces.failures import with_roots_of_messages
 from foundation_lab.recording.work.kinds import MESSAGES, Work, work_named
+from foundation_lab.reporting.drawing.incidents import fault_name
 from foundation_lab.reporting.tables import Table, table_of_entries
 from foundation_lab.summary.description import Column, columns_of
 from foundation_lab.summary.incidents import FaultPlan, fault_plans
@@ -121,6 +122,7 @@ def frame_named(recording: Recording, name: str) -> pl.DataFrame:
         TABLE_OF_A_RUN,
         table.title,
         seconds=[column for column, kind in kinds.items() if kind == "seconds"],
+        moments=[column for column, kind in kinds.items() if kind == "time"],
         shares=[column for column, kind in kinds.items() if kind == "share"],
         groups=_GROUPS.get(name, (rows.columns[0],)),
         in_model_time=is_simpy_model(recording.counts),
@@ -164,7 +166,7 @@ def _works(recording: Recording) -> list[tuple[Work, dict[str, str]]]:
 
 
 def _periods(recording: Recording) -> Table:
-    parts, rows = parts_by_fault(recording), []
+    parts, rows = parts_by_fault(recording, fault_name), []
     for work, names in _works(recording):
         figures = _figures_by_part(work, [part.start for part in parts[1:]])
         for (group, name), (number, part) in product(names.items(), enumerate(parts)):

@@ -40,7 +40,9 @@ def scenario_file(given: str | Path) -> Path:
     is_name = str(path) == name
     if is_name and (found := next(filter(Path.exists, _candidates(name)), None)):
         return found
-    known = _by_name()
+    if is_name and name in shipped_functions():
+        raise InvalidFile(f"{name} is a model function, not a scenario file; lab.run takes it")
+    known = sorted({*_by_name(), *shipped_functions()})
     near = nearest(name, known) if is_name else [name] if name in known else []
     if path.exists() or not (is_name or near):
         return path  # reading it raises a more specific error
@@ -60,6 +62,11 @@ def shipped_function(given: str | Path) -> str | None:
         return None
     is_taken = Path(name).exists() or any(map(Path.exists, _candidates(name)))
     return None if is_taken else f"{file}:{name}"
+
+
+def shipped_functions() -> dict[str, Path]:
+    """Return the files of the model functions that come with the package, by name."""
+    return {file.stem: file for file in sorted(shipped("scenarios").glob("*.py"))}
 
 
 def _candidates(name: str) -> list[Path]:

@@ -17,7 +17,7 @@ from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL, clients
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.summary.incidents import Fault
@@ -100,11 +100,14 @@ class Part(NamedTuple):
     end: float
 
 
-def parts_by_fault(recording: Recording) -> list[Part]:
-    """Return the parts into which the faults divide a run, as they do for `Period`."""
+def parts_by_fault(recording: Recording, words: Callable[[str, str], str]) -> list[Part]:
+    """Return the parts into which the faults divide a run, as they do for `Period`.
+
+    `words` names a fault, given its kind and its target.
+    """
     begin, end = recording.horizon
     end = recording.facts.until if is_period(recording) else end  # its work may end later
-    spans = list(_of_faults(fault_occurrences(recording)))
+    spans = list(_of_faults(fault_occurrences(recording), words))
     names = ", ".join(dict.fromkeys(span.name for span in spans)) or None
     parts = [
         Part(name, None, start, until)
@@ -121,10 +124,12 @@ class _Span(NamedTuple):
     end: float
 
 
-def _of_faults(faults: Sequence[Fault]) -> Iterator[_Span]:
+def _of_faults(
+    faults: Sequence[Fault], words: Callable[[str, str], str] = "{} {}".format
+) -> Iterator[_Span]:
     for plan in fault_plans(faults):
         repeated = f" ({plan.times:,} times)" if plan.times > 1 else ""
-        yield _Span(f"{plan.kind} {plan.service}{repeated}", plan.start, plan.end)
+        yield _Span(f"{words(plan.kind, plan.service)}{repeated}", plan.start, plan.end)
 
 
 def _short_workloads(recording: Recording) -> list[_Span]:

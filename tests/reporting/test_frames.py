@@ -40,9 +40,9 @@ def test_periods_have_each_stream_before_during_and_after_each_fault():
     assert set(run.periods["stream"]) == set(streams)
     assert run.periods.filter(stream="orders").select("period", "fault", "start").rows() == [
         ("before", None, 0),
-        ("during", "error_rate payments", 30),
+        ("during", "errors of payments", 30),
         ("between", None, 50),
-        ("during", "crash cy", 70),
+        ("during", "crash of cy", 70),
         ("after", None, 100),
     ]
     for row in run.periods.to_dicts():
@@ -130,6 +130,22 @@ def test_frames_show_their_units():
     assert run.breakers["open_for"].item() == open_for
     assert f">{open_for:g} s<" in run.breakers._repr_html_()
     assert ">100 %<" in run.periods._repr_html_()
+    assert f">{run.errors['first_at'][0]:.3f} s<" in run.errors._repr_html_()
+    assert ">30.000 s<" in run.periods.select("start")._repr_html_()
+
+
+def test_no_table_hides_a_single_row():
+    page = food_delivery()._repr_html_().partition("<details>")[0]
+    assert (page.count(">api-"), "more in the report" in page) == (6, False)
+    gaps = ["…" in cells.frame_cell(pl.DataFrame({"n": range(rows)}), {}) for rows in (25, 26)]
+    assert gaps == [False, True]
+
+
+def test_large_run_names_its_faults():
+    assert (
+        "The run includes the errors of payments from 30 s to 50 s "
+        "and the crash of cy from 70 s to 100 s."
+    ) in "".join(cells._quick_findings(food_delivery()))
 
 
 @pytest.mark.parametrize("name", frames.table_names())

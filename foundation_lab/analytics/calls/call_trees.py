@@ -10,7 +10,7 @@ results than its calls: it also tells hosts apart, and gives a parent to spans t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any, Final, cast
 
@@ -22,7 +22,12 @@ from foundation_lab.analytics.arguments import (
     require_columns,
     require_unused_names,
 )
-from foundation_lab.analytics.calls.groups import balancers, with_replicas_folded, work_of_agents
+from foundation_lab.analytics.calls.groups import (
+    balancers,
+    sessions_within,
+    with_replicas_folded,
+    work_of_agents,
+)
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, Timed, as_polars, holds_seconds, values_of
 from foundation_lab.analytics.quantiles import VALUE, measured, quantiles
@@ -127,7 +132,9 @@ def self_times(calls: Rows[Frame]) -> Frame:
     else:
         times = remove_skew(rows.select(_NEEDED))
         found = rows.with_columns(self_time=measure_own_times(times, find_parents(times)))
-    return _described(timed.restored(found), "self_times", "Self time of the calls", calls, found)
+    notes = [_SESSIONS_ARE_OWN_TIME] if _begins_sessions(calls, rows) else []
+    title = "Self time of the calls"
+    return _described(timed.restored(found), "self_times", title, calls, found, notes=notes)
 
 
 @explains_keywords
@@ -174,6 +181,8 @@ def critical_path(calls: Rows[Frame], request: str | None = None) -> Frame:
         about = replace(about, notes=(_ONLY_PUBLISHING,))
     elif steps.is_empty() and rows["outcome"][0] != "ok":
         about = replace(about, notes=("it failed without waiting; analytics.causes says why",))
+    elif _begins_sessions(calls, rows):
+        about = replace(about, notes=(f"{_SESSIONS_ARE_OWN_TIME}; charts.waterfall shows it",))
     return described(path, about)
 
 
@@ -362,7 +371,13 @@ def _without_unfinished(rows: pl.DataFrame) -> pl.DataFrame:
 
 
 def _described(
-    result: Frame, analysis: str, title: str, given: object, rows: pl.DataFrame
+    result: Frame,
+    analysis: str,
+    title: str,
+    given: object,
+    rows: pl.DataFrame,
+    *,
+    notes: Sequence[str] = (),
 ) -> Frame:
     """Return a result whose rows are calls with its `About`."""
     is_seconds = holds_seconds(rows, given, "duration")
@@ -375,7 +390,7 @@ def _described(
         seconds=["duration", "self_time"] if is_seconds else [],
         groups=("service",),
         start=start_of(given),
-        notes=tuple(note_on_overdue(given))
+        notes=(*note_on_overdue(given), *notes)
         if len(rows)
         else tuple(filter(None, [lack_of_trees(given) or lack_of_calls(given)])),
     )
@@ -386,6 +401,10 @@ def _timed_calls(calls: Rows[Frame], *more: str) -> tuple[pl.DataFrame, Timed[Fr
     """Return the rows of `_calls` with times and durations in seconds, and the way back."""
     timed = Timed.of(_only_calls(calls), column="duration", also=["start"])
     return _calls(timed.rows, *more)[0], timed
+
+
+def _begins_sessions(given: object, calls: pl.DataFrame) -> bool:
+    return isinstance(given, Recording) and not sessions_within(given, calls).is_empty()
 
 
 def _has_only_sessions(calls: object) -> bool:
@@ -400,6 +419,8 @@ def _only_calls(calls: Rows[Frame]) -> Rows[Frame]:
     warn(lack)
     return cast("Frame", cast("Recording", calls).calls)
 
+
+_SESSIONS_ARE_OWN_TIME: Final = "the wait for a session of agents counts as the caller's own time"
 
 _ONLY_PUBLISHING: Final = (
     "the requests only publish messages, and wait for nothing; recording.work() has the time of "

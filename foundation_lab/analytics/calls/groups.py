@@ -26,6 +26,9 @@ AGENTS: Final = "protocol"
 _OUTSIDE_SESSIONS: Final = "messaging"
 """The name of the group whose messages belong to no session."""
 
+_OF_WORK: Final = ("sequence", "opened", "start", "time", "outcome", "correlation_id")
+"""The columns that sessions and single messages have in common."""
+
 _TIMES_THE_USUAL: Final = 2
 """A replica stands out if it is this many times as slow, or fails this many times as often, as its
 best sibling. Replicas with the same settings differ by far less, given enough calls."""
@@ -111,21 +114,31 @@ def work_of_agents(recording: Recording, calls: pl.DataFrame) -> tuple[pl.DataFr
     members = parties.group_by("protocol").agg(pl.col("agent").unique().sort()).sort("protocol")
     groups = [Group(name, AGENTS, agents, {}) for name, agents in members.iter_rows()]
 
-    known = sessions.ended.filter(pl.col("protocol") != NO_PROTOCOL)
-    shared = ("sequence", "opened", "start", "time", "outcome", "correlation_id")
-    work = pl.concat(
-        [
-            with_ids_of_requests(recording, known).select(*shared, service="protocol"),
-            _single_messages(recording, sent).select(*shared, service=pl.lit(_OUTSIDE_SESSIONS)),
-        ],
-        how="vertical_relaxed",
-    )
+    single = _single_messages(recording, sent).select(*_OF_WORK, service=pl.lit(_OUTSIDE_SESSIONS))
+    work = pl.concat([_sessions(recording).drop("error"), single], how="vertical_relaxed")
+    return _as_calls(recording, work, calls), groups
+
+
+def sessions_within(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+    """Return the ended sessions that began within some calls, as calls that these made."""
+    if recording.facts.files or coordination.MessageSent.event_name not in recording.counts:
+        return pl.DataFrame(schema=SCHEMA)
+    sessions = _sessions(recording).with_columns(operation=pl.lit("session"))
+    return _as_calls(recording, sessions, calls).drop_nulls(["parent", "duration"])
+
+
+def _sessions(recording: Recording) -> pl.DataFrame:
+    known = sessions_of(recording).ended.filter(pl.col("protocol") != NO_PROTOCOL)
+    return with_ids_of_requests(recording, known).select(*_OF_WORK, "error", service="protocol")
+
+
+def _as_calls(recording: Recording, work: pl.DataFrame, calls: pl.DataFrame) -> pl.DataFrame:
     work = work.join(_callers(recording, work, calls), on="sequence", how="left").with_columns(
         kind=pl.lit(AGENTS), duration=pl.col("time") - pl.col("start")
     )
     unknown = dict.fromkeys(SCHEMA.keys() - work.columns)
     rows = work.with_columns(**unknown).select(*SCHEMA).cast(pl.Schema(SCHEMA))
-    return rows.sort("sequence"), groups
+    return rows.sort("sequence")
 
 
 def _unlike(replicas: pl.DataFrame) -> dict[str, str]:

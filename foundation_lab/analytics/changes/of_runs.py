@@ -27,6 +27,7 @@ from foundation_lab.analytics.replays.ledger import Pieces, ledger_of
 from foundation_lab.analytics.replays.rule import DEVIATIONS
 from foundation_lab.analytics.replays.shifts import Shift, shifts_of
 from foundation_lab.analytics.replays.spans import fault_spans
+from foundation_lab.recording.dataframes import backdrop_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.events import cache, fallback, request
 from foundation_lab.telemetry.events.simpy import is_simpy_model
@@ -145,6 +146,7 @@ class TwoRuns:
             overview=() if statements or slices else tuple(wording.overview()),
             in_model_time=self._in_model_time,
             undecided=undecided,
+            backdrops=tuple(filter(None, map(backdrop_of, self._runs))),
         )
 
     def _adds_to_streams(self, change: Change, searched: Changes, *, by_stream: bool) -> bool:

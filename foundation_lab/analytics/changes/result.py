@@ -6,7 +6,7 @@ import html
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 import polars as pl
 
@@ -18,6 +18,9 @@ from foundation_lab.analytics.changes.verdict import across_seeds, verdict
 from foundation_lab.analytics.display import About, Redirecting
 from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.recording import overview
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.dataframes import Backdrop
 
 _FEW_FAILURES: Final = 0.01
 """A share of failures that is not worth a sentence while it may be chance."""
@@ -168,6 +171,7 @@ class OfStreams(NamedTuple):
         overview: What a plot shows if nothing changed.
         in_model_time: As in `Change`.
         undecided: If nothing changed clearly: a clause on the largest difference, if it is large.
+        backdrops: The period and the faults of each run.
     """
 
     frame: pl.DataFrame
@@ -177,6 +181,7 @@ class OfStreams(NamedTuple):
     overview: tuple[Statement, ...]
     in_model_time: bool
     undecided: str
+    backdrops: tuple[Backdrop, ...]
 
     @property
     def texts(self) -> list[list[str]]:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.formatting import count_text
+from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.telemetry.events import agent, coordination
 
 if TYPE_CHECKING:
@@ -47,8 +48,7 @@ def stalls(recording: Recording) -> list[str]:
         clauses.append(f"{_named(rows['to'])} {what}, which left {waiting} unhandled{remedy}")
     if "starting" not in stalled["state"] and len(absent := _invited_while_starting(recording)):
         clauses.append(f"{_named(absent)} never finished starting{_LOOP_IN_MAIN}")
-    if agent.MessageIgnored.event_name in recording.counts:
-        ignoring = recording.frame(agent.MessageIgnored)["agent_id"].unique().sort()
+    if len(ignoring := _lacking_a_handler(recording)):
         clauses.append(f"{_named(ignoring)} ignored messages: give a handler as behaviour=")
     return clauses
 
@@ -64,6 +64,20 @@ def silence(recording: Recording) -> str | None:
 def _named(agents: pl.Series) -> str:
     names = ", ".join(agents.head(_MOST_NAMED)) + ", …" * (len(agents) > _MOST_NAMED)
     return f"{count_text(len(agents), 'agent')} ({names})"
+
+
+def _lacking_a_handler(recording: Recording) -> pl.Series:
+    """Return the agents that ignored a type of message which no completed session has sent.
+
+    An auction goes to every neighbour, also to those that are meant to have no part in it.
+    """
+    if agent.MessageIgnored.event_name not in recording.counts:
+        return pl.Series([], dtype=pl.String)
+    sessions = sessions_of(recording)
+    completed = sessions.all.filter(outcome="ok")
+    answered = sessions.messages.join(completed, on="number", how="semi")
+    ignored = recording.frame(agent.MessageIgnored).join(answered, on="type", how="anti")
+    return ignored["agent_id"].unique().sort()
 
 
 def _last_changes(recording: Recording) -> pl.DataFrame:

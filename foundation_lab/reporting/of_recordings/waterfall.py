@@ -48,7 +48,8 @@ def waterfall(recording: Calls, request: str | None = None) -> Chart:
     Thick parts are the critical path: what the request waited for. A call that is too short for a
     bar, such as one that was rejected at once, is a diamond. The axis ends with the request; a
     triangle marks a call that went on, such as that of a consumer. Of more than 200 calls, those
-    that failed or were waited for longest are shown, with their callers.
+    that failed or were waited for longest are shown, with their callers. A session of agents
+    that a call began is a row, too.
 
     Args:
         recording: The recording.

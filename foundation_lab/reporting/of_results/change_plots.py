@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
+import polars as pl
 
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.statements import Statement
@@ -16,8 +17,10 @@ from foundation_lab.analytics.changes.verdict import finding_clause, verdict
 from foundation_lab.formatting import unit_of
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.incidents import faults_of
 from foundation_lab.reporting.drawing.marks import Line, Marker, period
 from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.drawing.timeline import TimeColumn
 from foundation_lab.reporting.of_results.parts import floats
 from foundation_lab.reporting.of_results.seed_plots import BANDS, add_with_band
 from foundation_lab.reporting.palette import BLACK, BLUE, GREY, RED, translucent
@@ -106,8 +109,11 @@ def _of_runs(result: Changes, found: OfStreams) -> Chart:
     shown = shown[:MAX_PANELS]
     if not shown:
         return empty_chart(_TITLE, verdict(result))
-    time = Axis("time (model units)" if found.in_model_time else "time (s)", from_zero=True)
-    canvas = Canvas(_TITLE, time, headings=[""] * len(shown), panel_height=190, gap=60)
+    span = pl.Series([time for run in found.backdrops for time in run.horizon], dtype=pl.Float64)
+    before, after = (
+        TimeColumn(span, in_model_time=found.in_model_time, backdrop=run) for run in found.backdrops
+    )
+    canvas = Canvas(_TITLE, after, headings=[""] * len(shown), panel_height=190, gap=60)
     if result.replay:
         canvas.notes += [f"with {result.replay.change}"] if result.replay.change else []
         canvas.notes.append(f"seed {result.replay.seed}")
@@ -131,7 +137,16 @@ def _of_runs(result: Changes, found: OfStreams) -> Chart:
             values = np.asarray(line.y, dtype=np.float64) * factor
             canvas.add(replace(line, y=values, panel=panel, unit=unit, marker=Marker(4)))
     canvas.finding = headings[0] if found.statements else ""
-    return _with_headings(canvas.finish(), headings)
+    return _with_headings(_with_faults_of(before, canvas.finish()), headings)
+
+
+def _with_faults_of(before: TimeColumn, chart: Chart) -> Chart:
+    """Return a chart of the later run that also has the faults of the earlier one."""
+    earlier, _ = faults_of(before)
+    faults = [*chart.faults, *(fault for fault in earlier if fault not in chart.faults)]
+    notes = [] if earlier == list(chart.faults) else ["the runs have different faults"]
+    faults.sort(key=lambda fault: fault.start)
+    return replace(chart, faults=faults, notes=(*chart.notes, *notes))
 
 
 def _with_headings(chart: Chart, texts: Sequence[str]) -> Chart:

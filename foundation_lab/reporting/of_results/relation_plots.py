@@ -10,6 +10,7 @@ import polars as pl
 
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import Timed
+from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.relations.correlation_significance import SIGNIFICANT
 from foundation_lab.analytics.relations.pairs import as_stated
 from foundation_lab.analytics.relations.what_users_see import IS_OF_A_STREAM
@@ -67,7 +68,12 @@ def correlations(pairs: pl.DataFrame, about: About) -> Chart:
     If no pair is significant, the matrix would have no colour. The strongest pairs are shown then.
     """
     if RUN not in pairs.columns and about.series is not None:
-        finding = About(lead=about.lead[:1]).caption.removesuffix(".")
+        lead = about.lead[0]
+        # If two series are drawn, a doubt about a link is about theirs.
+        is_link = about.series["series"].n_unique() > 1
+        if is_link and any(text.startswith(Outcome.UNDECIDED) for text in about.cautions):
+            lead = f"perhaps by chance, {lead}"
+        finding = About(lead=(lead,)).caption.removesuffix(".")
         return one_above_another(finding, about.series, about)
     if len(of_streams := pairs.filter(IS_OF_A_STREAM)):
         pairs = of_streams

@@ -13,6 +13,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import add_inner_calls, by_parent, path_steps
+from foundation_lab.analytics.calls.groups import sessions_within
 from foundation_lab.formatting import duration_text
 from foundation_lab.recording.call_roles import ends_of_waits, kinds_with_role
 from foundation_lab.recording.traces.attributes import shown_calls, with_routes
@@ -121,8 +122,9 @@ def slowest_of(requests: pl.DataFrame, is_chosen: Numbers, count: int) -> pl.Ser
 
 def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
     """Return some rows of `Recording.calls` with all that belongs to them, the slowest first."""
-    calls = _with_queues(recording, shown_calls(recording, _with_inner_calls(recording, requests)))
-    children = by_parent(calls.sort("start", "sequence"))
+    calls = shown_calls(recording, _with_inner_calls(recording, requests))
+    with_sessions = pl.concat([calls, sessions_within(recording, calls)], how="diagonal_relaxed")
+    children = by_parent(_with_queues(recording, with_sessions).sort("start", "sequence"))
     callees = _only_callees(calls)
     wrappers = kinds_with_role(recording, "client", "wrapper")
     admissions = _admissions(recording, requests["correlation_id"])

@@ -136,6 +136,8 @@ def test_a_strong_link_that_one_run_cannot_prove_is_undecided():
     assert outcome == "undecided"
     assert caution.startswith("Undecided: the link with queue of db is strong (0.8")
     assert "lab.sweep" in caution
+    title = plot(analytics.correlations(source)).title
+    assert title.startswith("Perhaps by chance, the latency of web goes with the queue of db")
 
 
 def test_unrelated_series_are_rarely_named():

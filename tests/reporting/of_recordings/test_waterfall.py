@@ -8,11 +8,13 @@ from foundation_lab import (
     Retry,
     Simulation,
     Workload,
+    analytics,
     constant_rate,
     fixed_backoff,
     formats,
     request,
 )
+from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.errors import BackendError
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.drawing.marks import Points
@@ -164,3 +166,39 @@ def test_a_call_that_is_too_short_to_see_is_a_diamond_with_a_note(seconds, diamo
 def test_a_failure_that_took_no_time_has_one_tick():
     chart = waterfall(play([(1, Finished("web", "error", "Broken", 0))], until=2))
     assert chart.panels[0].x.ticks == [0]
+
+
+def voting(*, waits):
+    """Return a request that begins a vote of 0.4 s, and asks a database for 1 s."""
+    sim = Simulation(seed=1)
+    agents = AgentRegistry(sim, network=Network(sim, latency=0.2))
+    voters = [agents.register(name).name for name in "abc"]
+    coordinator, db = Coordinator(sim, agents), Backend(sim, "db", service_time=1)
+    vote = MajorityVote("Publish?", ["yes", "no"], ballot=lambda _: "yes")
+
+    def publish():
+        session = coordinator.coordinate(voters, vote, timeout=1)
+        if waits:
+            yield from session
+        yield from db.request()
+
+    sim.process(request(sim, "web", publish))
+    sim.run(until=5)
+    return sim.recording
+
+
+@pytest.mark.parametrize(
+    ("waits", "spent"), [(True, "1 s in db, 400 ms in majority_vote"), (False, "1 s in db")]
+)
+def test_session_of_agents_is_a_row_below_the_call_that_began_it(waits, spent):
+    chart = waterfall(voting(waits=waits))
+    assert {*chart.panels[0].y.tick_labels} == {"web", "majority_vote: session", "db"}
+    assert chart.notes[0] == spent
+
+
+@pytest.mark.parametrize("analysis", [analytics.critical_path, analytics.self_times])
+def test_frames_of_calls_say_where_they_count_a_session(analysis, recording):
+    with_vote = analysis(voting(waits=True))
+    assert set(with_vote["service"]) == {"web", "db"}
+    assert "session of agents counts as the caller's own" in analytics.conclusion(with_vote).caption
+    assert "session" not in analytics.conclusion(analysis(recording)).caption

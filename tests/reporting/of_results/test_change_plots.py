@@ -5,6 +5,7 @@ from dataclasses import replace
 import polars as pl
 import pytest
 
+from foundation_lab import Backend, Outage, Simulation, Window, Workload, analytics, inject, poisson
 from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.reporting.of_results.change_plots import changes
 
@@ -94,3 +95,20 @@ def test_the_measures_of_two_runs_are_drawn_in_their_units(measure, in_model_tim
     drawn = chart(measure=measure, in_model_time=in_model_time, others=(None,) * 4)
     assert unit in drawn.panels[0].y.title
     assert lines(drawn)[0][2][0] == first
+
+
+def with_outages(*starts):
+    sim = Simulation(seed=1)
+    db = Backend(sim, "db", service_time=0.01)
+    Workload(sim, "web", poisson(rate=5), db.request)
+    for start in starts:
+        inject(sim, db, Outage(), when=Window(start=start, duration=5))
+    sim.run(until=40)
+    return sim.recording
+
+
+@pytest.mark.parametrize(("before", "after"), [((10, 25), (25,)), ((), (10, 25)), ((10, 25),) * 2])
+def test_faults_of_both_runs_are_bands(before, after):
+    drawn = changes(analytics.what_changed(with_outages(*before), with_outages(*after)))
+    assert [(fault.start, fault.end) for fault in drawn.faults] == [(10, 15), (25, 30)]
+    assert ("the runs have different faults" in drawn.notes) == (before != after)

@@ -97,6 +97,7 @@ def lost_agent_messages(scene, count):
 @reads("{count} more in the report")
 def further_routes(scene, count):
     count.equals(len({row["service_id"] for row in scene.run.rows("server.finished")}) - 5)
+    require(count.value > 1, "a single row is hidden")
 
 
 @reads("{count} events")
