@@ -403,16 +403,21 @@ def test_table_of_several_clients_is_not_folded() -> None:
     assert "clients" in parts_of(play(ends, until=2.0))[1]
 
 
-def test_page_of_an_import_shows_its_requests_with_filters_and_the_first_rows_of_a_table() -> None:
+@pytest.mark.parametrize(
+    ("routes", "folded"), [("ghijklmnopqrs", []), ("ghijklmnopqrst", ["2 more"])]
+)
+def test_page_of_an_import_shows_its_requests_with_filters_and_the_first_rows_of_a_table(
+    routes, folded
+) -> None:
     rows = {
-        "time": np.arange(65) + 0.5,
+        "time": np.arange(5 * len(routes)) + 0.5,
         "duration": 0.1,
-        "path": [f"/{each}" for each in "ghijklmnopqrs"] * 5,
+        "path": [f"/{each}" for each in routes] * 5,
     }
     page = BeautifulSoup(render(formats.read_calls(pl.DataFrame(rows), unit="s")), "html.parser")
     page.select_one("details.appendix").extract()
     assert "/s" in str(page.select_one("#explore"))
-    assert page.select_one("#routes details summary").text == "1 more"
+    assert [line.text for line in page.select("#routes details summary")] == folded
 
 
 def test_key_figures_say_why_they_have_no_latency_and_count_what_has_not_ended() -> None:
