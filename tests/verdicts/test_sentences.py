@@ -6,6 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.answer import answer
+from foundation_lab.reporting.views.evidence import Evidence
 from tests.verdicts.case import Case
 from tests.verdicts.reading import read, report_of, scene_of
 
@@ -39,3 +42,12 @@ def test_each_figure_is_rejected_once_it_is_doubled(run):
         doubled = 2 * float(figure[0].replace(",", ""))
         wrong = f"{text[: figure.start()]}{doubled:,g}{text[figure.end() :]}"
         assert read(wrong, scene_of(run)), text[: figure.end()]
+
+
+def test_the_failures_right_after_a_fault_are_read(run):
+    alone = Evidence(run.recording, most_repeated_events=0, may_call_function=False)
+    text = answer(alone, summarise(run.recording)).text
+    total = re.search(r"Right after .*? % of (\d+)", text)
+    assert not read(text, scene_of(run))
+    wrong = f"{text[: total.start(1)]}{int(total[1]) + 1}{text[total.end(1) :]}"
+    assert read(wrong, scene_of(run))

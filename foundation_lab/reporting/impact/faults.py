@@ -104,7 +104,11 @@ def named_with_times(faults: Sequence[Occurrence], clock: Clock) -> str:
     if len(kinds) == 1 or are_simultaneous:
         return f"{named(faults)} {_times(faults, clock)}"
     if len(kinds) > _MOST_TIMED:
-        return f"{named(faults)} (the first at {clock.text(faults[0].start)})"
+        first, last = clock.text(faults[0].start), clock.text(max(fault.end for fault in faults))
+        # Later occurrences of the same faults may form another episode, so the end is needed.
+        has_end = first != last and not any(fault.is_open for fault in faults)
+        times = f"between {first} and {last}" if has_end else f"the first at {first}"
+        return f"{named(faults)} ({times})"
     of_kinds = ([each for each in faults if each.kind == kind] for kind in kinds)
     return joined([named_with_times(each, clock) for each in of_kinds])
 

@@ -25,6 +25,10 @@ from tests.analytics.replays.by_hand import fault
             [fault(1), fault(2, kind="hang"), fault(3, kind="crash")],
             "the outage of db, the hang of db and the crash of db (the first at 1 s)",
         ),
+        (
+            [fault(1, 9), fault(2, 3, kind="hang"), fault(3, 4, kind="crash")],
+            "the outage of db, the hang of db and the crash of db (between 1 s and 9 s)",
+        ),
     ],
 )
 def test_faults_are_named_with_their_targets_and_times(faults, text):

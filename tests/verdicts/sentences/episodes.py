@@ -37,7 +37,8 @@ _AND = ", | and "
 _NAMED = "the {kind} {targets}"
 _TIMED = (
     "{named} <from {start:time} to {end:time}|from {since:time} on|at {moment:time}"
-    "|({times:count} times from {first:time} to {last:time})|(the first at {earliest:time})>"
+    "|({times:count} times from {first:time} to {last:time})"
+    "|(the first at {earliest:time})|(between {opening:time} and {closing:time})>"
 )
 TYPES["kind"] = "|".join(KINDS)
 TYPES["targets"] = rf"{NAME}(?:(?:{_AND})(?!the ){NAME})*"
@@ -182,8 +183,10 @@ def faults_named(text: str, run: Events) -> list[Fault]:
     return found
 
 
-def _within_times(faults, until, *, start, end, since, moment, times, first, last, earliest):
-    begin, finish = start or since or moment or first or earliest, end or moment or last
+def _within_times(faults, until, *, start, end, since, moment, times, first, last, **of_many):
+    earliest = of_many["earliest"] or of_many["opening"]
+    begin = start or since or moment or first or earliest
+    finish = end or moment or last or of_many["closing"]
     own = [fault for fault in faults if fault.start >= begin.low]
     own = [fault for fault in own if not finish or (fault.end or until) <= finish.high]
     require(own, f"no such fault began at {begin}")

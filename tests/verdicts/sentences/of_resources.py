@@ -207,6 +207,9 @@ def _check_part(scene, part, name, fields):
     request, is_backend = scene.requests[-1], scene.services.get(name, {}).get("kind") == "backend"
     is_plain = len(scene.requests) == 1 and not _of_request(scene, request, GIVING_UP | _DETOURS)
     served = _of_request(scene, request, fields, name)
+    # An attempt that timed out may stay in its queue, and be served when the request is over.
+    rows = scene.run.rows(*fields, correlation_id=request.first["correlation_id"])
+    is_plain = is_plain and all(row["time"] <= request.end for row in rows)
     if is_plain and served and (fields is WAITS or is_backend):
         part.equals(sum(served))
     else:
