@@ -11,6 +11,7 @@ from collections import defaultdict
 
 from tests.verdicts.sentences.figures import require
 from tests.verdicts.sentences.reader import reads
+from tests.verdicts.sentences.tally import EXACT
 
 WAITS = {
     "adaptive_limit.permitted": "wait",
@@ -263,8 +264,10 @@ def _open(scene):
         )
         start = row["time"] - row.get("duration", row.get("timeout"))
         has_left = row.get("error", "TimedOut") == "TimedOut"
+        # An earlier attempt of the same request may have been at the backend then, too.
         if has_left and not any(
-            end["time"] >= row["time"] >= end["time"] - end["duration"] for end in ends
+            end["time"] >= row["time"] >= end["time"] - end["duration"] >= start - EXACT
+            for end in ends
         ):
             starts.append(start)
     return starts
