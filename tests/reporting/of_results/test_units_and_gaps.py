@@ -138,7 +138,7 @@ def test_wide_result_shows_the_columns_that_were_added():
     assert ">moving_average<" in shown
     assert "correlation_id" not in shown
     assert ">outcome<" in shown
-    assert "10 columns are not shown" in shown
+    assert "12 columns are not shown" in shown
 
 
 @pytest.mark.parametrize(
