@@ -248,8 +248,8 @@ class Consumer(Service):
                     if worker in workers:
                         del self._held[worker], self._handled[worker]
                     self._changes.notify()
-                key = None if message.state == "done" else self._loop_key(message)
-                if key is None or passed(began, sim.now):
+                key = None if passed(began, sim.now) else self._loop_key(message)
+                if key is None:
                     self._backoff.since = None
                 elif pause := self._backoff.pause(key, sim.now):
                     yield sim.at(sim.now + pause)
@@ -257,8 +257,9 @@ class Consumer(Service):
             return
 
     def _loop_key(self, message: Message) -> Hashable | None:
-        """Return what identifies a returned message if it can return at once, again and again."""
-        if message.state == "delayed" and passed(self.sim.now, message.available_at):
+        """Return what identifies a handled message if it can return at once, again and again."""
+        is_delayed = message.state == "delayed" and passed(self.sim.now, message.available_at)
+        if message.state == "done" or is_delayed:
             return None
         limit = self.queue.max_deliveries
         return message.number if limit is None or limit > MAX_LIMITED_DELIVERIES else None
