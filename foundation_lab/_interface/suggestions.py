@@ -57,7 +57,9 @@ _CALLS: Final = {
         "phases phase during before_after by_period streams"
     ),
     "analytics.critical_path(run) for the slowest request, or analytics.self_times(run) for the "
-    "time that each call spent outside its inner calls": ("breakdown time_spent profile slowest"),
+    "time that each call spent outside its inner calls; both need requests that wait for calls": (
+        "breakdown time_spent profile slowest"
+    ),
     "lab.impact(run), which repeats the run without each fault": "recovery harm damage",
     "analytics.agent_activity(run), which has a row for each agent": "agents",
     "run.work('messages') for those of queues, or analytics.messages(run) for those of agents": (
