@@ -39,7 +39,8 @@ def test_a_backlog_is_named_if_it_is_large_and_no_work_hangs():
         "short": runs(49),
         "queued": runs(50),
         "hanging": runs(50, in_flight=1, overdue=1),
-        "open": runs(0, in_flight=50, mean_age=2),
+        "burst": runs(0, in_flight=50, mean_age=2),
+        "open": runs(0, in_flight=50, mean_age=3),
     }
     (caution,) = unsettled.cautions(settings)
     assert [label for label in settings if f"({label})" in caution] == ["queued", "open"]

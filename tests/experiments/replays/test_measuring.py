@@ -252,22 +252,25 @@ def test_impact_needs_a_run_with_work():
         impact_of(lambda: lab.run(shop()(), until=1), until=1)
 
 
-def test_plot_without_failures_has_the_latency_and_the_rate_of_the_first_counterfactuals():
+def test_plot_without_failures_has_the_latency_of_the_first_counterfactuals():
     delays = [("db", Latency(delay=0.1), Window(start=n, duration=1)) for n in range(1, 10, 2)]
     chart = impact_chart(impact_of(shop(*delays), until=20))
     assert [each.heading for each in chart.panels] == [
-        "p95 latency of successful requests (ms)",
-        "successful requests per second",
+        "requests: mean latency of the successful ones (ms)"
     ]
     assert (list(chart.notes), chart.height, chart.has_joint_tooltip) == (
-        ["in windows of 1 s", "the first 4 of 5 faults"],
-        550,
+        ["in windows of 1 s", "single faults: the first 4 of 5"],
+        360,
         True,
     )
     assert all(each.y.from_zero for each in chart.panels)
-    assert [each.name[0] for each in chart.marks if each.panel == 1] == [*"1234wt"]
+    assert [line.name.removeprefix("without the added latency of db ") for line in chart.marks] == [
+        "without any fault",
+        "the run",
+        *(f"from {start} s" for start in (1, 3, 5, 7)),
+    ]
     assert len({each.colour for each in chart.marks}) == 6
-    counterfactual, run = chart.marks[0], chart.marks[-2]
+    counterfactual, run = chart.marks[:2]
     assert [round(each.y[1]) for each in (counterfactual, run)] == [250, pytest.approx(350, abs=6)]
     assert len(run.marker.size) == len(run.y)
     assert not impact_chart(impact_of(shop(), until=1)).marks
