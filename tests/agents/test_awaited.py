@@ -315,7 +315,7 @@ def test_interrupted_waiter_is_not_woken_by_the_later_end():
     def waiter():
         with pytest.raises(simpy.Interrupt):
             yield from start()
-        yield 2.0  # lab: allow-sleep
+        yield 2.0
         return sim.now
 
     process = sim.process(waiter())

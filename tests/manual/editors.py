@@ -84,7 +84,7 @@ def assertions_on_analyses():
         if not inspect.isfunction(function):
             continue
         of_one_run, *_ = *get_overloads(function), function
-        signature = inspect.signature(of_one_run)
+        signature = inspect.signature(inspect.unwrap(of_one_run))  # as the source has it
         if signature.return_annotation not in {"Frame", "pl.DataFrame", "Any"}:
             continue
         _, *others = signature.parameters.values()
