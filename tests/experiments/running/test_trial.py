@@ -70,7 +70,7 @@ def values_of(model, seeds=3, **options):
 
 def in_a_cell(code):
     """Return the variables of a notebook after a cell."""
-    names = {"__name__": "__main__", "Simulation": Simulation, "count": count}
+    names = {"__name__": "__main__", "Simulation": Simulation}
     exec(code, names)
     return names
 
@@ -141,7 +141,7 @@ def test_a_long_simulation_is_handed_over_before_it_ends(workers):
 
 def test_each_run_begins_with_the_callers_variables_and_leaves_them_alone(workers):
     names = in_a_cell("""
-waits, ids = [5], count()
+waits = [5]
 class Patient:
     arrived = 0
 def model(seed):
@@ -149,10 +149,10 @@ def model(seed):
     latest = seed
     waits.append(1)
     Patient.arrived += 1
-    return sum(waits) + 10 * Patient.arrived + 100 * next(ids)
+    return sum(waits) + 10 * Patient.arrived
 """)
     assert values_of(names["model"]) == [16, 16, 16]
-    assert (names["waits"], names["Patient"].arrived, next(names["ids"])) == ([5], 0, 0)
+    assert (names["waits"], names["Patient"].arrived) == ([5], 0)
     assert "latest" not in names
     assert workers.runs == 0
 
@@ -214,6 +214,17 @@ def test_a_model_does_not_draw_on_the_callers_figure(monkeypatch):
     plt = ModuleType("matplotlib.pyplot")
     monkeypatch.setitem(sys.modules, plt.__name__, plt)
     assert Trial(lambda: plt.plot([1]), None, bool).run(lambda: Finished(Outcome(), [])) is None
+
+
+IDS = count()
+
+
+def next_id(seed):
+    return next(IDS)
+
+
+def test_each_run_begins_with_the_callers_counter(workers):
+    assert (values_of(next_id), next(IDS), workers.runs) == ([0, 0, 0], 0, 0)
 
 
 def test_abandoned_processes_change_no_variable_later(workers):
