@@ -1,1 +1,1 @@
-"""Commands that messages tell the user to run: `shell` quotes them, `installation` makes some."""
+"""Commands in error messages: `shell` quotes them, and `installation` builds those for pip."""

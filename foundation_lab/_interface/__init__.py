@@ -1,5 +1,6 @@
-"""How public names are loaded, and what a user is told about one that does not exist.
+"""The loading of public names, and the errors for names that do not exist.
 
 `lazy_names` loads names on first use, `former_modules` keeps moved modules importable, and `light`
-explains a missing dependency. `keywords` and `suggestions` do the like for arguments.
+explains a missing dependency. `keywords` keeps older keywords working, and `suggestions` finds the
+name or keyword that a user probably meant.
 """

@@ -31,8 +31,8 @@ class Awaited(Ongoing):
         function, name the method: ``retry.call(lambda: net.announce(hub, task).wait())``. A
         function that only returns a session has started it, and does not wait.
 
-        Waiting changes nothing in the session, which goes on if the waiter is interrupted or gives
-        up. The waiter keeps its own trace and correlation id.
+        Waiting changes nothing in the session, which continues if the waiter is interrupted or
+        gives up. The waiter keeps its own trace and correlation id.
 
         Args:
             timeout: Seconds after which the waiter gives up; by default there is no limit.

@@ -41,7 +41,7 @@ class ContractNet:
 
     Each announcement is a session, whose result is the contractor. It fails with ``all_refused``,
     with ``no_bids`` at the deadline, or with ``agent_lost`` if the manager crashes before. It ends
-    with the award: the message that tells the contractor may still be lost, and is not repeated.
+    with the award: the message to the contractor may still be lost, and is not repeated.
 
     Args:
         bidders: The ids of the bidders.

@@ -73,7 +73,7 @@ class Effect(_EffectPlaces):
         of_kind: All work of this kind in both runs; `pair` may have only one client.
         group: The client, queue or protocol by which a sentence names this work. It is ``None``
             for several of them together, and for the only one of a run.
-        of_streams: The effects on single streams of this kind, if they tell more than this one.
+        of_streams: The effects on single streams of this kind, if they add to this one.
         served_from: If some work is lost for good: from when the rest was served as usual.
     """
 
