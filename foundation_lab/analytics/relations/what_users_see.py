@@ -197,7 +197,9 @@ def _pairs(
     found = found._replace(pairs=Pairs(other, target, -lag))
     # A stream's failures and its latency are two sides of one trouble, and not cause and effect.
     streams = np.array([one.subject if _is_seen(one) else "" for one in series])
-    found = found.take((streams[target] != streams[other]) & np.isfinite(found.correlation))
+    is_own_arrival = np.array([_own_arrivals(one, series) for one in targets])
+    is_apart = (streams[target] != streams[other]) & ~is_own_arrival[target, other]
+    found = found.take(is_apart & np.isfinite(found.correlation))
     if not len(found.correlation):
         return pl.DataFrame(schema=PAIRS)
     found, chances, is_lag_clear = _at_clear_lags(values, found, steps)
@@ -213,6 +215,22 @@ def _pairs(
         is_lag_clear=is_lag_clear,
         is_repeat=np.array(is_repeat),
     ).drop_nulls("correlation")
+
+
+def _own_arrivals(target: NamedSeries, series: Sequence[NamedSeries]) -> list[bool]:
+    """Return for each series whether it counts only the work of a target whose work is sparse.
+
+    If most values rest on one piece of work, such a rate only says whether that piece began in the
+    window in which it ended. It would go against everything that takes long, such as a timeout.
+    """
+    is_sparse = np.median(target.counts[np.isfinite(target.values)]) <= 1
+    own_rates = [one for one in series if (one.subject, one.measure) == (target.subject, RATE)]
+    if not is_sparse or not own_rates:
+        return [False] * len(series)
+    return [
+        one.measure in {RATE, LOAD} and np.array_equal(one.counts, own_rates[0].counts)
+        for one in series
+    ]
 
 
 def _at_clear_lags(values: Numbers, found: Lagged, steps: int) -> tuple[Lagged, Numbers, Numbers]:

@@ -196,7 +196,9 @@ def _leading(rows: Sequence[_Row], *, is_of_streams: bool) -> list[_Row]:
 
 def _outcome(row: _Row) -> Outcome:
     is_large = is_large_correlation(row["correlation"])
-    return Outcome.of(is_significant=bool(row["significant"]), is_large=is_large)
+    # Series that are equal by construction need no test, which their huge scores could fail.
+    is_certain = bool(row["significant"] or row["is_repeat"])
+    return Outcome.of(is_significant=is_certain, is_large=is_large)
 
 
 def _text(row: _Row, seeds: int, *, in_model_time: bool, is_of_streams: bool) -> str:

@@ -7,7 +7,16 @@ import polars as pl
 import pytest
 from scipy.signal import lfilter
 
-from foundation_lab import Backend, Simulation, Workload, analytics, exponential, lab, poisson
+from foundation_lab import (
+    Backend,
+    Simulation,
+    Workload,
+    analytics,
+    constant_rate,
+    exponential,
+    lab,
+    poisson,
+)
 from foundation_lab.reporting.of_results.plots import plot
 from tests.analytics import kinds
 
@@ -189,6 +198,23 @@ def test_what_falls_in_an_incident_is_named_after_what_rises():
         queue_of_db=noise(1) + noise(2) / 2,
     )
     assert conclusion(source).caption.startswith("The failures of web go with the queue of db")
+
+
+def test_sparse_work_is_not_explained_by_its_own_rate():
+    """A slow job ends in a later window than it began, and so in one without an arrival."""
+    sim = Simulation(seed=1)
+    disk = Backend(sim, "disk", service_time=exponential(1))
+    Workload(sim, "jobs", constant_rate(0.2), disk.request)
+    run = lab.run(sim, until=300)
+
+    def compared(window):
+        return set(
+            analytics.correlations(run, window=window).filter(second="latency of jobs")["first"]
+        )
+
+    assert "own time of disk" in compared(1)
+    assert not {"rate of jobs", "load of disk"} & compared(1)
+    assert {"rate of jobs", "load of disk"} <= compared(12)
 
 
 def test_a_column_that_is_computed_from_another_does_not_lead():

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from foundation_lab import analytics
+from foundation_lab import Backend, Simulation, Workload, analytics, exponential, poisson
 from foundation_lab.experiments.across_seeds.coincidences import Span, coinciding
 from tests.experiments.across_seeds.models import analysed, caption, listed, outcome, shop
 from tests.experiments.models import sweep_here
@@ -12,6 +12,14 @@ from tests.experiments.models import sweep_here
 def slow(start, length=30):
     """Return a level that is five times as high for a time; `start` depends on the seed."""
     return lambda seed, times: 1 + 4 * ((start(seed) <= times) & (times < start(seed) + length))
+
+
+def roomy(seed):
+    """Orders use a database, for which they hardly ever wait."""
+    sim = Simulation(seed)
+    db = Backend(sim, "db", concurrency=3, service_time=exponential(0.02))
+    Workload(sim, "orders", poisson(20), db.request)
+    return sim
 
 
 def test_outage_is_one_period_of_its_stream_and_setting():
@@ -89,6 +97,12 @@ def test_only_a_link_that_seeds_share_is_significant():
     (row,) = found.filter("significant").to_dicts()
     assert {row["first"], row["second"]} == {"load", "wait"}
     assert 0.6 < row["low"] < 0.5**0.5 < row["high"] < 0.8
+
+
+def test_series_that_are_equal_by_construction_are_not_undecided():
+    found = analytics.correlations(sweep_here(roomy, seeds=2, until=10))
+    assert caption(found).startswith("The latency of orders is all own time of db in 2 of 2 seeds")
+    assert not analytics.conclusion(found).cautions
 
 
 # -- what_changed ----------------------------------------------------------------------------------
