@@ -10,14 +10,18 @@ from __future__ import annotations
 import decimal
 import gc
 import logging
+import sys
 import threading
 import warnings
 from contextlib import ExitStack, contextmanager, suppress
+from importlib.machinery import EXTENSION_SUFFIXES
+from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab._user_code.bytecode import names_in
+from foundation_lab._user_code.bytecode import imports_in, names_in
+from foundation_lab._user_code.own_code import CYTHON, PRODUCT, is_own_module
 from foundation_lab.experiments.running import forwarding
 from foundation_lab.simulation.ending.model_call import reporting_progress
 from foundation_lab.simulation.ending.outside import (
@@ -38,6 +42,11 @@ _NAMES_THAT_RISK_THE_PROCESS: Final = frozenset(
     {"_exit", "cffi", "ctypes", "faulthandler", "raise_signal", "setrecursionlimit", "setrlimit"}
 )
 """Code with these names can end or change its process without an audit event."""
+
+_TRUSTED_PACKAGES: Final = sys.stdlib_module_names | {
+    PRODUCT, "_pytest", "msgspec", "numpy", "pandas", "polars", "pytest", "scipy", "simpy"
+}  # fmt: skip
+"""The packages on which this process relies anyway. Any other one may call code that crashes."""
 
 _IGNORED_BY_PYTHON: Final = (
     DeprecationWarning,
@@ -65,6 +74,7 @@ class Trial:
     ) -> None:
         self._variables = Variables(users_values, package)
         self._code = UserCode(users_values, package)
+        self._package = package
         self._is_too_long = is_too_long
         self._is_given_up = False
 
@@ -88,7 +98,21 @@ class Trial:
             return False
         if has_unannounced_effects(variables.objects, functions):
             return False
+        modules = set(map(_module_of, variables.objects))
+        modules.update(*(imports_in(function.__code__) for function in functions))
+        if any(map(self._may_crash, modules)):
+            return False
         return not any(_risks_the_process(names_in(function)) for function in functions)
+
+    def _may_crash(self, module: str) -> bool:
+        """Return whether a module belongs to an unknown library, or was compiled by the user."""
+        package = module.partition(".")[0]
+        if package in _TRUSTED_PACKAGES:
+            return False
+        if package != self._package and not is_own_module(package):
+            return True
+        file = getattr(sys.modules.get(module), "__file__", None)
+        return str(file).endswith(tuple(EXTENSION_SUFFIXES))
 
     @contextmanager
     def _like_a_worker(self) -> Iterator[list[forwarding.Forwarded]]:
@@ -112,6 +136,17 @@ class Trial:
         if self._is_given_up or self._is_too_long():
             self._give_up()
             raise _TooLong
+
+
+def _module_of(value: object) -> str:
+    """Return the name of a module, or of the one that defines a function or an object's class."""
+    kind = type(value)
+    if kind is ModuleType:
+        return str(vars(value).get("__name__"))
+    is_function = kind in (FunctionType, BuiltinFunctionType) or str(kind.__module__).startswith(
+        CYTHON
+    )
+    return str((value if is_function or issubclass(kind, type) else kind).__module__)
 
 
 def _risks_the_process(names: set[str]) -> bool:

@@ -8,6 +8,7 @@ import time
 import warnings
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from functools import cache
+from importlib.machinery import EXTENSION_SUFFIXES
 from itertools import count
 from string import Template
 from types import ModuleType
@@ -264,6 +265,28 @@ def test_code_that_can_end_its_process_needs_a_worker(workers):
     values_of(lambda seed: os._exit(1) if seed < 0 else 0)
     values_of(lambda seed: os.abort() if seed < 0 else 0)
     assert workers.runs == 6
+
+
+@pytest.mark.parametrize(
+    ("file", "definition", "use"),
+    [
+        ("site-packages/solver.py", "import solver", "solver.solve"),
+        ("site-packages/solver.py", "from solver import solve", "solve"),
+        ("site-packages/solver.py", "", "import solver"),
+        (f"solver{EXTENSION_SUFFIXES[0]}", "import solver", "solver.solve"),
+    ],
+)
+def test_a_library_that_may_crash_does_not_run_here(monkeypatch, tmp_path, file, definition, use):
+    solver = ModuleType("solver")
+    monkeypatch.setitem(sys.modules, "solver", solver)
+    exec("def solve(): ...", vars(solver))
+    model = in_a_cell(f"{definition}\ndef model(): {use}")["model"]
+    finished = Finished(Outcome(), [])
+
+    solver.__file__ = str(tmp_path / file)
+    assert Trial(model, None, bool).run(lambda: finished) is None
+    solver.__file__ = str(tmp_path / "solver.py")  # the user's own Python code
+    assert Trial(model, None, bool).run(lambda: finished) == finished
 
 
 def test_a_file_is_written_once_for_each_run_even_if_the_model_hides_errors(workers, tmp_path):
