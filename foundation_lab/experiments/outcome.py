@@ -11,6 +11,7 @@ from copy import copy
 from dataclasses import asdict
 from datetime import timedelta
 from itertools import product
+from numbers import Integral
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, Self
 
 import msgspec
@@ -366,17 +367,25 @@ def _by_name(result: Any) -> Mapping[Any, Any]:
     """Return a function's results by name; those of an inner row get names such as ``wait.icu``."""
     if isinstance(result, Trend):
         return asdict(result)
-    named = result._asdict() if hasattr(result, "_asdict") else _row(result) or result
+    row = _row(result)
+    # The mean of a row of a frame would mix its columns. Such a series has its number as its name.
+    if row and _is_sample(result) and not isinstance(result.name, Integral):
+        return {"value": result} | row
+    named = result._asdict() if hasattr(result, "_asdict") else row or result
     if not isinstance(named, Mapping):
         return {"value": result}
     found = {}
     for name, value in named.items():
         row = _row(value)
-        # A series of numbers is a sample as well, such as the waits of the wards of a hospital.
-        if not row or (np.ndim(value) == 1 and value.dtype.kind in "biuf"):
+        if not row or _is_sample(value):
             found[name] = value
         found |= {f"{name}.{label}": figure for label, figure in row.items()}
     return found | {name: named[name] for name in found if name in named}
+
+
+def _is_sample(labelled: Any) -> bool:
+    """Return whether a row is a series of numbers, such as the waits of a hospital's wards."""
+    return np.ndim(labelled) == 1 and labelled.dtype.kind in "biuf"
 
 
 def _row(value: Any) -> dict[str, Any]:

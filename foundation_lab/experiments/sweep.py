@@ -79,7 +79,7 @@ def sweep(
             list of numbers, or a dict whose values are numbers, booleans, strings or lists of
             numbers. For a list named ``wait``, the metric ``wait`` is its mean, and ``wait.p99`` is
             its 99th percentile. A frame of one row counts as a dict, and so does a pandas series
-            with up to 100 distinct texts as labels.
+            with up to 100 distinct texts as labels; the mean of such a series is ``value``.
         vary: The values to try for each scenario path or function argument, in all combinations; or
             a list of settings. The first setting is the baseline.
         variants: Variants of the scenario to run beside the baseline; ``True`` for all.

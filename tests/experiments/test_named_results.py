@@ -14,12 +14,15 @@ FIGURES = {"cancelled": 300.0, "wait": 4.0}
 @pytest.mark.parametrize(
     ("result", "figures"),
     [
-        (pd.Series(FIGURES), FIGURES),
+        (pd.DataFrame([FIGURES]).iloc[0], FIGURES),
+        (pd.Series({"icu": 1, "surgery": 3}), {"value": 2, "icu": 1, "surgery": 3}),
+        (pd.Series({"a": 1, "b": 3}, name="wait"), {"value": 2, "a": 1, "b": 3}),
+        (pd.Series({"value": 1, "b": 3}), {"value": 1, "b": 3}),
         (pd.DataFrame([FIGURES]), FIGURES),
         (pl.DataFrame([FIGURES]), FIGURES),
         (pd.DataFrame([FIGURES]).to_records(index=False)[0], FIGURES),
         (pd.Series({"ward": "icu", "beds": 20}), {"ward": "icu", "beds": 20}),
-        (pd.Series({("wait", "max"): 9.0, ("wait", "min"): 1.0}), {"wait.max": 9, "wait.min": 1}),
+        (pd.Series({("a", "max"): 9.0, ("a", "min"): 1.0}), {"value": 5, "a.max": 9, "a.min": 1}),
         ({"icu": pd.DataFrame([FIGURES])}, {"icu.cancelled": 300, "icu.wait": 4}),
         ({"wait": pd.Series({"a": 1, "b": 3})}, {"wait": 2, "wait.a": 1, "wait.b": 3}),
         (pd.Series([1, 3], index=[7, 9]), {"value": 2}),
