@@ -36,6 +36,7 @@ from foundation_lab.experiments.metrics import (
 )
 from foundation_lab.experiments.models.source import ModelFunction, function_of
 from foundation_lab.experiments.outcome import LATENCY, RESULT, RUN_COLUMNS, has_digest
+from foundation_lab.experiments.resources import usual_of_idle_workers
 from foundation_lab.experiments.reuse import store
 from foundation_lab.experiments.running.pool import Workers
 from foundation_lab.experiments.settings import as_text, column, labels, printable
@@ -297,7 +298,8 @@ class Results:
 
         Args:
             *metrics: By default success, mean and p99 of requests, p99 of consumers, success and
-                p99 of further kinds of work, and all results of a function.
+                p99 of further kinds of work, and all results of a function. The waits of a store's
+                idle workers come last; tables and plots leave them out.
             baseline: The setting with which the others are compared: its values or its position.
             confidence: The confidence level of each interval, and of all marks together.
 
@@ -318,7 +320,7 @@ class Results:
             UnknownName: There is no such metric.
             ValueError: `baseline` does not select one setting, or `confidence` is out of range.
         """
-        return self._summary(self.metrics(*metrics), baseline, confidence)
+        return self._summary(self._metrics_of_frames(*metrics), baseline, confidence)
 
     def percentile(
         self,
@@ -621,6 +623,11 @@ class Results:
     @cached_property
     def _figure_names(self) -> list[str]:
         return list(dict.fromkeys(name for each in self._outcomes for name in each.figures))
+
+    def _metrics_of_frames(self, *names: str) -> list[Metric]:
+        """Return `metrics`, by default with those that programs may read although none is shown."""
+        unshown = [] if names or self.chosen else usual_of_idle_workers(self._figure_names)
+        return list(dict.fromkeys([*self.metrics(*names), *map(self._metric, unshown)]))
 
     def _shown_figures(self) -> list[str]:
         """Return the figures that get a column in `frame`."""

@@ -126,7 +126,7 @@ def comparison(
         parts.append(f'<p class="soft">All runs have {safe(fixed, len(fixed))}.</p>')
         height += _SENTENCE_HEIGHT
 
-    summary = results.summary(*(tabulated or names))
+    summary = results.summary(*(metric.name for metric in results.metrics(*(tabulated or names))))
     tables = [table_of(summary, "settings"), table_of(results.frame, "runs")]
     opening = Opening(*conclusion(results, main), tables=tables)
     return View(title, "".join(parts), height, data, tuple(scripts), opening)

@@ -50,7 +50,8 @@ def cell_of(results: Results) -> str:
 
 def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False) -> Tables:
     """Return a table for each metric, with a row for each setting; `cli` selects the remedies."""
-    summary, metrics = results.summary(*names), results.metrics(*names)
+    metrics = results.metrics(*names)
+    summary = results.summary(*(metric.name for metric in metrics))
     tables = [
         _table_of(results, metric, summary.filter(metric=metric.name).to_dicts())
         for metric in (metrics if names or results.chosen else in_order(metrics, results))

@@ -166,7 +166,7 @@ def judge(
         results: The experiment.
         names: The metrics; by default those that say most about requests.
         client: The client whose requests count; ``None`` for all.
-        tabulated: The metrics of the table; by default those of ``results.summary(*names)``.
+        tabulated: The metrics of the table; by default those of ``results.metrics(*names)``.
         with_table: Whether to judge all metrics of the table, too.
     """
     in_table = [metric.name for metric in results.metrics(*(tabulated or names))]

@@ -358,11 +358,15 @@ def office(seed, clerks):
 
 def test_sweep_shows_the_items_of_a_queue_and_not_its_idle_workers():
     results = lab.sweep(office, {"clerks": [1, 3, 9]}, seeds=2, workers=0)
-    assert set(results.summary()["metric"]) == {
-        "it.mean_item_wait",
-        "it.p95_item_wait",
-        "it.items_left",
-    }
+    of_items = ["it.mean_item_wait", "it.p95_item_wait", "it.items_left"]
+    of_workers = ["it.mean_wait", "it.p95_wait", "it.still_waiting"]
+    assert [metric.name for metric in results.metrics()] == of_items
+    assert not any(name in str(results) + results._repr_html_() for name in of_workers)
+    # Programs read the rows of the frame, so it keeps those that it has always had.
+    assert results.summary()["metric"].unique(maintain_order=True).to_list() == [
+        *of_items,
+        *of_workers,
+    ]
     assert "Of the items in it, only 40 % (clerks=1) were taken" in results.cautions[0]
 
 
