@@ -46,6 +46,13 @@ class Limiter:
 """
 NEITHER, DATE, UPTIME = (False, False), (True, False), (False, True)
 
+TASK = """\
+async def log_in():
+    await asyncio.sleep(3600)
+    return {"exp": time.time() + 900}
+sim = Simulation()
+"""
+
 PROGRAMS = {
     "discarded reading": ("run(time.time); run(lambda: time.monotonic())", NEITHER),
     "milliseconds since an own epoch": (
@@ -74,6 +81,8 @@ PROGRAMS = {
         NEITHER,
     ),
     "returned argument": ("t = [time.time() + 9]; x = run(lambda: (time.time() > 0, t))", NEITHER),
+    "result of a task": (f"{TASK}x = sim.task(log_in()); sim.run()", DATE),
+    "result of a dropped task": (f"{TASK}sim.task(log_in()); sim.run()", NEITHER),
     "attribute": ("x = Limiter(); run(x.take)", UPTIME),
     "dropped attribute": ("x = Limiter(); run(x.take); del x", NEITHER),
     "attribute in garbage": ("x = Limiter(); x.me = x; run(x.take); del x", NEITHER),
