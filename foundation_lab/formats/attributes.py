@@ -85,6 +85,12 @@ _CONTENT: Final = re.compile(
 )
 """The keys under which tracers of agents keep prompts, answers and the data of tools."""
 
+_FREE_TO_MEASURE: Final = re.compile(
+    r"(attributes\.)?gen_ai\.(?!(prompt|completion|input|output|system_instructions"
+    r"|tool\.call|retrieval\.(documents|query)|memory\.(records|query))\b).*"
+)
+"""The keys of `_CONTENT` under which a number or a flag is no part of a conversation."""
+
 _INNER_OBJECT: Final = r'[:\[]\{"'
 _NESTED: Final = (dict, list)
 
@@ -116,6 +122,15 @@ class AttributeFilter:
             self._verdicts[key] = self._verdict(key)
         return self._verdicts[key] == "kept"
 
+    def wants_value(self, key: str, value: object) -> bool:
+        """Return whether an attribute is kept; under unknown keys of ``gen_ai.``, numbers are."""
+        return (isinstance(value, int | float) and self.keeps_only_numbers(key)) or self.wants(key)
+
+    def keeps_only_numbers(self, key: str) -> bool:
+        """Return whether a field is left out only because a text in it could be a conversation."""
+        is_free = _FREE_TO_MEASURE.fullmatch(key) is not None
+        return is_free and self._verdict(key) == "content" and not is_private(key)
+
     def allows(self, key: str) -> bool:
         """Return `wants` without listing the field in the `notes`."""
         return self._verdict(key) == "kept"
@@ -129,7 +144,7 @@ class AttributeFilter:
 
     def of_mapping(self, attributes: Mapping[str, Any]) -> dict[str, Any]:
         """Return the attributes that are kept; pass their JSON to `json_without_secrets`."""
-        return {key: value for key, value in attributes.items() if self.wants(key)}
+        return {key: value for key, value in attributes.items() if self.wants_value(key, value)}
 
     def wants_field(self, name: str) -> bool:
         """Return whether a field of a log or a table may be kept, as far as its name decides."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from itertools import compress, repeat
+from itertools import compress, product, repeat
 from types import GenericAlias, NoneType
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
@@ -411,10 +411,16 @@ class _Attributes:
         identities = list(map(id, inherited))
         distinct = dict(zip(identities, inherited, strict=True))
         inherited_keys: set[str] = set().union(*distinct.values())
+        numeric = {key for key in keys - inherited_keys if self._choice.keeps_only_numbers(key)}
+        for key, values in product(sorted(numeric), own):
+            if key in values and not self._choice.wants_value(key, values[key]):
+                del values[key]
         unwanted = {
             key
             for key in sorted(keys | inherited_keys)
-            if key.startswith(OWN) or key in self._dropped or not self._choice.wants(key)
+            if key.startswith(OWN)
+            or key in self._dropped
+            or not (key in numeric or self._choice.wants(key))
         }
         if (keys & inherited_keys) - unwanted:  # a span's own value takes precedence
             own = [{**outer, **inner} for outer, inner in zip(inherited, own, strict=True)]

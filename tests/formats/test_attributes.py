@@ -49,6 +49,39 @@ def test_only_labels_and_numbers_of_generative_ai_are_kept(prefix, keys, is_kept
     assert [key for key in keys.split() if AttributeFilter().wants(prefix + key) != is_kept] == []
 
 
+def test_unknown_keys_of_generative_ai_keep_their_numbers_and_flags(tmp_path):
+    kept = {"gen_ai.agent.step": 3, "gen_ai.cache.hit": True}
+    others = {"gen_ai.note": "private", "gen_ai.prompt.variable.age": 61}
+    typed = {int: "intValue", bool: "boolValue", str: "stringValue"}
+
+    def span(number, values):
+        return {
+            "traceId": f"{number:032x}",
+            "spanId": f"{number:016x}",
+            "name": "chat",
+            "startTimeUnixNano": str(number * 10**9),
+            "endTimeUnixNano": str(number * 10**9 + 1000),
+            "attributes": [
+                {"key": key, "value": {typed[type(value)]: value}} for key, value in values.items()
+            ],
+        }
+
+    spans = [span(1, kept | others), span(2, kept | {"gen_ai.agent.step": "private"})]
+    line = json.dumps({"resourceSpans": [{"scopeSpans": [{"spans": spans}]}]})
+    (tmp_path / "spans.json").write_text(line, encoding="utf-8")
+    stored = formats.read(tmp_path / "spans.json").frame("foundation.request.finished")[
+        "attributes"
+    ]
+    assert [json.loads(text) for text in stored] == [kept, {"gen_ai.cache.hit": True}]
+
+    chosen = AttributeFilter(drop=["gen_ai.cache.*"])
+    assert chosen.of_mapping(kept | others) == {"gen_ai.agent.step": 3}
+    assert [note.split(": ")[-1] for note in chosen.notes] == [
+        "gen_ai.note, gen_ai.prompt.variable.age",
+        "gen_ai.cache.hit",
+    ]
+
+
 def test_columns_are_left_out_by_name_or_by_their_values_and_the_notes_say_so():
     fields = {"pod": "a", "cookie": "x", "who": "ann@shop.test", "from": "::1", "zone": "b"}
     chosen = AttributeFilter(keep=["from", "typo"], drop=["z*"])
