@@ -70,7 +70,9 @@ def run(system: System, doubled: str | None = None) -> fl.Recording:
         server = fl.Server(sim, name, workers=2 * workers if name == doubled else workers)
         endpoints[name] = server.endpoint(partial(handle, name), "get")
     coming = iter(system.work)
-    fl.Workload(sim, "web", fl.timestamps(system.arrivals), lambda: call_servers(None, next(coming)))
+    fl.Workload(
+        sim, "web", fl.timestamps(system.arrivals), lambda: call_servers(None, next(coming))
+    )
     sim.run()
     return sim.recording
 

@@ -1,4 +1,4 @@
-"""Draws the figures of docs/gallery.md and docs/analytics.md: `make gallery`."""
+"""Draws the figures of docs/gallery.md and of the pages on analytics: `make gallery`."""
 
 import sys
 from pathlib import Path
@@ -21,7 +21,7 @@ ANALYSES = {
     ),
     "service_map": lambda recording: analytics.service_map(recording.calls),
 }
-"""The results whose figures docs/analytics.md shows."""
+"""The results whose figures docs/analytics.md and docs/analyses/investigate.md show."""
 
 CURVES = {
     "slow_payments": (

@@ -26,6 +26,12 @@ nav:
       - analyses/correlations.md
       - analyses/anomalies.md
       - analyses/seeds.md
+      - analyses/failed_request.md
+      - analyses/investigate.md
+      - analyses/rows.md
+      - analyses/frames.md
+      - analyses/clock_times.md
+      - analyses/sliders.md
       - views.md
   - Models:
       - scenarios.md
