@@ -102,11 +102,13 @@ class TwoRuns:
         ]
         shifts, of_mix = [], []
         for shift in self.shifts:
+            if not shift.is_of_faults and self._is_mix_of_streams(shift):
+                continue  # the table has the figures of each stream
             is_main = shift.pair.group is None and shift.pair.kind.noun == searched.noun
             may_be_due_to_mix = has_other_mix and is_main and shift.measure in {*DELAYS, "rate"}
             if may_be_due_to_mix and not shift.is_of_faults:
                 of_mix.append(shift)
-            elif shift.is_of_faults or not self._is_mix_of_streams(shift):
+            else:
                 shifts.append(shift)
         findings = merged(list(self._findings(shifts, by_stream=by_stream)), slices)
 

@@ -175,6 +175,18 @@ def test_another_mix_of_clients_adds_no_figures_of_all_requests():
     )
 
 
+def test_another_mix_of_clients_adds_no_note_on_all_requests():
+    def site(exports):
+        sim = fl.Simulation(1)
+        for name, rate, seconds in [("readers", 3, 0.01), ("exports", exports, 1)]:
+            db = fl.Backend(sim, f"{name}_db", concurrency=50, service_time=seconds)
+            fl.Workload(sim, name, fl.poisson(rate), db.request)
+        sim.run(until=100)
+        return sim.recording
+
+    assert analytics.what_changed(site(1), site(6)).notes == ()
+
+
 def test_work_that_hangs_makes_no_other_work_slower():
     assert verdict_on_library(8, loss=0.03) == (
         "With loss=0.03, requests hung more often: 5 of readers were left waiting instead of 0."
