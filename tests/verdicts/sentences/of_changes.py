@@ -231,6 +231,26 @@ def new_routes(scene, share, side, other):
     require(side != other, "both are the same side")
 
 
+@reads(
+    "The other mix changed the durations of all requests: latency ×{ratio:number} "
+    "({low:number} to {high:number})[ in the geometric mean]"
+    "[, median {after:duration} instead of {before:duration}] in {count} requests"
+)
+def durations_of_another_mix(scene, *, ratio, low, high, after, before, count):
+    """Durations of 0 have no logarithm, and the text does not say what stands in for them."""
+    tallies = [Tally.of(run, "requests") for run in (scene.usual, scene.run)]
+    count.equals(tallies[1].count("ok"))
+    for tally, figure in zip(tallies, (before, after), strict=True):
+        require(figure or not tally.quantile(0.5), "the medians are left out")
+        if figure:
+            figure.equals(tally.quantile(0.5))
+    floors = min(tally.mean_wait for tally in tallies) * np.array([[1e-3], [0.1]])
+    earlier, later = (np.log(np.maximum(t["wait"][t["ok"]], floors)).mean(axis=1) for t in tallies)
+    ratio.lies_between(*sorted(np.exp(later - earlier)))
+    low.lies_between(0, ratio.high)
+    high.lies_between(ratio.low, math.inf)
+
+
 @reads("The two sides cannot be compared")
 def no_comparison(scene):
     kind = next(kind for kind in EVENTS if scene.usual.pieces(kind))

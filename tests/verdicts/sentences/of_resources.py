@@ -257,6 +257,10 @@ def _open(scene):
             starts.remove(min(starts, key=lambda start: abs(row["time"] - row["duration"] - start)))
     starts = [piece.start for piece in every if piece.end is None]
     starts += [start for starts in at_servers.values() for start in starts]
+    # A request that is still open may have a second call under way.
+    unended = {p.first["correlation_id"] for p in scene.run.pieces("requests") if p.end is None}
+    hedged = [row for row in scene.run.rows("hedge.started") if row["attempt"] > 1]
+    starts += [row["time"] for row in hedged if row["correlation_id"] in unended]
     # A backend that works on for a caller who has left emits its event only when it is done.
     for row in scene.run.rows("retry.attempt_failure", "timeout.timed_out", "hedge.cancelled"):
         ends = scene.run.rows(
