@@ -179,6 +179,8 @@ class Wording:
             move
             for move in unstated
             if move.figure != "success" and self._states(move.row, "failures", not move.is_harm)
+            # A stream that failed more often in one period may have failed less often in all.
+            if _Move.of(move.row, "success").towards(is_harm=not move.is_harm) > 0
         ]
         remarks = [self._remark(move, _OF_SURVIVORS[move.is_harm]) for move in of_survivors[:1]]
         # A doubtful figure matters only if no statement puts its own stream on that side. A verdict

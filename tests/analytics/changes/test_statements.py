@@ -229,6 +229,17 @@ def test_a_change_of_the_whole_run_comes_before_a_larger_one_of_a_short_period()
     assert [statement.figure for statement in wording.statements(())] == ["success", "p50"]
 
 
+@pytest.mark.parametrize(("earlier_failures", "remarks"), [(5, 1), (20, 0)])
+def test_only_more_failures_in_the_whole_run_explain_its_shorter_durations(
+    earlier_failures, remarks
+):
+    before = pieces_of([1.5] * 300, failed=range(100, 100 + earlier_failures))
+    pair = pair_of(before, pieces_of([1] * 300, failed=range(10)))
+    shifts = [Shift(pair, "errors", is_harm=True, period=(0, 10))]
+    wording = Wording([Row("web", "requests", pair)], shifts, in_model_time=False)
+    assert " ".join(wording.remarks(["p50"])).count("only those that succeeded") == remarks
+
+
 def test_a_large_change_that_is_not_proven_is_undecided_but_no_alarm():
     before = lab.run(fleet, until=60, seed=1)
     found = analytics.what_changed(before, lab.run(before, overrides={"slowest": 0.33}))
