@@ -76,6 +76,8 @@ def check_tour(notebook: nbformat.NotebookNode) -> None:
     assert "Because of the errors of db from 120 s to 150 s" in shown
     assert "301 of 2,974 requests of readers failed" in shown
     assert "Duration has no steady trend" in shown
+    assert "majority_vote go with the losses of agent messages" in shown
+    assert "latency of readers goes with the queue of db in 5 of 5 seeds" in shown
     assert "in the queue of db" in views(notebook)[0]
     assert "Lost: vote" in shown
     assert {"text/plain": "True"} in displayed(notebook)
