@@ -189,3 +189,11 @@ def test_rounding_of_durations_is_not_printed_as_a_slope():
     ends = starts + np.where(TIMES % 7 == 0, 0.6, 1.2)
     found = trend(pl.DataFrame({"start": starts, "time": ends, "duration": ends - starts}))
     assert (found.slope_per_second, found.low, found.high) == (0, 0, 0)
+
+
+def test_changes_of_several_series_are_drawn_apart():
+    steps = WIDE.with_columns(
+        memory=pl.col("cpu") + 9 * (TIMES >= 200), cpu=NOISE + 9 * (TIMES >= 400)
+    )
+    chart = plot(analytics.change_points(steps))
+    assert sorted(panel.heading for panel in chart.panels) == ["cpu", "memory"]

@@ -75,6 +75,12 @@ def test_a_stream_has_the_figures_of_its_own_requests():
     assert counts.to_list() == by_window(ended, is_ok.sum())
 
 
+def test_nested_calls_give_only_the_streams_of_their_requests():
+    of_calls = analytics.time_series(shop().calls, 10)
+    assert set(of_calls["subject"]) == {"orders", "reads"}
+    assert values("latency of orders", of_calls) == pytest.approx(values("latency of orders"))
+
+
 def test_open_work_is_the_mean_number_of_open_requests():
     started, ended = (
         shop().frame(event).filter(client="orders")["time"].to_numpy()

@@ -77,3 +77,21 @@ def test_a_constant_has_no_correlation():
 def test_what_cannot_be_correlated_is_refused(arguments, message):
     with pytest.raises(ValueError, match=message):
         correlations(series(2, 20, 0, seed=5), **arguments)
+
+
+def test_calls_of_one_service_are_compared_in_their_whole_windows():
+    """The first calls are at 5.5 s and the last at 44.5 s, so 38 windows are whole."""
+    counts = np.random.default_rng(1).integers(1, 9, 40)
+    calls = pl.DataFrame(
+        {"time": np.arange(5.5, 45).repeat(counts), "duration": counts.repeat(counts) / 100}
+    ).with_columns(
+        start=pl.col("time") - pl.col("duration"),
+        sequence=pl.int_range(pl.len()),
+        parent=pl.lit(None, pl.Int64),
+        kind=pl.lit("backend"),
+        service=pl.lit("db"),
+        outcome=pl.lit("ok"),
+    )
+    (row,) = correlations(calls, window=1).drop_nulls("correlation").to_dicts()
+    assert {row["first"], row["second"]} == {"rate", "duration"}
+    assert (row["correlation"], row["pairs"]) == (pytest.approx(1), 38)

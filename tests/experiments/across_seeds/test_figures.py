@@ -6,6 +6,7 @@ import pytest
 from scipy import stats
 
 from foundation_lab import analytics
+from foundation_lab.experiments.across_seeds.courses import mean_of
 from foundation_lab.experiments.experiment import SameRuns
 from tests.experiments.across_seeds.models import (
     analysed,
@@ -103,3 +104,10 @@ def test_runs_of_different_lengths_get_the_same_windows():
 
     found = analytics.time_series(sweep_here(model, seeds=2))
     assert found["value", "seeds"].unique().rows() == [(0.5, 2)]
+
+
+@pytest.mark.parametrize(("least", "reaches_below_zero"), [(0, False), (-0.1, True)])
+def test_band_reaches_below_zero_only_if_a_value_does(least, reaches_below_zero):
+    mean, low, high = mean_of(np.array([least, 0, 9]), 0.95, is_share=False)
+    assert low <= 0 < mean < high
+    assert (low < 0) == reaches_below_zero

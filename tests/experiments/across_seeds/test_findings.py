@@ -55,8 +55,9 @@ def test_only_what_most_seeds_show_is_found(analysis, start, expected, seeds, ha
     assert has_time or "with seed " in caption(found)
 
 
-def test_lasting_collapse_of_one_seed_is_undecided():
-    found = analytics.anomalies(listed(slow(lambda seed: 999 if seed else 250, length=150)))
+@pytest.mark.parametrize("length", [150, 50], ids=["to the end", "an eighth of the run"])
+def test_lasting_collapse_of_one_seed_is_undecided(length):
+    found = analytics.anomalies(listed(slow(lambda seed: 999 if seed else 250, length=length)))
     assert outcome(found) == "undecided"
     assert "in 1 of 10 seeds; with seed 0" in str(found)
 

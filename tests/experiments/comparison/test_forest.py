@@ -47,6 +47,8 @@ def test_alternatives_are_rows_and_the_metric_that_changed_most_comes_first():
     }
     assert chart.notes[-1] == "no clear difference in success rate and mean latency"
     assert chart.height < 350
+    bottom, top = chart.panels[0].y.range
+    assert min(bottom - 2, 0 - top) > 1 / 3, "an edge would cut the first or the last row"
 
 
 def test_a_difference_that_only_fails_the_correction_needs_more_seeds():

@@ -34,6 +34,14 @@ def test_only_significant_pairs_are_coloured_on_a_scale_from_minus_one_to_one(la
     assert panel.y.is_reversed
 
 
+def test_without_a_significant_pair_the_strongest_are_dots():
+    pairs = [pair("a", "b", 0.2, 0.6), pair("a", "c", -0.3, 0.5)]
+    chart = correlations(pl.DataFrame(pairs), About())
+    (dots,) = chart.marks
+    assert list(zip(dots.y, dots.x, strict=True)) == [("a with c", -0.3), ("a with b", 0.2)]
+    assert chart.finding == "No pair moves together more than by chance"
+
+
 def test_of_too_many_pairs_of_runs_the_most_significant_are_drawn():
     pairs = [pair("a", f"b{n}", 0.5, 1 / n, run=f"r{n}") for n in range(1, MOST_ROWS + 1)]
     chart = correlations(
