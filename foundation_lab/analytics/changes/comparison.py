@@ -78,8 +78,8 @@ def what_changed(
     The result prints as a verdict above the table `streams`. If a large difference may be chance,
     the verdict says so, but `undecided` stays empty, since seeds often differ that much. Work is
     not faster if its slow part failed instead. A slower mix of routes is a regression if a cache, a
-    fallback or a fault has diverted the requests. The `tail` of a stream is its share beyond 1.5
-    times the lower p99. Further findings are:
+    fallback or a fault has diverted the requests. Where the table's `tail` finds nothing, a
+    stream's share beyond 1.5 times the lower p99 may still be one. Further findings are:
 
     | finding | part of | compares |
     |---|---|---|

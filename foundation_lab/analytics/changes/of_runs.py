@@ -73,6 +73,7 @@ class TwoRuns:
             is_replay=before.facts.seed == after.facts.seed,
             strictness=self._strictness,
         )
+        self._delays = [shift for shift in shifts if shift.measure in DELAYS]
         self.shifts = [
             shift._replace(period=shift.period and _rounded_outwards(*shift.period))
             for shift in shifts
@@ -98,7 +99,9 @@ class TwoRuns:
         slices = [
             change
             for change in searched.findings
-            if has_other_mix or self._adds_to_streams(change, searched, by_stream=by_stream)
+            if has_other_mix
+            or self._adds_to_streams(change, searched, by_stream=by_stream)
+            or self._is_tail_of(change, self._delays)
         ]
         shifts, of_mix = [], []
         for shift in self.shifts:
@@ -172,11 +175,29 @@ class TwoRuns:
         }
         return not streams.isdisjoint([change.slice, *change.same_as])
 
+    def _is_tail_of(self, change: Change, shifts: Sequence[Shift]) -> bool:
+        """Return whether a finding of the search is the tail of a delay that the rule has found.
+
+        Such a finding is kept, so that its figures mean the same as for real telemetry.
+        """
+        is_whole = change.slice == f"all {change.noun}s" or self._is_stream(change)
+        return (
+            change.measure == "tail"
+            and is_whole
+            and any(
+                shift.measure in DELAYS
+                and (shift.pair.kind.noun, shift.is_harm) == (change.noun, change.is_regression)
+                for shift in shifts
+            )
+        )
+
     def _repeats(self, change: Change, shifts: Sequence[Shift]) -> bool:
         """Return whether the statements on streams say already what the search has found."""
         own = [shift for shift in shifts if shift.pair.kind.noun == change.noun]
         if change.measure == "traffic":  # the table has the throughput of each stream
             return bool(own) and self._is_stream(change)
+        if self._is_tail_of(change, shifts):
+            return True
         is_of_all = change.slice == f"all {change.noun}s"
         return is_of_all and any(
             _PART_OF[shift.measure] == change.measure and shift.is_harm == change.is_regression

@@ -358,3 +358,26 @@ def test_a_cure_has_the_counts_and_the_course_of_its_own_sides():
     assert found.requests == len(quick.requests.filter(outcome="ok"))
     assert found.blocks["slice"][:12].mean() > 1.5 * found.blocks["slice"][12:].mean()
     assert "sessions" in cure.streams["work"]
+
+
+@pytest.mark.parametrize("delay", [0.25, 0.5])
+def test_tail_of_all_requests_is_the_share_beyond_the_earlier_p95(delay):
+    def with_outliers(seed=1, share=0.0):
+        sim, chance = fl.Simulation(seed), np.random.default_rng(seed)
+
+        def call():
+            yield chance.exponential(0.05) + delay * (chance.random() < share)
+
+        fl.Workload(sim, "web", fl.poisson(40), call)
+        return sim
+
+    runs = [lab.run(with_outliers, until=200, overrides={"share": share}) for share in (0, 0.04)]
+    before, after = (run.requests["duration"] for run in runs)
+    limit = 1.5 * before.quantile(0.95)
+    for measures in (["latency", "tail"], ["tail"]):
+        changes = analytics.what_changed(*runs, measures=measures)
+        (tail,) = changes.regressions
+        assert tail.measure == "tail"
+        expected = [(durations > limit).mean() for durations in (before, after)]
+        assert [tail.before, tail.after] == pytest.approx(expected, abs=0.002)
+        assert str(changes).count("slow outliers") == 1
