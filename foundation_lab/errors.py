@@ -357,6 +357,15 @@ def warn(message: str, category: type[Warning] = UserWarning) -> None:
     warnings.warn(message, category, stacklevel=level)
 
 
+def warn_without_failing(message: str, category: type[Warning] = UserWarning) -> None:
+    """Show a warning even if warnings are errors, because the program has done nothing wrong."""
+    try:
+        warn(message, category)
+    except category:
+        with warnings.catch_warnings(action="always"):
+            warn(message, category)
+
+
 def nearest(name: str, known: Iterable[str], most: int = 3) -> list[str]:
     """Return up to `most` of the `known` names that are similar to `name`, the nearest first.
 

@@ -15,7 +15,7 @@ from typing import Any, Final, TypeAlias
 import numpy as np
 import polars as pl
 
-from foundation_lab.errors import warn
+from foundation_lab.errors import warn_without_failing
 from foundation_lab.experiments.arguments import noted, scalar, secrets_in
 
 Setting: TypeAlias = Mapping[str, Any]
@@ -169,7 +169,7 @@ class Masks:
         remedy, self._remedy = self._remedy, None
         if remedy is not None:
             hidden = f"a value of {name} is taken for a secret, so results show it as {text}"
-            warn(printable(f"{hidden}. {remedy(name, value)}"))
+            warn_without_failing(printable(f"{hidden}. {remedy(name, value)}"))
 
 
 def how_to_show(name: str, value: Any) -> str:

@@ -5,12 +5,11 @@ The modules of models are imported on first use because they are slow to load.
 
 from __future__ import annotations
 
-import warnings
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.errors import RunInterrupted, warn
+from foundation_lab.errors import RunInterrupted, warn_without_failing
 from foundation_lab.output.reservation import interrupts
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import require_events
@@ -276,11 +275,7 @@ def _warn_if_interrupted(facts: Facts, pressed_before: int) -> None:
         f"Ctrl-C interrupted {facts.name} at t={facts.until:g}, so its figures describe only the "
         "run up to then"
     )
-    try:
-        warn(message, RunInterrupted)
-    except RunInterrupted:  # warnings are errors, but this one must not lose the recording
-        with warnings.catch_warnings(action="always"):
-            warn(message, RunInterrupted)
+    warn_without_failing(message, RunInterrupted)  # an error would lose the recording
 
 
 def _refuse_options(owner: str, **options: object) -> None:

@@ -2,6 +2,7 @@
 
 import enum
 import math
+import warnings
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
@@ -215,3 +216,11 @@ def test_switches_and_members_of_an_enum_are_no_secrets():
         with pytest.warns(UserWarning, match="taken for a secret"):
             hidden = lab.sweep(model, {"auth_token": [secret]}, seeds=2, workers=0)
         assert secret not in hidden.frame["auth_token"][0]
+
+
+def test_a_sweep_over_secrets_runs_although_warnings_are_errors():
+    passwords = {"password": ["hunter2-first", "hunter2-second"]}
+    with warnings.catch_warnings(record=True, action="error") as shown:
+        results = lab.sweep(lambda seed, password: len(password), passwords, seeds=1, workers=0)
+    assert results.frame["value"].to_list() == [13, 14]
+    assert ["taken for a secret" in str(warning.message) for warning in shown] == [True]
