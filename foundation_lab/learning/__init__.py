@@ -15,7 +15,10 @@ Times are whole nanoseconds until they are written to a scenario. No step change
 it is given; see `copies`.
 
 A threshold is a convention unless its docstring gives a source, a calculation or a measurement.
-"Real recordings" are those of ``docs/evidence.md``, which says how much the thresholds matter.
+"Real recordings" are nine sets of traces from real servers. On them, each of the 26 thresholds that
+detect workers, pools, locks, cores and policies was halved and doubled. Only four of them changed
+what was found, and their docstrings say how. Those for sampled traces and for the readable form
+were not varied.
 """
 
 from foundation_lab.learning.model import Model

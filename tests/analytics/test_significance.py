@@ -1,6 +1,6 @@
 """False alarms stay at the stated level, and real differences are still found.
 
-`FOUNDATION_LAB_TRIALS=200 pytest -s -m ""` on this file prints the rates in docs/evidence.md.
+`FOUNDATION_LAB_TRIALS=200 pytest -s -m ""` on this file prints the rates more precisely.
 """
 
 import os

@@ -1,6 +1,6 @@
 """Intervals, searches and effects against closed forms and scipy.
 
-``FULL_STATISTICS=1 pytest -s -m ""`` repeats the experiments as often as for docs/evidence.md.
+``FULL_STATISTICS=1 pytest -s -m ""`` repeats the experiments ten times as often, or more.
 """
 
 import math

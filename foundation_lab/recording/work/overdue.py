@@ -23,7 +23,8 @@ open work is overdue.
 Aggregates do not keep individual ages, so `estimate` applies the rule to the mean age.
 
 Each threshold says what halving, doubling or removing it did to the guesses for 873 groups with
-open work, of which 339 had lost some. docs/evidence.md describes these runs.
+open work, of which 339 had lost some. They came from 500 healthy queues, 300 queues that hang or
+lose responses late in the run, 300 runs of random systems and 60 of ordinary programs.
 """
 
 from __future__ import annotations

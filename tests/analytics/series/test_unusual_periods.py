@@ -243,7 +243,7 @@ SYSTEMS = {
 
 @pytest.mark.parametrize("kind", SYSTEMS)
 def test_fault_is_found_and_chance_is_not(kind):
-    """With `FOUNDATION_LAB_TRIALS=200` and `-s`, this prints the rates in docs/evidence.md."""
+    """With `FOUNDATION_LAB_TRIALS=200` and `-s`, this prints the rates more precisely."""
     chance = np.random.default_rng(11)
     healthy, faulty = (
         [periods(SYSTEMS[kind](chance, fault)) for _ in range(TRIALS)]

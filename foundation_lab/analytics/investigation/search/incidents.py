@@ -5,7 +5,10 @@ and falls with the share of the other time in which its series is high, too. The
 independent series add up. Among many series some always rise by chance, so the threshold for that
 sum grows with their number.
 
-The figures in this module are from the 87 labelled files of "Incidents" in docs/evidence.md.
+The figures in this module are from 87 files with 128 labelled incidents. They hold metrics and
+traces of Nezha (FSE 2023), latencies of Microsoft's cloud monitoring data set, and access logs made
+from the traffic of the World Cup 1998 site and NASA-HTTP. The events that were planted in the logs
+and in some of the traces are model-labelled.
 """
 
 from __future__ import annotations

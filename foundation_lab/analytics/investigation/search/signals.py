@@ -1,6 +1,6 @@
 """What the series of a recording measure, and how much of a rise matters in each.
 
-The figures are from the labelled files of "Incidents" in docs/evidence.md. A threshold without one
+The figures are from the labelled files that the module `incidents` names. A threshold without one
 is a judgement: a lower one would find slighter incidents, and announce more noise.
 """
 

@@ -1,6 +1,7 @@
 """Clues in imported metrics: series whose level in a period is far outside their usual range.
 
-The figures are from the 73 faults of "Causes in real systems" in docs/evidence.md.
+The figures are from 73 faults in two public data sets, whose authors injected and labelled them:
+Nezha (FSE 2023) and PetShop.
 """
 
 from __future__ import annotations
