@@ -44,6 +44,24 @@ def test_time_of_workers_is_divided_while_all_are_busy(options, row, words):
     assert words in finding
 
 
+def test_a_wait_for_a_call_that_hangs_is_not_blamed_on_another_call():
+    sim = Simulation()
+    api = Server(sim, "api")
+    cache, db = (Backend(sim, name, service_time=1, abandoned="served") for name in ("cache", "db"))
+    fl.inject(sim, db, fl.Hang(start=0))
+
+    @api.endpoint
+    def get(call):
+        yield from cache.request()
+        yield from db.request()
+
+    fl.Workload(sim, "web", fl.constant_rate(0.05), partial(Timeout(sim, "limit", 10).call, get))
+    sim.run(until=35)
+    ((*_, waits_for, waiting, finding),) = analytics.worker_pools(sim.recording).rows()
+    assert (waits_for, waiting) == ("cache", 0.1)
+    assert "90 % of its time it waited for something unknown" in finding
+
+
 def test_recording_without_servers_has_no_pools_and_a_frame_is_refused():
     assert analytics.worker_pools(Simulation().recording).is_empty()
     with pytest.raises(TypeError, match="give the recording itself"):
