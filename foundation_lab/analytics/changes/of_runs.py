@@ -14,7 +14,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.autocorrelation import BATCHES
-from foundation_lab.analytics.changes.cells import BLOCKS
+from foundation_lab.analytics.changes.cells import BLOCKS, NO_VALUE
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.result import Change, Changes, OfStreams
 from foundation_lab.analytics.changes.search import LEAST_MOVE
@@ -138,6 +138,7 @@ class TwoRuns:
         lost = {shift.pair.kind.name for shift in shifts if self._has_lost_work(shift)}
         statements = wording.statements(lost)
         slices = [change for change in slices if not self._repeats(change, shifts)]
+        slices = _without_refusals(slices, shifts)
         # Another mix, or a slice that changed, is a better reason for a figure than chance.
         is_explained = has_other_mix or any(change.measure != "traffic" for change in slices)
         figures = [figure for figure, measure in _MEASURE_OF.items() if measure in self._measures]
@@ -295,6 +296,24 @@ def merged(of_streams: Sequence[Change], slices: Sequence[Change]) -> tuple[Chan
         if not any(_already_covers(each, change) for each in (*slices, *wider)):
             findings.append(change)
     return tuple(sorted(findings, key=lambda each: (not each.is_regression, -_size(each))))
+
+
+def _without_refusals(slices: Sequence[Change], shifts: Sequence[Shift]) -> list[Change]:
+    """Leave out the failures of requests without a route, if those of a stream are stated.
+
+    A request that is refused on its way reaches no route. So that slice is a result of the
+    failures, and the run without them may have no such request.
+    """
+    stated = {shift.is_harm for shift in shifts if shift.measure == "errors"}
+    failures = [change for change in slices if change.measure == "errors"]
+    left_out = [
+        change
+        for change in failures
+        if change.conditions.get("route") == NO_VALUE and change.is_regression in stated
+    ]
+    if left_out and not any(change.conditions for change in failures if change not in left_out):
+        left_out = failures  # "the other requests" need the slice that they leave out
+    return [change for change in slices if change not in left_out]
 
 
 def _alike(shifts: Sequence[Shift], shift: Shift) -> list[Shift]:

@@ -219,6 +219,24 @@ def test_requests_that_wait_for_a_token_keep_their_route():
     assert [(each.measure, each.slice) for each in found.findings] == [("latency", "all requests")]
 
 
+def test_requests_that_a_breaker_refuses_are_no_slice_of_the_verdict():
+    def guarded(*faults):
+        sim = fl.Simulation(1)
+        db, api = fl.Backend(sim, "db", service_time=0.1), fl.Server(sim, "api", workers=5)
+        buy = api.endpoint(lambda call: db.request(), "buy")
+        breaker = fl.CircuitBreaker(sim, "breaker", failure_threshold=5, reset_timeout=8)
+        fl.Workload(sim, "web", fl.poisson(3), partial(breaker.call, buy))
+        for fault in faults:
+            fl.inject(sim, db, fault)
+        sim.run(until=150)
+        return sim.recording
+
+    cure = analytics.what_changed(guarded(fl.Outage(start=30, duration=200)), guarded())
+    assert "route = (none)" in [change.slice for change in cure.findings]
+    assert verdict(cure).startswith("Requests of web failed less often: success is 100 %")
+    assert not {"route", "other"} & {*verdict(cure).split()}
+
+
 def diverted(*faults, error_rate=0, by_hand=False):
     sim = fl.Simulation(1)
     db = fl.Backend(
