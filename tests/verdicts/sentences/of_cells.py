@@ -15,7 +15,7 @@ from tests.verdicts.sentences.figures import PATTERNS, Figure, UntrueError, requ
 from tests.verdicts.sentences.of_agents import lost_drops
 from tests.verdicts.sentences.of_runs import OBJECTIVE, success_for, with_error
 from tests.verdicts.sentences.reader import TYPES, Scene, Work, items, reads, untruths
-from tests.verdicts.sentences.tally import Tally
+from tests.verdicts.sentences.tally import EXACT, Tally
 
 NOT_READ = (
     *("Adaptive limits", "Autoscalers", "Backends", "Bulkheads", "Caches", "Connection pools"),
@@ -323,9 +323,14 @@ def _check_objection(scene, text, objective):
             str(found),
         )
         return
+    if text == "no request finished":
+        start, end = objective["start"], objective["end"]
+        period = (start.value, end.value) if start else (0, math.inf)
+        ends = scene.tally["end"][~scene.tally["open"]] + EXACT
+        require(not ((ends >= period[0]) & (ends < period[1])).any(), "some did")
+        return
     known = (
         "too many requests never ended",
-        "no request finished",
         "no value",
         "requests take too long for this run to judge",
     )

@@ -25,6 +25,9 @@ def episode(scene, faults):
     later = [fault.start for fault in scene.run.faults if fault.start > max(f.start for f in own)]
     cutoff = min(later, default=math.inf)
     if scene.is_of_additions:
+        # Another fault of the same kind may lie within its times, and has a sentence of its own.
+        plans = {(fault.kind, fault.target): fault.plan for fault in reversed(own)}
+        own = [fault for fault in own if fault.plan in plans.values()]
         scene.episodes.append(Episode(scene.run, scene.without(own), own, math.inf))
     else:
         scene.episodes.append(Episode(scene.run, scene.usual, own, cutoff))

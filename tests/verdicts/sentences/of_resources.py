@@ -162,6 +162,18 @@ def workers_wait(scene, share, callee):
     share.lies_between((1 - max(own_work)) / 4, 1 - min(own_work))
 
 
+@reads("{share} of their time they waited for something unknown, such as a call that hung")
+def workers_wait_in_vain(scene, share):
+    """In these systems, only a call that was cut short can have waited without an event."""
+    calls = _rows(scene, scene.service, "server.finished")
+    workers = min(_capacities(scene, scene.service))
+    all_busy = _covered([(call["time"] - call["busy"], call["time"]) for call in calls], workers)
+    in_vain = sum(call["busy"] - call["work"] for call in calls if call["outcome"] != "ok")
+    require(in_vain, "no call was cut short")
+    most = 1 - min(_shares_of_own_work(scene))
+    share.lies_between(0.5, min(most, in_vain / max(workers * all_busy, EXACT)))
+
+
 @reads("{share} of their time they worked")
 def workers_work(scene, share):
     own_work = _shares_of_own_work(scene)
@@ -300,6 +312,7 @@ def _capacities(scene, name):
     settings = settings.get("backend", settings) | settings.get("limits", {})
     limits = [row["limit"] for row in _rows(scene, name, "adaptive_limit.permitted")]
     limits += [settings[key] for key in CAPACITIES if key in settings]
+    limits += [1] * (settings.get("kind") == "event_loop")  # it has one thread
     require(limits, f"the capacity of {name} is not known")
     return min(limits), max(limits)
 
