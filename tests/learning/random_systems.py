@@ -1,7 +1,7 @@
 """Random systems whose truth is known, and how well the learned models predict them.
 
-``python -m tests.learning.random_systems 1 21`` prints the figures of docs/evidence.md for the
-seeds 1 to 20.
+``python -m tests.learning.random_systems 1 21`` prints the figures for the seeds 1 to 20. Each
+system takes minutes.
 """
 
 import json
