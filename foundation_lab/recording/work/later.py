@@ -150,7 +150,7 @@ class Follower:
     def _fate(self, end: _End, *, is_old: bool, is_any_old: bool, causes: set[Cause]) -> _Fate:
         if end.cause is Cause.END_OF_FAULT:
             # Stalls that recur are usual, also if the run happens to end in one.
-            is_outage = is_any_old or self.suspect.guess.overdue > 0
+            is_outage = is_any_old or self.suspect.guess.overdue > 0 or self.still_open > 0
             return _Fate.OVERDUE if is_outage else _Fate.CUT_OFF
         if end.cause is Cause.TIME:
             return _Fate.CUT_OFF if not is_old else _Fate.LATE if end.is_ok else _Fate.OVERDUE

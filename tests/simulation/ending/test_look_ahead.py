@@ -72,6 +72,20 @@ def test_broken_system_fails_alike_with_events_and_with_aggregates(name):
     assert not of_events.too_long
 
 
+def pooled(seed=1, keep="events"):
+    sim = fl.Simulation(seed, keep=keep)
+    db = fl.Backend(sim, "db", concurrency=2, service_time=0.1)
+    pool = fl.Bulkhead(sim, "pool", max_concurrent=4, max_wait=15)
+    fl.Workload(sim, "web", fl.constant_rate(3), lambda: pool.call(db.request))
+    fl.inject(sim, db, LOSS, when=fl.Window(start=60, duration=42))
+    return sim
+
+
+def test_work_behind_lost_requests_is_overdue_with_events_and_with_aggregates():
+    overdue = [outcome(pooled, keep=keep).total.overdue for keep in ("events", "aggregates")]
+    assert overdue[0] == overdue[1] > 4
+
+
 def test_only_the_lost_requests_are_overdue():
     values = {"faults": [(LOSS, 20, 20)], "backend": {"concurrency": 50, "service_time": 3}}
     requests = work_named(lab.run(shop, until=END, overrides=values), "requests")
