@@ -241,7 +241,9 @@ def _facts(effect: Effect, period: Period, clock: Clock) -> list[str]:
     is_of_run = _has_all_losses(effect) and not further
     whole = _of_run(effect) if is_of_run else _of_period(effect, period, clock)
     counts = [_losses(effect, each, "" if place else whole) for place, each in enumerate(losses)]
-    return [*counts, *further] or [f"{effect.words} were held up"]
+    is_only_shifted = {*effect.harmed} == {"errors"}
+    otherwise = "failed at other times, but no more often" if is_only_shifted else "were held up"
+    return [*counts, *further] or [f"{effect.words} {otherwise}"]
 
 
 def _has_all_losses(effect: Effect) -> bool:

@@ -53,6 +53,7 @@ def finding(*effects, faults=(OUTAGE,), reactions=(), has_struck=True):
         (work(), work(count=15), "rate", "5 fewer requests began"),
         (work(), work(count=15, failed=[0]), "errors rate", "5 fewer began"),
         (work(), work(), "wait rate", "were held up"),
+        (work(failed=[9]), work(failed=[0]), "errors", "failed at other times, but no more often"),
         (
             work(failed=[0]),
             work(2, failed=[1]),

@@ -162,6 +162,16 @@ def held_up(scene):
     require(any(_is_worse(now.begun(0, end), usual.begun(0, end)) for end in ends), "none was")
 
 
+@reads("{work} failed at other times, but no more often")
+def shifted_failures(scene):
+    def check(period):
+        now, usual = (set(tally["start"][tally["failed"]]) for tally in (period.now, period.usual))
+        require(now - usual, "nothing failed that did not fail anyway")
+        require(period.now.count("failed") <= period.usual.count("failed"), "more failed")
+
+    scene.episode.keep(scene.work, check)
+
+
 @reads("no {work} were under way")
 def nothing_under_way(scene):
     scene.episode.keep(scene.work, lambda period: require(not len(period.now), "some were"))
