@@ -158,7 +158,7 @@ manual:  ## update the examples, keys and events in docs/ from the source code
 outputs:  ## run README.md and the recipes, and update the outputs and the picture that they show
 	$(BIN)python -m tests.manual.outputs
 
-gallery:  ## draw the figures of the gallery and of docs/analytics.md
+gallery:  ## draw the figures of the manual in docs/gallery
 	$(BIN)python docs/gallery/draw.py
 
 notebooks:  ## run every notebook from top to bottom

@@ -33,6 +33,10 @@ _SLOW_SPELLS: Final = 60
 may have had no slow one, so a difference needs more deviations. Among 60 pairs of very busy queues,
 30 gave 13 false alarms and 60 gave 10; 120 gave 6, but changed the verdict on a true change."""
 
+_LONGEST_WAVE: Final = 15
+"""One wave of waiting can last this many spells by chance. In 13 pairs of seeds, one run of a
+busy queue had clearly more outliers than the other; in 12 of these, they filled 5 to 15 spells."""
+
 _FEWEST: Final = 10
 """Fewer durations say too little of their own noise; a single election would have none at all."""
 
@@ -151,7 +155,8 @@ def _other_harms(pair: Pair, deviations: float, *, in_parts: bool) -> _Harms:
         for measure in measures
         if is_harmed(pair, measure, *WHOLE_RUN, deviations * _margins(pair, measure, *WHOLE_RUN))
         # Even without noise, a few unlucky pieces among hundreds are no regression.
-        if measure != "errors" or _extra_failures(pair) > min(deviations, few)
+        if measure != "errors" or _extra(pair, "errors") > min(deviations, few)
+        if measure != "tail" or not _may_be_one_wave(pair)
     ]
     yield from ((measure, None) for measure in of_whole_run)
     for measure in MEASURES if in_parts and delays else ():
@@ -178,19 +183,27 @@ def _harmed_part(pair: Pair, measure: Measure, least: float) -> tuple[float, flo
         places = places[[is_much_slower(part.after, part.before) for part in parts]]
     if measure == "errors":
         parts = (pair.begun_in(starts[place], ends[place]) for place in places)
-        places = places[[_extra_failures(part) > least for part in parts]]
+        places = places[[_extra(part, "errors") > least for part in parts]]
     if not len(places):
         return None
     longest = max(np.split(places, np.flatnonzero(np.diff(places) > 1) + 1), key=len)
     return float(starts[longest[0]]), float(ends[longest[-1]])
 
 
-def _extra_failures(pair: Pair) -> float:
-    """Return how many more pieces of the second run failed than the first run's share explains."""
-    shares = pair.overall("errors")
-    return float(np.nan_to_num(shares.after - np.nan_to_num(shares.before)).item()) * len(
-        pair.after
-    )
+def _extra(pair: Pair, measure: Measure) -> float:
+    """Return how many more failures or outliers the second run has than the first run's share."""
+    shares = pair.overall(measure)
+    rise = np.nan_to_num(shares.after - np.nan_to_num(shares.before))
+    return float(rise.item()) * len(pair.after)
+
+
+def _may_be_one_wave(pair: Pair) -> bool:
+    """Return whether the further outliers fit into one long wave of waiting in a busy queue.
+
+    The calmer run has had no such wave, so its noise does not show how many outliers one brings.
+    """
+    has_other_draws = pair.overall("tail").noise.item() > 0
+    return has_other_draws and _extra(pair, "tail") <= _LONGEST_WAVE * (pair.spell - 1)
 
 
 def _margins(pair: Pair, measure: Measure, starts: np.ndarray, ends: np.ndarray) -> np.ndarray:

@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+from scipy.signal import lfilter
 
 from foundation_lab.analytics.replays.comparison import compare
 from foundation_lab.analytics.replays.episodes import episodes_of
@@ -84,6 +85,18 @@ def test_a_queue_with_few_slow_spells_needs_a_clearer_difference():
         return set(found(pieces_of(usual + durations(1) / 100), slower)[0])
 
     assert (with_outliers(mixed), with_outliers(spells)) == ({"tail"}, set())
+
+
+@pytest.mark.parametrize(("length", "is_found"), [(80, False), (130, True)])
+def test_outliers_that_one_wave_of_a_busy_queue_explains_are_no_change(length, is_found):
+    """A spell of this queue has about 8 requests."""
+
+    def waits(seed):
+        return 10 + lfilter([1], [1, -0.8], np.random.default_rng(seed).normal(size=1200))
+
+    wave = np.where(np.arange(1200) < length, 25, waits(2))
+    worse, _ = found(pieces_of(waits(1)), pieces_of(wave), is_replay=False)
+    assert ("tail" in worse) == is_found
 
 
 def test_a_short_fault_has_the_period_of_its_episode_from_both_sides():
