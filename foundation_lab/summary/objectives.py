@@ -74,7 +74,14 @@ class Verdict(msgspec.Struct, frozen=True):
     @property
     def observed_text(self) -> str:
         """The observed value with a suitable unit, or the reason why there is none."""
-        return self.undecided or _text(self.metric, self.observed)
+        text = self.undecided or _text(self.metric, self.observed)
+        for side, limit in (("under", self.at_least), ("over", self.at_most)):
+            if self.met or limit is None or self.observed is None:
+                continue
+            is_beyond = self.observed < limit if side == "under" else self.observed > limit
+            if is_beyond and text == _text(self.metric, limit):  # rounding would hide the miss
+                return f"just {side} {text}"
+        return text
 
 
 def objectives(recording: Recording) -> tuple[Verdict, ...]:

@@ -14,6 +14,7 @@ from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.reporting import Summary, summarise, summarise_aggregates
 from foundation_lab.reporting.report import render
 from foundation_lab.scenario.load import load_scenario
+from foundation_lab.summary.objectives import Verdict
 from tests.cli.running import command_line, refused
 
 STEADY = """
@@ -111,6 +112,14 @@ def test_period_survives_a_new_horizon_and_a_reproduction(path: Path) -> None:
     recording = lab.reproduce(lab.run(scenario, until="1m")).recording
     assert recording.horizon == (0, 60)
     assert summarise(recording).objectives[0].objective == "max of web at most 1 s from 5 s"
+
+
+def test_a_miss_is_not_rounded_to_its_limit() -> None:
+    assert (
+        Verdict("web", "success", 0.99, None, 0.98998, met=False).observed_text == "just under 99 %"
+    )
+    assert Verdict("web", "p99", None, 2, 2.001, met=False).observed_text == "just over 2 s"
+    assert Verdict("web", "success", 0.99, None, 0.99, met=True).observed_text == "99 %"
 
 
 def test_period_needs_events(path: Path) -> None:

@@ -146,6 +146,9 @@ def objective_row(scene, row):
     if row["verdict"] == "no verdict":
         scene.work = Work("requests", objective["client"])
         _check_objection(scene, row["observed"], objective)
+    elif row["observed"] == "just under 99 %":
+        Figure("share", "99 %").lies_between(least, most)
+        require(least < LIMIT and row["verdict"] == "missed", "wrong verdict")
     else:
         row["observed"].lies_between(least, most)
         require((row["verdict"] == "met") == (row["observed"].value >= LIMIT), "wrong verdict")
