@@ -151,7 +151,11 @@ def _end_of_harm(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> flo
         for count in _ARRIVALS:
             later = times[np.minimum(places + count, len(times) - 1)]
             goes_on |= is_worse(pair, "rate", times, later, deviations=_STILL_WORSE)
-    return float(times[np.argmin(goes_on)])
+    first = int(np.argmin(goes_on))
+    # Only a lower rate can be shown by a time in which no work began.
+    if first == 1 and len(times) > first + 1 and "rate" not in harmed:
+        first = int(any(map(len, pair.begun_in(times[0] - ROUNDING, times[1]).runs)))
+    return float(times[first])
 
 
 def _times(pair: Pair, start: float, end: float) -> np.ndarray:
