@@ -8,7 +8,9 @@ from tests.verdicts.case import NAMES, Case, command
 from tests.verdicts.oracle import CALM
 
 CLAIMS_RECOVERY = re.compile(r"\brecovered")
-DENIES_RECOVERY = re.compile(r"(not|never) (yet |fully )?recover|lasted until the run ended")
+DENIES_RECOVERY = re.compile(
+    r"(not|never) (yet |fully )?recover|lasted until the run ended|were lost for good"
+)
 DENIES_CHANGE = re.compile(
     r"(?i)nothing changed|no group|no difference stands out|is undecided|exactly as before"
 )

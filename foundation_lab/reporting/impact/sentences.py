@@ -241,9 +241,12 @@ def _facts(effect: Effect, period: Period, clock: Clock) -> list[str]:
     is_of_run = _has_all_losses(effect) and not further
     whole = _of_run(effect) if is_of_run else _of_period(effect, period, clock)
     counts = [_losses(effect, each, "" if place else whole) for place, each in enumerate(losses)]
-    is_only_shifted = {*effect.harmed} == {"errors"}
-    otherwise = "failed at other times, but no more often" if is_only_shifted else "were held up"
-    return [*counts, *further] or [f"{effect.words} {otherwise}"]
+    if counts or further:
+        return [*counts, *further]
+    # The harm to a part of the work does not show in the figures of the whole period.
+    if {*effect.harmed} == {"errors"}:
+        return [f"{effect.words} failed at other times, but no more often"]
+    return [f"some {effect.words} were held up"]
 
 
 def _has_all_losses(effect: Effect) -> bool:

@@ -206,7 +206,9 @@ def answers(scene, count, total):
     if not invited:  # the protocol did not list them, so they are those that got a message
         invited = {row["to"] for row in _rows_of(scene, session, SENT)} - {_leader(session)}
     total.equals(len(invited))
-    count.equals(len(_answered(scene, session) & invited))
+    # Of the answers that arrive at the instant of the end, the leader reads only those it needs.
+    earlier, in_time = (_answered(scene, session, margin) & invited for margin in (1e-8, 0))
+    count.lies_between(len(earlier), len(in_time))
 
 
 @reads("({votes})")
@@ -338,9 +340,9 @@ def _leader(session):
     return session.first.get("agent_id", "coordinator")
 
 
-def _answered(scene, session):
+def _answered(scene, session, margin=0):
     rows = _rows_of(scene, session, RECEIVED)
-    end = session.start + session.age
+    end = session.start + session.age - margin
     return {r["from"] for r in rows if r["to"] == _leader(session) and r["time"] <= end}
 
 

@@ -155,11 +155,15 @@ def fewer_began(scene, count):
     scene.episode.keep(scene.work, lambda period: count.equals(len(period.usual) - len(period.now)))
 
 
-@reads("{work} were held up")
+@reads("some {work} were held up")
 def held_up(scene):
     now, usual = scene.episode.tallies(scene.work)
     ends = [*(fault.end for fault in scene.episode.faults if fault.end), math.inf]
-    require(any(_is_worse(now.begun(0, end), usual.begun(0, end)) for end in ends), "none was")
+    # Other work may have fared better, since one fault can shield it from another.
+    _, own, other = np.intersect1d(now["start"], usual["start"], return_indices=True)
+    is_delayed = usual["ok"][other] & (now["wait"][own] > 2 * usual["wait"][other])
+    is_worse = any(_is_worse(now.begun(0, end), usual.begun(0, end)) for end in ends)
+    require(is_worse or is_delayed.sum() >= 3, "none was")
 
 
 @reads("{work} failed at other times, but no more often")
@@ -264,7 +268,10 @@ def recovery(scene, works, time):
     for work in works:
         episode.keep_ending(work, time.low, time.high)
         now, usual = episode.tallies(work)
-        require(not now.lost[0] or usual.lost[1], f"{now.lost[0]} of {work} never ended")
+        # Work that was only just under way when the next episode began may be a victim of that.
+        is_young = (now["end"] > episode.cutoff) & (now["start"] > time.low)
+        lost = now.where(~(is_young & (now["wait"] <= usual.longest_wait))).lost[0]
+        require(not lost or usual.lost[1], f"{lost} of {work} never ended")
         _check_is_over(now, usual, time)
         if time.low > episode.last_change:
             has_lasted = _has_lasted(now, usual, episode.last_change, time)

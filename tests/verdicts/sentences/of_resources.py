@@ -73,8 +73,9 @@ def utilisation(scene, name, capacity, busy):
     scene.service = name
     capacity.lies_between(*_capacities(scene, name))
     held = sum(_seconds(scene, name, HOLDS))
-    slot_seconds = capacity.value * scene.run.until
-    busy.lies_between(min(held / slot_seconds, 1), (held + _unknown(scene, name)) / slot_seconds)
+    # An adaptive limit varies, and the share is of the slots that it had at each time.
+    fewest, most = (slots * scene.run.until for slots in _capacities(scene, name))
+    busy.lies_between(min(held / most, 1), (held + _unknown(scene, name)) / fewest)
 
 
 @reads("its mean queue was {length:number}")
@@ -223,10 +224,25 @@ def _check_part(scene, part, name, fields):
     # An attempt that timed out may stay in its queue, and be served when the request is over.
     rows = scene.run.rows(*fields, correlation_id=request.first["correlation_id"])
     is_plain = is_plain and all(row["time"] <= request.end for row in rows)
-    if is_plain and served and (fields is WAITS or is_backend):
+    if is_plain and served and is_backend:
+        part.equals(_awaited(scene, request, name, is_wait=fields is WAITS))
+    elif is_plain and served and fields is WAITS:
         part.equals(sum(served))
     else:
         part.lies_between(0, request.age)
+
+
+def _awaited(scene, request, name, *, is_wait):
+    """Return the time in a backend's queue or slots, each call's only until its attempt failed."""
+    own = {"correlation_id": request.first["correlation_id"]}
+    failures = [row["time"] for row in scene.run.rows("retry.attempt_failure", **own)]
+    total = 0
+    for call in scene.run.rows("backend.served", service_id=name, **own):
+        arrival = call["time"] - call["duration"]
+        left = min((time for time in failures if time > arrival + EXACT), default=request.end)
+        start = arrival if is_wait else arrival + call["wait"]
+        total += max(min(call["wait" if is_wait else "service_time"], left - start), 0)
+    return total
 
 
 def _of_request(scene, request, fields, name=None):
@@ -254,6 +270,11 @@ def _rows(scene, name, *events):
 
 
 def _seconds(scene, name, fields):
+    settings = scene.services.get(name, {})
+    if settings.get("kind") == "processor_sharing" and fields is not GIVING_UP:
+        # A call holds the core for its own work, and waits for the rest of its time.
+        work, calls = settings["service_time"], _rows(scene, name, "backend.served")
+        return [work if fields is HOLDS else call["duration"] - work for call in calls]
     return [row[fields[row["event"]]] for row in _rows(scene, name, *fields)]
 
 
@@ -278,12 +299,23 @@ def _open(scene):
         ends = scene.run.rows(
             "backend.served", "backend.abandoned", correlation_id=row["correlation_id"]
         )
+        if row["event"] == "hedge.cancelled":  # the call that won has just ended
+            ends = [end for end in ends if end["sequence"] > row["sequence"] or "wait" not in end]
         start = row["time"] - row.get("duration", row.get("timeout"))
         has_left = row.get("error", "TimedOut") == "TimedOut"
         # An earlier attempt of the same request may have been at the backend then, too.
         if has_left and not any(
             end["time"] >= row["time"] >= end["time"] - end["duration"] >= start - EXACT
             for end in ends
+        ):
+            starts.append(start)
+    # The same holds for a later attempt that the timeout of its whole request has cut short.
+    for row in scene.run.rows("retry.ignored_error", error="DeadlinePassed"):
+        own = {"correlation_id": row["correlation_id"]}
+        start = scene.run.rows("retry.attempt_start", **own)[-1]["time"]
+        ends = scene.run.rows("backend.served", "backend.abandoned", **own)
+        if row["attempt"] > 1 and all(
+            end["time"] - end["duration"] < start - EXACT for end in ends
         ):
             starts.append(start)
     return starts
@@ -296,23 +328,33 @@ def _unknown(scene, name):
 
 
 def _interrupted(scene, name):
-    """Return the time from each delivery that a consumer never answered to its redelivery."""
+    """Return the time for which consumers held the deliveries that were taken back from them."""
     total, delivered = 0, {}
     for row in _rows(scene, name, "queue.delivered", "queue.rejected", "queue.redelivered"):
         since = delivered.pop(row["message_id"], row["time"])
         if row["event"] == "queue.delivered":
             delivered[row["message_id"]] = row["time"]
-        total += (row["time"] - since) * (row["event"] == "queue.redelivered")
+        if row["event"] == "queue.redelivered":
+            total += _release(scene, row) - since
     return total
+
+
+def _release(scene, redelivery):
+    """A consumer that is merely too slow works on after a redelivery, until it answers late."""
+    if redelivery["reason"] != "visibility_timeout":
+        return redelivery["time"]
+    late = scene.run.rows("queue.late", message_id=redelivery["message_id"])
+    return max((row["time"] for row in late), default=scene.run.until)
 
 
 def _capacities(scene, name):
     """Return the least and the most slots that a resource had."""
     settings = scene.services.get(_service_of(name), {})
+    if settings.get("kind") in {"event_loop", "processor_sharing"}:  # each has one core
+        return 1, 1
     settings = settings.get("backend", settings) | settings.get("limits", {})
     limits = [row["limit"] for row in _rows(scene, name, "adaptive_limit.permitted")]
     limits += [settings[key] for key in CAPACITIES if key in settings]
-    limits += [1] * (settings.get("kind") == "event_loop")  # it has one thread
     require(limits, f"the capacity of {name} is not known")
     return min(limits), max(limits)
 
