@@ -77,7 +77,7 @@ class Case:
 
     def without(self, left_out: list[Fault]) -> Run:
         """Return the run that lacks only some of the faults."""
-        names = {(fault.kind, fault.target, fault.start) for fault in left_out}
+        names = {(fault.kind, fault.target, round(fault.start, 6)) for fault in left_out}
         faults = []
         for fault in self.system.faults:
             times = fault.get("when", fault)

@@ -88,13 +88,13 @@ def mean_queue(scene, length):
 def mean_wait(scene, mean):
     waits = _seconds(scene, scene.service, WAITS)
     unseen = len(_seconds(scene, scene.service, GIVING_UP)) + len(_open(scene))
-    most = (sum(waits) + _unknown(scene, scene.service)) / max(len(waits), 1)
     # An outage also ends the calls that wait, and those never got a slot.
     cut_short = [
         row["wait"]
         for row in _rows(scene, scene.service, "backend.served")
         if not row["service_time"]
     ]
+    most = (sum(waits) + _unknown(scene, scene.service)) / max(len(waits) - len(cut_short), 1)
     mean.lies_between((sum(waits) - sum(cut_short)) / (len(waits) + unseen), most)
 
 
