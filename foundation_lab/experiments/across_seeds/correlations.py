@@ -17,7 +17,7 @@ import polars as pl
 
 from foundation_lab import analytics
 from foundation_lab.analytics.display import about_of
-from foundation_lab.analytics.named_series.of_work import FAILURES
+from foundation_lab.analytics.named_series.of_work import FAILURES, LATENCY
 from foundation_lab.analytics.outcomes import Outcome, is_large_correlation
 from foundation_lab.analytics.relations.correlation_significance import SIGNIFICANT
 from foundation_lab.analytics.relations.what_users_see import IS_OF_A_STREAM
@@ -196,8 +196,9 @@ def _leading(rows: Sequence[_Row], *, is_of_streams: bool) -> list[_Row]:
 
 def _outcome(row: _Row) -> Outcome:
     is_large = is_large_correlation(row["correlation"])
-    # Series that are equal by construction need no test, which their huge scores could fail.
-    is_certain = bool(row["significant"] or row["is_repeat"])
+    # Where a stream's time or failures come from needs no test, which huge scores could fail.
+    is_of_a_stream = row["second"].startswith((f"{LATENCY} of ", f"{FAILURES} of "))
+    is_certain = bool(row["significant"] or (row["is_repeat"] and is_of_a_stream))
     return Outcome.of(is_significant=is_certain, is_large=is_large)
 
 
