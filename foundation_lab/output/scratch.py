@@ -109,7 +109,10 @@ def remove_abandoned(around: Path) -> None:
 def _is_own(path: Path) -> bool:
     """Return whether no other user owns a path, who could have placed a malicious link there."""
     user = getattr(os, "geteuid", int)()  # Windows has no user ids; `st_uid` is always 0
-    return not os.path.lexists(path) or path.lstat().st_uid == user
+    try:
+        return path.lstat().st_uid == user
+    except FileNotFoundError:  # its process may remove it at any moment
+        return True
 
 
 def unused(path: Path) -> Path:

@@ -154,6 +154,20 @@ def test_forked_process_keeps_the_scratch_folder_of_its_parent(tmp_path: Path) -
     assert names(tmp_path) == []
 
 
+def test_scratch_folder_that_its_process_removes_meanwhile_is_no_error(tmp_path, monkeypatch):
+    others = [Scratch.temporary(tmp_path)]
+    lstat = Path.lstat
+
+    def remove_first(path):
+        while others:
+            others.pop().remove()
+        return lstat(path)
+
+    monkeypatch.setattr(Path, "lstat", remove_first)
+    Scratch(tmp_path / "rows").remove()
+    assert (others, names(tmp_path)) == ([], [])
+
+
 # Files of users
 
 
