@@ -25,6 +25,7 @@ from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.tally import OTHER
 from foundation_lab.recording.schema import LaterWork
 from foundation_lab.recording.work import counted, kinds, overdue, pieces
+from foundation_lab.telemetry.events import fault
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -67,12 +68,16 @@ class Suspect(NamedTuple):
 
 def suspects_in(run: Recording | Aggregates) -> list[Suspect]:
     """Return the groups that have unusually old work, by the guess or by their totals."""
+    had_fault = fault.Injected.event_name in run.counts
     length = run.facts.until - run.facts.since
     groups = _of_aggregates(run) if isinstance(run, Aggregates) else _of_recording(run)
     return [
         group
         for group in groups
-        if group.guess.overdue or group.guess.doubtful or _is_old_in_total(group.totals, length)
+        if group.guess.overdue
+        or group.guess.doubtful
+        or _is_old_in_total(group.totals, length)
+        or (had_fault and _is_old_on_average(group.totals, length))
     ]
 
 
@@ -204,6 +209,15 @@ def _is_old_in_total(work: Counted, length: float) -> bool:
     usual = 0.0 if work.quantile is None else work.quantile(0.5)
     explained = usual * (_ONE_SLOW_PIECE + _USUAL_AGE * work.open)
     return (work.total_age or 0) > max(explained, _NEGLIGIBLE_AGE * length)
+
+
+def _is_old_on_average(work: Counted, length: float) -> bool:
+    """Return whether the open work is older than a negligible share of the run, however usual.
+
+    A fault can make most work wait for a timeout. The usual durations then explain any age, and
+    hide the few pieces that are lost.
+    """
+    return (work.total_age or 0) > _NEGLIGIBLE_AGE * length * work.open
 
 
 def _of_aggregates(run: Aggregates) -> Iterator[Suspect]:

@@ -86,6 +86,22 @@ def test_work_behind_lost_requests_is_overdue_with_events_and_with_aggregates():
     assert overdue[0] == overdue[1] > 4
 
 
+def pooled_for_long(seed=1, keep="events"):
+    sim = fl.Simulation(seed, keep=keep)
+    db = fl.Backend(sim, "db", concurrency=2, service_time=0.1)
+    pool = fl.Bulkhead(sim, "pool", max_concurrent=4, max_wait=20)
+    fl.Workload(sim, "web", fl.poisson(3), lambda: pool.call(db.request))
+    fl.inject(sim, db, LOSS, when=fl.Window(start=10, duration=20))
+    return sim
+
+
+@KEEP
+def test_timeouts_of_most_requests_do_not_hide_the_lost_ones(keep):
+    total = outcome(pooled_for_long, keep=keep).total
+    assert total.finished > 2 * total.ok
+    assert total.overdue == 4
+
+
 def test_only_the_lost_requests_are_overdue():
     values = {"faults": [(LOSS, 20, 20)], "backend": {"concurrency": 50, "service_time": 3}}
     requests = work_named(lab.run(shop, until=END, overrides=values), "requests")
