@@ -27,6 +27,8 @@ ONCE_MISJUDGED = (
     107,  # no request begins between the end of the faults and the first calm one
     137,  # a pause causes one further election, which succeeds
     358,  # the harmed requests wait for a token before they reach their endpoint
+    434,  # the timeouts of a pool hide the requests that were lost
+    643,  # a fallback serves all requests, with the usual mean latency but a higher median
     756,  # one request is lost just before one of two hosts hangs for a while
     5495,  # two thirds of the heartbeats stay away, which is just within the noise at the end
     6011,  # late bids end a failed tender again

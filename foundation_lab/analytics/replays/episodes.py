@@ -141,11 +141,16 @@ class Effect(_EffectPlaces):
         usual, affected = self.usual, self.affected
         if not (len(usual) and len(affected)):
             return len(usual) == len(affected)
+        # The timeouts of failures can dominate the mean, and hide a delay of the other work.
+        served = [run.wait[~run.is_failed] for run in (affected, usual)]
         return bool(
             affected.is_failed.sum() == usual.is_failed.sum()
             and affected.is_overdue.sum() == usual.is_overdue.sum()
             and math.isclose(len(affected), len(usual), rel_tol=_NEGLIGIBLE)
             and math.isclose(affected.wait.mean(), usual.wait.mean(), rel_tol=_NEGLIGIBLE)
+            and math.isclose(
+                *(waits.sum() / max(len(waits), 1) for waits in served), rel_tol=_NEGLIGIBLE
+            )
             and affected.wait.max() <= (1 + TOLERANCE) * usual.wait.max()
         )
 

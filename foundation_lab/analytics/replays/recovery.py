@@ -142,11 +142,19 @@ def _end_of_harm(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> flo
         goes_on |= is_worse(pair, measure, times, last, deviations=_STILL_WORSE)
     if "wait" in harmed:
         for delay in DELAYS:
-            goes_on |= is_worse(pair, delay, times, last)
+            is_clear = is_worse(pair, delay, times, last)
+            # Under a fault that is still on, a clear delay fades only because the run ends.
+            is_known = period.is_open and is_clear[0]
+            goes_on |= is_worse(pair, delay, times, last, _STILL_WORSE) if is_known else is_clear
     # A backlog, or a pause in which no work begins, sinks into the noise long before it has gone.
     soon = times[np.minimum(places + FEW, len(times) - 1)]
-    if "wait" in harmed or "rate" in harmed:
-        goes_on |= is_worse(pair, "wait" if "wait" in harmed else "rate", times, soon, deviations=0)
+    if "wait" in harmed:
+        # A backlog delays the very next work. If only later work looks slower, that is chance.
+        sooner = times[np.minimum(places + FEW // 2, len(times) - 1)]
+        is_felt = np.any([is_worse(pair, delay, times, sooner, 0) for delay in DELAYS], axis=0)
+        goes_on |= is_felt & is_worse(pair, "wait", times, soon, deviations=0)
+    elif "rate" in harmed:
+        goes_on |= is_worse(pair, "rate", times, soon, deviations=0)
     if "rate" in harmed:  # while users come back one by one, a few arrivals look usual by chance
         for count in _ARRIVALS:
             later = times[np.minimum(places + count, len(times) - 1)]

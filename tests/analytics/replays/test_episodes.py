@@ -192,3 +192,9 @@ def test_joined_episodes_last_until_the_next_fault_in_order_of_time():
         for start, plan in [(90, "a"), (70, "a"), (10, "b"), (30, "b")]
     ]
     assert [each.period.until for each in episodes_of(failing([]), faults)] == [70, UNTIL]
+
+
+@pytest.mark.parametrize(("wait", "is_negligible"), [(0.101, True), (0.2, False)])
+def test_timeouts_do_not_hide_a_delay_of_the_other_work(wait, is_negligible):
+    usual, affected = (pieces_of([30, 30, served], failed=[0, 1]) for served in (0.1, wait))
+    assert effect_of(usual, affected).is_negligible == is_negligible

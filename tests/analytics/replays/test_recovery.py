@@ -147,3 +147,17 @@ def test_arrivals_that_come_back_late_delay_a_recovery_from_failures(seed):
     after = pieces_of([0.1] * len(starts), starts=starts, failed=np.flatnonzero(starts < 10))
     recovery = recovery_of(pair_of(before, after, 200), period(10, 200), ("errors", "rate"))
     assert recovery.time == pytest.approx(25, abs=3)
+
+
+def test_slow_work_that_follows_calm_work_by_chance_does_not_delay_a_recovery():
+    usual = np.random.default_rng(1).exponential(0.5, 200)
+    waits = np.concatenate([[5] * 30, usual[30:]])
+    waits[36:38] += 2
+    pair = pair_of(pieces_of(usual), pieces_of(waits, starts=np.arange(200) + 1e-3), 200)
+    assert recovery_of(pair, period(30, 200), ("wait",)) == (30, False)
+
+
+def test_lasting_delay_of_typical_work_is_no_recovery_although_the_mean_is_as_usual():
+    usual = np.random.default_rng(1).exponential(0.5, 200)
+    pair = pair_of(pieces_of(usual), steady(200), 200)
+    assert recovery_of(pair, period(0, 200, is_open=True), ("wait",)) == LASTING

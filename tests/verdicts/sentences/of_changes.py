@@ -226,7 +226,8 @@ def outliers_of_a_slice(scene, *, conditions, more, after, before):
 def new_routes(scene, share, side, other):
     run = scene.run if side == "later" else scene.usual
     ok = Tally.of(run, "requests").count("ok")
-    parts = [*_slices(run, "route = buy"), *_slices(run, None)]
+    refused = _slices(run, "service = web and route = (none)")  # a fallback may serve them
+    parts = [*_slices(run, "route = buy"), *_slices(run, None), *refused]
     share.equals_that_of(parts, lambda own: sum(piece.ok for piece in own) / ok)
     require(side != other, "both are the same side")
 

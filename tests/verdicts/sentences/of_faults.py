@@ -290,10 +290,12 @@ def no_recovery(scene, works):
         episode.keep_ending(work, episode.until, math.inf)
         now, usual = episode.tallies(work)
         halfway = (episode.last_change + episode.until) / 2
-        is_worse = any(
-            _is_worse(now.begun(since, math.inf), usual.begun(since, math.inf))
+        rests = [
+            (now.begun(since, math.inf), usual.begun(since, math.inf))
             for since in (episode.last_change, halfway)
-        )
+        ]
+        has_higher_median = all(own.quantile(0.5) > 1.05 * ref.quantile(0.5) for own, ref in rests)
+        is_worse = has_higher_median or any(_is_worse(*rest) for rest in rests)
         require(is_worse or now.lost[1], f"{work} is as in the repeat after the faults")
 
 
@@ -335,7 +337,13 @@ def recovery_in_doubt(scene, works):
     for work in works:
         episode.keep_ending(work, episode.until, math.inf)
     halfway = (episode.last_change + episode.until) / 2
-    rests = [[t.begun(halfway, math.inf) for t in episode.tallies(work)] for work in works]
+    # A fault that is still on may harm a little at any time, which a part of the run can miss.
+    starts = [halfway, *([(episode.last_change + halfway) / 2] if episode.is_open else [])]
+    rests = [
+        [tally.begun(start, math.inf) for tally in episode.tallies(work)]
+        for work in works
+        for start in starts
+    ]
     is_open = any(len(now) < 4 * FEW or _is_worse(now, usual) for now, usual in rests)
     require(is_open, "much work follows, and it is served as usual")
 
