@@ -45,7 +45,10 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
     from foundation_lab.analytics.named_series.table import SeriesTable
 
-IS_OF_A_STREAM: Final = pl.col("second").str.contains(f"^({LATENCY}|{FAILURES}) of ")
+OF_A_STREAM: Final = f"^({LATENCY}|{FAILURES}) of "
+"""The pattern for the name of a series that this module explains."""
+
+IS_OF_A_STREAM: Final = pl.col("second").str.contains(OF_A_STREAM)
 """Whether a row of `correlations` is one of this module."""
 
 MOST_TARGETS: Final = 24

@@ -7,6 +7,7 @@ is taken of Fisher's z, whose distribution is nearly normal.
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Sequence
 from functools import partial
 from statistics import median
@@ -17,10 +18,10 @@ import polars as pl
 
 from foundation_lab import analytics
 from foundation_lab.analytics.display import about_of
-from foundation_lab.analytics.named_series.of_work import FAILURES, LATENCY
+from foundation_lab.analytics.named_series.of_work import FAILURES
 from foundation_lab.analytics.outcomes import Outcome, is_large_correlation
 from foundation_lab.analytics.relations.correlation_significance import SIGNIFICANT
-from foundation_lab.analytics.relations.what_users_see import IS_OF_A_STREAM
+from foundation_lab.analytics.relations.what_users_see import IS_OF_A_STREAM, OF_A_STREAM
 from foundation_lab.analytics.runs import AcrossSeeds
 from foundation_lab.experiments import intervals
 from foundation_lab.experiments.across_seeds import answers
@@ -197,7 +198,7 @@ def _leading(rows: Sequence[_Row], *, is_of_streams: bool) -> list[_Row]:
 def _outcome(row: _Row) -> Outcome:
     is_large = is_large_correlation(row["correlation"])
     # Where a stream's time or failures come from needs no test, which huge scores could fail.
-    is_of_a_stream = row["second"].startswith((f"{LATENCY} of ", f"{FAILURES} of "))
+    is_of_a_stream = re.match(OF_A_STREAM, row["second"])
     is_certain = bool(row["significant"] or (row["is_repeat"] and is_of_a_stream))
     return Outcome.of(is_significant=is_certain, is_large=is_large)
 
