@@ -44,7 +44,7 @@ def shop(seed=1, slots=1):
 
 
 def results():
-    """Return a result of each kind by name. This code has to run on version 0.4.0, too."""
+    """Return a result of each kind by name."""
     with warnings.catch_warnings(action="ignore"):
         here = {"workers": 0, "progress": False}
         run = lab.run(shop, until=25, progress=False)
@@ -53,6 +53,7 @@ def results():
         rules = [alerting.AlertRule("Full", "depth > 100")]
         history = alerting.backtest_series([depth], rules, until=180)
         slots = {"services.db.concurrency": [2, 4]}
+        seeds = lab.sweep(shop, seeds=3, until=25, **here)
         return {
             "run": run,
             "impact": lab.impact(run),
@@ -67,6 +68,12 @@ def results():
             "what_changed": analytics.what_changed(calm, run),
             "compare_samples": analytics.compare_samples(calm.requests, run.requests, "duration"),
             "trend": analytics.trend(run.requests, "duration"),
+            "time_series": analytics.time_series(run),
+            "conclusion": analytics.conclusion(analytics.anomalies(run)),
+            "percentiles across seeds": analytics.percentiles(seeds),
+            "trends across seeds": analytics.trends(seeds),
+            "correlations across seeds": analytics.correlations(seeds),
+            "anomalies across seeds": analytics.anomalies(seeds),
             "mmck": analytics.mmck(1, 2, 1, 1),
             "backtest": history,
             "assess": alerting.assess(history, [(40, 150, "stalled consumer")]),

@@ -1,7 +1,7 @@
 """No result of `analytics` loses a column or a field that a release gave it.
 
 ``result_columns.json`` has, for each function, input and option, the names that versions 0.2.0 to
-0.5.0 returned.
+0.6.0 returned.
 """
 
 import json
