@@ -368,7 +368,7 @@ def _period(rows: Sequence[_Row]) -> _Row:
     ]
     for name in _FIGURES:
         values = np.array([row.get(name) for row in rows], dtype=np.float64)
-        found = courses.mean_of(values, answers.CONFIDENCE, is_share="ratio" in name)
+        found = courses.mean_of(values, answers.CONFIDENCE, is_share=name.endswith("_ratio"))
         columns = zip((name, f"{name}_low", f"{name}_high"), found, strict=True)
         period |= {column: value for column, value in columns if column in _PERIODS}
     return period | {"finding": " and ".join(findings)}

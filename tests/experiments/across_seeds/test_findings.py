@@ -164,3 +164,16 @@ def test_what_cannot_be_compared_is_refused():
     )
     with pytest.raises(ValueError, match="different settings"):
         analytics.what_changed(first, second)
+
+
+@pytest.mark.parametrize("usual", [0.1, 0.3])
+def test_duration_of_a_period_has_the_interval_of_a_mean(usual):
+    """The four seeds are 5, 6, 7 and 8 times as slow, so Student's interval is 6.5 ± 2.05."""
+
+    def level(seed, times):
+        return usual * (1 + (4 + seed) * ((times >= 200) & (times < 260)))
+
+    (row,) = analytics.anomalies(listed(level, seeds=4)).to_dicts()
+    margins = row["duration"] - row["duration_low"], row["duration_high"] - row["duration"]
+    assert margins[0] == pytest.approx(margins[1])
+    assert margins[0] == pytest.approx(2.05 * usual, rel=0.15)
