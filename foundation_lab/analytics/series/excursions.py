@@ -173,8 +173,11 @@ def find_undecided(values: Numbers, scale: Scale) -> slice | None:
     counts, totals = bounds[last] - bounds[first], sums[last] - sums[first]
     inside, outside = totals / counts, (sums[-1] - totals) / (len(values) - counts)
     best = int(np.argmax((inside - outside) * np.sqrt(shares * (1 - shares))))
-    is_huge = inside[best] - outside[best] >= scale.huge_rise
-    is_large = shares[best] >= _LONG_LASTING and scale.is_large(outside[best], inside[best])
+    rise, share = inside[best] - outside[best], shares[best]
+    is_huge = rise >= scale.huge_rise
+    # A rise that is less than huge makes up for that by lasting longer.
+    has_lasted = share >= _LONG_LASTING or rise * share >= scale.huge_rise * LASTING
+    is_large = has_lasted and scale.is_large(outside[best], inside[best])
     return slice(int(bounds[first[best]]), int(bounds[last[best]])) if is_huge or is_large else None
 
 

@@ -25,6 +25,7 @@ from foundation_lab.analytics.series.excursions import (
     fit_drift,
 )
 from foundation_lab.analytics.series.gaps import find_gaps, waits_through
+from foundation_lab.analytics.series.slopes import finding_of
 
 NORMAL_MAD: Final = 1.4826
 """Standard deviation of a normal distribution, divided by its median absolute deviation."""
@@ -227,7 +228,16 @@ def _find_periods(
         if not any(each.begin < stall.end and stall.begin < each.end for each in periods):
             periods.append(stall)
     doubt = None if periods else _find_doubt(failures, numbers, slowness - drift)
+    if change >= OF_LOGARITHMS.least_rise and not _has_trend(slowness):  # chance tilts a line, too
+        change = 0.0
     return _merge_overlaps(periods), change, doubt
+
+
+def _has_trend(slowness: Numbers) -> bool:
+    """Return whether `analytics.trend` would confirm a drift."""
+    values = slowness[:: len(slowness) // MOST_BLOCKS + 1]
+    places = np.arange(len(values), dtype=np.float64)
+    return finding_of(places, values, 0.95, is_seconds=False).trend.direction != "none"
 
 
 def _find_doubt(failures: Numbers, numbers: Numbers, slowness: Numbers) -> _Period | None:

@@ -8,7 +8,13 @@ import pytest
 
 from foundation_lab.analytics import anomalies
 from foundation_lab.analytics.display import about_of
-from foundation_lab.analytics.series.excursions import Scale, find_excursions, fit_drift
+from foundation_lab.analytics.series.excursions import (
+    OF_LOGARITHMS,
+    Scale,
+    find_excursions,
+    find_undecided,
+    fit_drift,
+)
 
 SCALE = Scale(least_rise=0.2, huge_rise=2, least_noise=0.01)
 
@@ -203,3 +209,20 @@ def test_sentence_gives_the_usual_share_of_failures():
     outcome = pl.when(has_failed).then(pl.lit("error")).otherwise("outcome")
     caption = about_of(anomalies(calls().with_columns(outcome=outcome))).caption
     assert "From 90 s to 119 s, 100 % failed instead of 3.33 %" in caption
+
+
+def test_line_that_only_chance_has_tilted_is_no_steady_change():
+    durations = np.random.default_rng(3).exponential(1, 60)
+    assert np.ptp(fit_drift(np.log(durations))) > math.log(1.5)
+    assert "steady change" not in about_of(anomalies(calls((0, 60, durations), count=60))).caption
+
+
+@pytest.mark.parametrize(
+    ("length", "factor", "is_undecided"),
+    [(10, 9, False), (10, 11, True), (20, 3, False), (20, 4, True), (25, 2.1, True)],
+)
+def test_smaller_rise_must_last_longer_to_be_undecided(length, factor, is_undecided):
+    values = np.zeros(100)
+    values[40 : 40 + length] = math.log(factor)
+    rise = find_undecided(values, OF_LOGARITHMS)
+    assert rise == (slice(40, 40 + length) if is_undecided else None)
