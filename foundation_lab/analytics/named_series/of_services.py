@@ -43,6 +43,7 @@ LOAD: Final = "load"
 ERRORS: Final = "errors"
 OWN_ERRORS: Final = "own errors"
 REFUSALS: Final = "refusals"
+TIMEOUTS: Final = "timeouts"
 UTILISATION: Final = "utilisation"
 QUEUE: Final = "queue"
 LOSSES: Final = "losses"
@@ -118,6 +119,7 @@ def _of_simulated_calls(
     parents = find_parents(calls)
     own_times = measure_own_times(calls, parents) - _waits_for_slots(recording, history)
     is_unanswered = pl.col("outcome").is_in(["rejected", "timeout"])
+    is_lost = (pl.col("kind") == backend.TRANSITS.name) & (pl.col("outcome") == "timeout")
     failed_by_agents = pl.col("sequence").is_in(
         fatal_sessions(recording, calls)["parent"].implode()
     )
@@ -127,7 +129,8 @@ def _of_simulated_calls(
         own_time=own_times.clip(lower_bound=0),
         works=pl.col("kind").is_in(kinds_with_role(recording, "server", "consumer", "task")),
         is_transit=pl.col("kind") == backend.TRANSITS.name,
-        is_refusal=is_unanswered & ~_have_children(parents, len(calls)),
+        is_refusal=is_unanswered & ~is_lost & ~_have_children(parents, len(calls)),
+        is_lost=is_lost,
     )
     rows = rows.filter(~calls.select(has_role("client", recording)).to_series())
     with_queues = {resource.service for resource in history.resources}
@@ -140,10 +143,10 @@ def _of_simulated_calls(
             # It delays most of its calls, as a network does. The rare own time of other wrappers
             # is the backoff of a retry within them.
             yield _own_time(name, passing, passing, grid)
-        if len(refused := passing.filter("is_refusal")):
-            # A gate has no rows for the calls that pass at once, so a share is not known.
-            rates = grid.rates(refused["time"].to_numpy())
-            yield Measured(name, REFUSALS, SERVICE, PER_SECOND, *rates)
+        # A gate has no rows for the calls that pass at once, so a share is not known.
+        for measure, column in ((REFUSALS, "is_refusal"), (TIMEOUTS, "is_lost")):
+            if len(times := passing["time"].filter(passing[column])):
+                yield Measured(name, measure, SERVICE, PER_SECOND, *grid.rates(times.to_numpy()))
 
 
 def _waits_for_slots(recording: Recording, history: History) -> pl.Series:

@@ -21,6 +21,7 @@ from foundation_lab.analytics.named_series.of_services import (
     OWN_TIME,
     QUEUE,
     REFUSALS,
+    TIMEOUTS,
 )
 from foundation_lab.analytics.named_series.of_work import FAILURES, LATENCY, OPEN_WORK, RATE
 from foundation_lab.analytics.outcomes import (
@@ -55,8 +56,8 @@ MOST_TARGETS: Final = 24
 """The series of streams that are explained; each further one makes the test stricter."""
 
 _EXPLANATIONS: Final = {
-    LATENCY: ({OWN_TIME, LOSSES}, {QUEUE}, {RATE, LOAD}, {ERRORS, OWN_ERRORS}),
-    FAILURES: ({OWN_TIME, LOSSES, ERRORS, OWN_ERRORS}, {QUEUE}, {RATE, LOAD}, {REFUSALS}),
+    LATENCY: ({OWN_TIME, LOSSES, TIMEOUTS}, {QUEUE}, {RATE, LOAD}, {ERRORS, OWN_ERRORS}),
+    FAILURES: ({OWN_TIME, LOSSES, TIMEOUTS, ERRORS, OWN_ERRORS}, {QUEUE}, {RATE, LOAD}, {REFUSALS}),
 }
 """The sorts of explanation in the order in which they are named. A high utilisation and the delays
 of other streams accompany each of them, and are named only if nothing else is."""

@@ -9,11 +9,15 @@ from scipy.signal import lfilter
 
 from foundation_lab import (
     Backend,
+    LostResponse,
+    Retry,
     Simulation,
+    Window,
     Workload,
     analytics,
     constant_rate,
     exponential,
+    inject,
     lab,
     poisson,
 )
@@ -232,3 +236,24 @@ def test_metrics_and_long_frames_are_compared_in_all_pairs():
     long = pl.DataFrame({"time": range(120), "a": noise(1), "b": noise(1) + noise(2)})
     found = analytics.correlations(long.unpivot(index="time"))
     assert found["correlation"][0] == pytest.approx(np.corrcoef(long["a"], long["b"])[0, 1])
+
+
+def test_lost_responses_are_timeouts_of_their_server_and_no_refusals():
+    sim = Simulation(seed=1)
+    db = Backend(sim, "db", concurrency=8, service_time=exponential(0.05))
+    retry = Retry(sim, "retry", max_attempts=5, attempt_timeout=1)
+    Workload(sim, "web", poisson(6), lambda: retry.call(db.request))
+    inject(sim, db, LostResponse(probability=0.3), when=Window(start=30, duration=20))
+    sim.run(until=100)
+    series = analytics.time_series(sim.recording, window=2)
+    lost = sim.recording.calls.filter(service="db", outcome="timeout")
+    assert 2 * series.filter(series="timeouts of db")["value"].sum() == len(lost) > 20
+    assert series.filter(measure="refusals").is_empty()
+    assert "goes with the timeouts of db" in conclusion(sim.recording).caption
+
+
+@pytest.mark.parametrize("streams", [24, 25])
+def test_caption_says_if_some_streams_are_not_compared(streams):
+    courses = {f"latency_of_client{number}": noise(number) for number in range(streams)}
+    caption = conclusion(table(**courses, own_time_of_db=noise(0))).caption
+    assert ("24 series of streams that vary most" in caption) == (streams > 24)
