@@ -185,14 +185,15 @@ def budgets() -> dict[str, dict[str, int]]:
 def measure(rounds: int, size: int) -> list[Row]:  # noqa: ARG001  (a count is always the same)
     """Return a row for each job."""
     budget = budgets().get(VERSION, {})
+    ours = counts()  # first, as for the budgets: a baseline's run can change the next count
     rows = []
-    for name, (job, simpy_job) in jobs().items():
+    for name, (_, simpy_job) in jobs().items():
         allowed = budget.get(name)
         rows.append(
             Row(
                 what=name,
                 unit="instructions",
-                ours=counted(job),
+                ours=ours[name],
                 theirs=None if simpy_job is None else counted(simpy_job),
                 beside="SimPy",
                 at_most=None if allowed is None else allowed * (1 + TOLERANCE),
