@@ -25,6 +25,7 @@ NUMBERS = range(*map(int, os.environ.get("RANDOM_SYSTEMS", f"0:{USUAL}").split("
 ONCE_MISJUDGED = (
     73,  # a consumer hangs soon after it has handled a few very old messages
     107,  # no request begins between the end of the faults and the first calm one
+    124,  # one request is slow after a pause, during which a fallback answered at once
     137,  # a pause causes one further election, which succeeds
     358,  # the harmed requests wait for a token before they reach their endpoint
     434,  # the timeouts of a pool hide the requests that were lost

@@ -5,7 +5,7 @@ import polars as pl
 import pytest
 from scipy import stats
 
-from foundation_lab.analytics import compare, quantile_difference
+from foundation_lab.analytics import compare, compare_samples, conclusion, quantile_difference
 
 
 def frame(values):
@@ -77,3 +77,12 @@ def test_interval_allows_for_neighbours_whatever_the_time_column_is_called():
         assert compare(*named, q=[0.5])["high"][1] == expected.high
     with pytest.raises(ValueError, match="time='tiem' is not a column"):
         compare(alike, alike, time="tiem")
+
+
+@pytest.mark.parametrize(("factor", "expected"), [(1, "not found"), (1.3, "found"), (0.7, "found")])
+def test_difference_is_found_if_its_interval_excludes_zero(factor, expected):
+    chance = np.random.default_rng(6)
+    first = chance.lognormal(0, 0.3, 500)
+    second = chance.permutation(first)
+    found = compare_samples(frame(first), frame(factor * second), "duration")
+    assert conclusion(found).outcome == expected

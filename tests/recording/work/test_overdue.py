@@ -23,6 +23,7 @@ from foundation_lab.recording.work.overdue import (
     OpenWork,
     estimate,
     judge,
+    silent_since,
     together,
 )
 from foundation_lab.reporting import summarise, summarise_aggregates
@@ -461,3 +462,9 @@ def test_aggregates_do_not_call_a_message_overdue_before_its_time(delay, overdue
     Queue(sim, "jobs").offer("later", delay=delay)
     sim.run(until=100)
     assert together(open_work_of(sim.aggregates, MESSAGES).values()).overdue == overdue
+
+
+@pytest.mark.parametrize(("waiting", "since"), [(1, None), (5, 40)])
+def test_one_open_piece_is_no_standstill_but_several_that_wait_in_vain_are(waiting, since):
+    work = Counted(40 + waiting, 40, 0, 50, 40, quantile=None, total_age=50 * waiting)
+    assert silent_since(work, (0, 100)) == since

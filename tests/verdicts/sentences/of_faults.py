@@ -390,5 +390,7 @@ def _has_lasted(now, usual, since, time):
     last_few = now.begun(0, time.low)["start"][-FEW:]
     start = min([(since + time.low) / 2, *last_few[:1]])
     return any(
-        _is_worse(now.begun(start, end), usual.begun(start, end)) for end in (time.low, time.high)
+        _is_worse(now.begun(first, end), usual.begun(first, end))
+        for first in (start, max(start, since))  # work that began before may have fared better
+        for end in (time.low, time.high)
     )
