@@ -182,7 +182,9 @@ def _course(row: dict[str, Any], outcome: Outcome, about: AcrossSeeds) -> str:
 
     per_period = f"per {about.period.name}"
     if outcome is Outcome.NOT_FOUND:
-        return f"has no steady trend (slope {text(row['low'])} to {text(row['high'])} {per_period})"
+        slope = f"slope {text(row['low'])} to {text(row['high'])} {per_period}"
+        excludes_zero = row["low"] > 0 or row["high"] < 0
+        return f"has no steady trend ({slope}{', which may be chance' * excludes_zero})"
     verb = "rises" if is_rising else "falls"
     if not row["slope_per_second"]:  # most values are equal
         return f"{verb} in a minority of the values"

@@ -270,7 +270,8 @@ class Verdicts:
         lines = [self.headline]
         for each in self.objectives:
             missed = first_few(each.misses, _MOST_SEEDS)
-            seeds = f" (seeds not met: {missed})" if each.misses else ""
+            noun = "seed" if len(each.misses) == 1 else "seeds"
+            seeds = f" (not met with {noun} {missed})" if each.misses else ""
             lines.append(f"{each.name}: {each.verdict}, {each.observed}{seeds}")
         return printable("\n".join([*lines, *self.errors, *self.notes]))
 

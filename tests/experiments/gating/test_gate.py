@@ -56,7 +56,7 @@ def test_gate_passes_only_if_every_run_is_within_the_limits():
     assert not failed
     assert str(failed).splitlines() == [
         "waiting failed: 1 of 2 objectives not met in every run.",
-        "wait at most 2: missed, 0 to 3 (seeds not met: 3)",
+        "wait at most 2: missed, 0 to 3 (not met with seed 3)",
         "wait at least 0: met, 0 to 3",
     ]
     assert ">3 of 4</td>" in failed._repr_html_()
@@ -65,7 +65,7 @@ def test_gate_passes_only_if_every_run_is_within_the_limits():
 @pytest.mark.parametrize(
     ("seeds", "text"),
     [
-        ([1, 8], "no verdict, 1; no value (seeds not met: 8)"),
+        ([1, 8], "no verdict, 1; no value (not met with seed 8)"),
         ([1, 9], "failed: 1 of 2 runs did not complete."),
         ([9], "seed 9: ZeroDivisionError: no server"),
     ],
