@@ -111,7 +111,7 @@ def _is_own(path: Path) -> bool:
     user = getattr(os, "geteuid", int)()  # Windows has no user ids; `st_uid` is always 0
     try:
         return path.lstat().st_uid == user
-    except FileNotFoundError:  # its process may remove it at any moment
+    except OSError:  # its process may remove it at any moment
         return True
 
 
