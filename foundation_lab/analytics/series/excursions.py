@@ -52,8 +52,9 @@ _SECTIONS: Final = 20
 
 LASTING: Final = 0.1
 _LONG_LASTING: Final = 0.25
-"""The least shares of a series on each side of an undecided rise, if it is huge or only large. In
-4,000 requests of a healthy queue, some shorter stretch is nearly always twice as slow."""
+"""The least shares of a series on each side of an undecided rise, if it is huge or only large.
+Between them, the share times the rise must reach that of a huge rise. In 4,000 requests of a
+healthy queue, some shorter stretch is nearly always twice as slow."""
 
 _FEWEST_STRETCHES: Final = 8
 """The rest is cut into at least as many stretches, so that their highest one means something."""

@@ -1,12 +1,16 @@
 """Percentiles, trends and series across seeds, held against the runs themselves."""
 
+from types import SimpleNamespace
+
 import numpy as np
 import polars as pl
 import pytest
 from scipy import stats
 
 from foundation_lab import analytics
+from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.experiments.across_seeds.courses import mean_of
+from foundation_lab.experiments.across_seeds.trends import _course
 from foundation_lab.experiments.experiment import SameRuns
 from tests.experiments.across_seeds.models import (
     analysed,
@@ -111,3 +115,14 @@ def test_band_reaches_below_zero_only_if_a_value_does(least, reaches_below_zero)
     mean, low, high = mean_of(np.array([least, 0, 9]), 0.95, is_share=False)
     assert low <= 0 < mean < high
     assert (low < 0) == reaches_below_zero
+
+
+@pytest.mark.parametrize(
+    ("low", "high", "is_explained"), [(-2, -1, True), (-1, 1, False), (1, 2, True)]
+)
+def test_slope_that_excludes_zero_but_is_no_trend_may_be_chance(low, high, is_explained):
+    about = SimpleNamespace(is_seconds=True, period=SimpleNamespace(seconds=1, name="second"))
+    row = {"slope_per_second": (low + high) / 2, "tau": 0, "low": low, "high": high}
+    text = _course(row, Outcome.NOT_FOUND, about)
+    assert text.startswith(f"has no steady trend (slope {low} s to {high} s per second")
+    assert text.endswith("which may be chance)") == is_explained
