@@ -34,7 +34,7 @@ ACTIONLINT = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/foundation_lab/actionlint
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types pyright contracts sleeps test test-special \
         test-manual test-light test-downloads test-newer test-internals test-windows test-windows-short workflows \
-        search verdicts coverage coverage-report floors latest bench docs manual outputs gallery \
+        search verdicts coverage coverage-report floors latest bench docs manual outputs approve gallery \
         check-service check-analysis check-protocol notebooks notebook-pages schema constraints clean
 
 help:  ## list the targets
@@ -157,6 +157,9 @@ manual:  ## update the examples, keys and events in docs/ from the source code
 
 outputs:  ## run README.md and the recipes, and update the outputs and the picture that they show
 	$(BIN)python -m tests.manual.outputs
+
+approve:  ## rewrite the approved outputs in tests/approved; review the diff
+	APPROVE=1 $(BIN)pytest -q tests/approved
 
 gallery:  ## draw the figures of the manual in docs/gallery
 	$(BIN)python docs/gallery/draw.py
