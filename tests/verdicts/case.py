@@ -14,6 +14,7 @@ from foundation_lab import analytics, lab, reporting
 from foundation_lab.cli import app
 from foundation_lab.reporting.answer import Answer, answer, reasons
 from foundation_lab.reporting.views.evidence import Evidence
+from tests.verdicts.ending_systems import draw_stalled_system, draw_timetabled_system
 from tests.verdicts.mild_systems import draw_mild_system
 from tests.verdicts.oracle import EVENTS, LIMIT, Events, Fault, Truth
 from tests.verdicts.systems import draw_system, simulation_of
@@ -31,7 +32,12 @@ NAMES = {
 """Patterns for the names of each kind of work in a sentence."""
 
 
-FAMILIES = {"harsh": draw_system, "mild": draw_mild_system}
+FAMILIES = {
+    "harsh": draw_system,
+    "mild": draw_mild_system,
+    "stalled": draw_stalled_system,
+    "timetabled": draw_timetabled_system,
+}
 
 
 def model(family, number, seed, *, faults=True, defect=False, change=False, keep="events"):

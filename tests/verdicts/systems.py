@@ -6,7 +6,7 @@ import json
 import random
 from dataclasses import dataclass, field
 
-from foundation_lab import Simulation
+from foundation_lab import Simulation, Workload, poisson
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.load import scenario_of
@@ -73,6 +73,7 @@ class System:
     protocol: str | None = None
     defect: str | None = None
     change: tuple[str, str, object] | None = None
+    delivered_share: float = 0
 
     def scenario(self, faults: list[dict], seed: int, **more: object) -> str:
         """Return the text of a scenario file."""
@@ -97,7 +98,22 @@ def simulation_of(system, seed, *, faults, defect, change, keep):
         add_team(sim, system.protocol, of_team)
     if system.defect:
         DEFECTS[system.defect].plant(sim, is_broken=defect)
+    if system.delivered_share:
+        _add_deliveries(sim, system.delivered_share)
     return sim
+
+
+def _add_deliveries(sim, share):
+    """Add parcels, of which a share waits for the next van. No van leaves after the run."""
+    vans = [sim.at(time) for time in range(5, UNTIL, 20)]
+    choices = sim.stream("deliveries")
+
+    def send():
+        yield sim.timeout(0.05)
+        if choices.random() < share:
+            yield next((van for van in vans if not van.processed), sim.event())
+
+    Workload(sim, "parcels", poisson(2), send)
 
 
 def draw_system(number: int) -> System:
@@ -126,7 +142,7 @@ def draw_system(number: int) -> System:
         possible.append(fault | {"services": victims})
     # Without a workload, the one call of that defect would count as the system's requests.
     if not has_team or draw.random() < 0.8 or system.defect == "unstarted":
-        possible += _add_shop(system, draw, turn)
+        possible += add_shop(system, draw, turn)
         if draw.random() < 0.4:
             possible += add_jobs(system, draw)
     system.faults = draw.sample(possible, min(draw.randint(1, 3), len(possible)))
@@ -166,13 +182,13 @@ def _crash(draw):
     return {"kind": "crash", "at": 40, "down_for": draw.choice([20, 55, 900])}
 
 
-def _add_shop(system, draw, turn):
+def add_shop(system, draw, turn, wrappers=WRAPPERS, servers=SERVERS):
     """Add the workload ``web`` and the services that it calls; return possible faults."""
     wrappers = dict.fromkeys(
-        [in_turn(WRAPPERS, turn), *draw.sample(list(WRAPPERS), draw.randint(0, 2))]
+        [in_turn(wrappers, turn), *draw.sample(list(wrappers), draw.randint(0, 2))]
     )
     system.services |= {kind: {"kind": kind, **WRAPPERS[kind]} for kind in wrappers}
-    call = [*wrappers, _add_database(system.services, draw, in_turn(SERVERS, turn))]
+    call = [*wrappers, _add_database(system.services, draw, in_turn(servers, turn))]
     arrivals = {"kind": draw.choice(["poisson", "poisson", "constant"]), "rate": 3}
     visit = [{"page": page, "call": call, "think_time": 0.5} for page in ("home", "cart", "pay")]
     workload = draw.choice(

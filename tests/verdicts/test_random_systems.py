@@ -2,7 +2,8 @@
 
 ``RANDOM_SYSTEMS=1000:2000 pytest tests/verdicts`` tries the systems with these numbers. To study
 one, ``Case(number, folder).faulty.recording`` gives its run. A third as many mild systems are
-tried, here those from 333 to 665; ``Case(number, folder, "mild")`` gives one of them.
+tried, here those from 333 to 665; ``Case(number, folder, "mild")`` gives one of them. The
+families ``"stalled"`` and ``"timetabled"`` have a sixth as many each.
 """
 
 import os
@@ -64,6 +65,16 @@ def test_all_that_is_said_of_a_mild_system_is_true(number, tmp_path):
     case = Case(number, tmp_path, "mild")
     check_agreement(case)
     check_texts(case)
+    assert not case.wrong, "\n".join([*case.wrong, str(case.system)])
+
+
+@pytest.mark.grid
+@pytest.mark.parametrize("number", range(NUMBERS.start // 6, NUMBERS.stop // 6))
+@pytest.mark.parametrize("family", ["stalled", "timetabled"])
+def test_what_happens_after_the_run_changes_no_verdict(family, number, tmp_path):
+    case = Case(number, tmp_path, family)
+    case.is_thorough = False
+    check_judgements(case)
     assert not case.wrong, "\n".join([*case.wrong, str(case.system)])
 
 

@@ -11,10 +11,16 @@ A piece that was open at the end of the run has one of four fates:
 - It is *too long* for the run to judge if it needs more than the length of the run to succeed.
 - It is *overdue* if it never ends, starves in a queue, waits for the end of a fault, or was
   unusually old and fails.
+
+The look-ahead never overrules the run. A group that stalled in the run stays stalled, even if it
+recovers later. And since a model may end with its run, as a timetable does, work that never ends
+is lost only if there is further evidence of that.
 """
 
 from __future__ import annotations
 
+import math
+from collections import Counter
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -49,6 +55,12 @@ _NEGLIGIBLE_AGE: Final = 0.01
 Otherwise most runs would get one in which the median duration is that of a cache hit: 24 of 40 did,
 instead of 6. It cost no verdict, but doubling it cost one."""
 
+_LOSING_FAULTS: Final = frozenset({"hang", "lost_request", "lost_response", "partition"})
+"""Work that these faults strike may stay in flight even after they are cleared."""
+
+_BLOCKING_FAULTS: Final = _LOSING_FAULTS | {"crash", "pause"}
+"""These faults can block work for as long as they are active."""
+
 
 class Suspect(NamedTuple):
     """A group of work whose open pieces may hang.
@@ -58,12 +70,14 @@ class Suspect(NamedTuple):
         group: Its client or queue; empty if the kind is followed as a whole.
         totals: Its totals at the end of the run.
         guess: The verdict without a look.
+        at_risk_until: The last time at which an injected fault could block work for good.
     """
 
     trail: counted.Trail
     group: str
     totals: Counted
     guess: OpenWork
+    at_risk_until: float = -math.inf
 
 
 def suspects_in(run: Recording | Aggregates) -> list[Suspect]:
@@ -71,7 +85,7 @@ def suspects_in(run: Recording | Aggregates) -> list[Suspect]:
     had_fault = fault.Injected.event_name in run.counts
     length = run.facts.until - run.facts.since
     groups = _of_aggregates(run) if isinstance(run, Aggregates) else _of_recording(run)
-    return [
+    suspects = [
         group
         for group in groups
         if group.guess.overdue
@@ -79,6 +93,8 @@ def suspects_in(run: Recording | Aggregates) -> list[Suspect]:
         or _is_old_in_total(group.totals, length)
         or (had_fault and _is_old_on_average(group.totals, length))
     ]
+    at_risk_until = _at_risk_until(run) if suspects and had_fault else -math.inf
+    return [suspect._replace(at_risk_until=at_risk_until) for suspect in suspects]
 
 
 class Cause(Enum):
@@ -130,23 +146,31 @@ class Follower:
         self._ends.append(_End(start, duration, cause, is_ok))
 
     def verdict(self, now: float) -> LaterWork | None:
-        """Return what the look has shown by its end; ``None`` if that decides nothing."""
-        if self.still_open and self._is_slow_queue(now):
+        """Return the verdict of the look-ahead, or ``None`` if the run's own verdict stands."""
+        totals, guess = self.suspect.totals, self.suspect.guess
+        if totals.finished and guess.standstill is not None:
+            return None
+        silent_since = overdue.silent_since(totals, self._horizon)
+        if totals.finished and guess.overdue and silent_since is not None:
+            # Also a stall, but with too little traffic for the guess to call it one.
+            return LaterWork(self.suspect.trail.kind, self.suspect.group, totals.open, silent_since)
+        if self._may_have_ended_with_run() or (self.still_open and self._is_slow_queue(now)):
             return None
         ends = sorted(self._ends, key=lambda end: end.start)
         ages = self._horizon[1] - np.array([end.start for end in ends])
-        old = overdue.count_unusually_old(ages, self.suspect.totals, self._horizon)
+        old = overdue.count_unusually_old(ages, totals, self._horizon)
         causes = {end.cause for end in ends}
         fates: dict[_Fate, list[_End]] = {fate: [] for fate in _Fate}
         for rank, end in enumerate(ends):
             fate = self._fate(end, is_old=rank < old, is_any_old=old > 0, causes=causes)
             fates[fate].append(end)
         lost = self.still_open + len(fates[_Fate.OVERDUE])
+        standstill = silent_since if guess.standstill is None else guess.standstill
         return LaterWork(
             self.suspect.trail.kind,
             self.suspect.group,
             overdue=lost,
-            standstill=self._standstill() if lost and not self.has_moved else None,
+            standstill=standstill if lost and not self.has_moved else None,
             late=tuple((end.start, end.duration) for end in fates[_Fate.LATE]),
             too_long=tuple(end.start for end in fates[_Fate.TOO_LONG]),
             cut_off=tuple(end.start for end in fates[_Fate.CUT_OFF]) if lost else (),
@@ -176,12 +200,22 @@ class Follower:
         is_ending = any(end.start + end.duration > halfway for end in self._ends)
         return is_ending and not self.is_overtaken
 
-    def _standstill(self) -> float | None:
-        """Return the time from which the group stood still, given that it stays so."""
-        guessed = self.suspect.guess.standstill
-        if guessed is not None:
-            return guessed
-        return overdue.silent_since(self.suspect.totals, self._horizon)
+    def _may_have_ended_with_run(self) -> bool:
+        """Return whether some work was never served, but nothing shows that the run lost it.
+
+        It was lost if a fault could block it, or if it was already among the slowest work of the
+        run and newer work then overtook it.
+        """
+        totals, until = self.suspect.totals, self._horizon[1]
+        served = [end for end in self._ends if end.is_ok or end.cause is not Cause.LONG_TIME]
+        unserved = totals.open - len(served)
+        if unserved <= 0:
+            return False
+        mean_age = ((totals.total_age or 0) - sum(until - end.start for end in served)) / unserved
+        first_start = until - 2 * mean_age  # assuming evenly spaced arrivals
+        if reached(first_start, now=self.suspect.at_risk_until):
+            return False
+        return not (self.is_overtaken and overdue.is_among_slowest(mean_age, unserved, totals))
 
 
 # -- Private ---------------------------------------------------------------------------------------
@@ -199,6 +233,29 @@ class _Fate(Enum):
     LATE = auto()
     TOO_LONG = auto()
     OVERDUE = auto()
+
+
+def _at_risk_until(run: Recording | Aggregates) -> float:
+    """Return the last time at which an injected fault could block work for good."""
+    injected, cleared = (_faults(run, each.event_name) for each in (fault.Injected, fault.Cleared))
+    active = Counter(kind for kind, _ in injected) - Counter(kind for kind, _ in cleared)
+    if not _BLOCKING_FAULTS.isdisjoint(active):
+        return run.facts.until
+    return max((time for kind, time in cleared if kind in _LOSING_FAULTS), default=-math.inf)
+
+
+def _faults(run: Recording | Aggregates, event: str) -> list[tuple[str, float]]:
+    """Return the kind and time of fault events; aggregates keep only each service's last time."""
+    if isinstance(run, Aggregates):
+        return [
+            (kind, service.last)
+            for service in run.groups(event)
+            for kind in Counter(service.labels.get("kind", {})).elements()
+        ]
+    if (rows := run._in_memory) is None:
+        return run.frame(event).select("kind", "time").rows()
+    codes, times = (rows.numbers(event, column).tolist() for column in ("kind", "time"))
+    return list(zip(map(rows.text, codes), times, strict=True))
 
 
 def _is_old_in_total(work: Counted, length: float) -> bool:

@@ -1,6 +1,6 @@
 """Guesses whether unfinished work is overdue, or was merely cut off by the end of its run.
 
-If the simulation can go on, the guess only starts a look ahead, whose verdict replaces it; see the
+If the simulation can go on, the guess starts a look-ahead, whose verdict may replace it; see the
 module `later`. It stands for imported telemetry, and for simulations that the user holds.
 
 Every verdict uses this module, mostly through `Work`. A *piece* of work is one request, message or
@@ -259,12 +259,20 @@ def count_unusually_old(ages: Floats, work: Counted, horizon: tuple[float, float
     return int(_unusually_old(ages, tail).max(initial=-1)) + 1
 
 
+def is_among_slowest(age: float, count: int, work: Counted) -> bool:
+    """Return whether an age would rank among the `count` longest durations of a group."""
+    if work.quantile is None:
+        return True
+    return age > work.quantile(1 - min((count - 1) / work.finished, _SLOWEST_SHARE))
+
+
 def silent_since(work: Counted, horizon: tuple[float, float]) -> float | None:
     """Return the time since which open work has waited in vain, if that is long ago."""
     begin, now = horizon
     since = work.last_end if work.finished else work.first_start
     mean_age = (work.total_age or 0) / work.open
-    is_blocked = work.open > 1 and reached(since, now=work.last_start)
+    is_backlog = reached(work.last_start - work.interval * work.open, now=now - mean_age)
+    is_blocked = work.open > 1 and (is_backlog or reached(since, now=work.last_start))
     is_long = min(now - since, 2 * mean_age) > _SHARE_OF_RUN * (now - begin)
     return since if is_blocked and is_long else None
 

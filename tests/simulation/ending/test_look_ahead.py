@@ -323,12 +323,16 @@ def test_failed_task_that_is_never_awaited_stays_a_defect():
         assert not lab.gate(page, seeds=1, overrides=values, at_least={"pages": 1}, workers=0)
 
 
-def test_outage_that_the_model_makes_itself_misses_a_latency_limit_and_is_reported():
+def test_partial_outage_that_the_model_makes_itself_misses_a_latency_limit_and_is_reported():
     def locked(seed=1):
         sim = fl.Simulation(seed)
-        fl.Workload(
-            sim, "web", fl.poisson(2), lambda: sim.at(130) if 70 < sim.now < 130 else sim.sleep(0.1)
-        )
+        shards = sim.stream("shards")
+
+        def query():
+            is_locked = shards.random() < 0.5 and 70 < sim.now < 130
+            return sim.at(130) if is_locked else sim.sleep(0.1)
+
+        fl.Workload(sim, "web", fl.poisson(2), query)
         return sim
 
     assert gate({"at_most": {"p95": 30}}, locked).objectives[0].verdict == "missed"
