@@ -34,7 +34,15 @@ SCHEMA: Final = {
 """The columns of the table; `time_series` describes them."""
 
 _MOST_WINDOWS: Final = 5_000_000
-"""More windows than this come from a mistaken unit, and would fill the memory."""
+"""More windows than this, counted over all streams, would fill the memory."""
+
+
+def max_rows(samples: int) -> int:
+    """Return the size up to which a table of samples is padded with empty windows.
+
+    Small inputs may grow a hundredfold, and large ones fivefold, which covers nights and weekends.
+    """
+    return max(10_000, min(100 * samples, 1_000_000 + 5 * samples))
 
 
 class Measured(NamedTuple):
@@ -61,21 +69,24 @@ class Grid:
     length: float
 
     @classmethod
-    def over(cls, first: float, last: float, length: float) -> Grid:
+    def over(cls, first: float, last: float, length: float, streams: int = 1) -> Grid:
         """Return the windows of a period.
 
         A rest of less than half a window joins the last one. On its own, its few values would look
         like an outlier.
 
         Raises:
-            ValueError: There are too many.
+            ValueError: There are too many for this number of `streams`.
 
         >>> Grid.over(0, 21, 10).edges.tolist(), Grid.over(0, 25, 10).edges.tolist()
         ([0.0, 10.0, 21.0], [0.0, 10.0, 20.0, 25.0])
         """
         count = max(int((last - first) / length + 1 / 2), 1)
-        if count > _MOST_WINDOWS:
-            raise ValueError(f"a window of {length:g} gives {count:,} windows; give a longer one")
+        if count * streams > _MOST_WINDOWS:
+            raise ValueError(
+                f"a window of {length:g} gives {count:,} windows; give a longer one, or select a "
+                "period with recording.between(start, end)"
+            )
         end = last if last > first else first + length
         return cls(np.append(first + length * np.arange(count, dtype=float), end), length)
 

@@ -14,7 +14,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.floats import tolerance, usual_step
-from foundation_lab.analytics.named_series.grid import METRIC, NUMBER, PER_SECOND, SCHEMA
+from foundation_lab.analytics.named_series.grid import METRIC, NUMBER, PER_SECOND, SCHEMA, max_rows
 from foundation_lab.analytics.named_series.of_services import ERRORS, LOSSES, OWN_ERRORS, OWN_TIME
 from foundation_lab.analytics.named_series.of_work import FAILURES, LATENCY
 from foundation_lab.analytics.series.counters import levels
@@ -127,26 +127,34 @@ def averaged(
         return pl.DataFrame(schema=SCHEMA)
     windows, start = numbered(values["time"], length, start)
     windows = windows if count is None else windows.clip(0, count - 1)
-    every = every_window(windows if count is None else pl.Series([0, count - 1]))
+    values = values.with_columns(windows)
+    labels = values.select(LABELS).unique("series", keep="first", maintain_order=True)
+    span = windows if count is None else pl.Series([0, count - 1])
+    if is_sparse(span, len(labels), len(values)):
+        occupied = values.select("series", "window").unique().sort("window")
+        rows = labels.join(occupied, on="series", maintain_order="left_right")
+    else:
+        rows = labels.join(every_window(span), how="cross", maintain_order="left_right")
     is_known = pl.col("value").is_finite()
     # A rate or a level stands for its window, however few events it rests on.
     is_per_event = pl.col("measure").is_in(_PER_EVENT)
     weight = pl.when(is_per_event).then("count").otherwise(1)
     means = (
-        values.with_columns(windows)
-        .filter(is_known)
+        values.filter(is_known)
         .with_columns(part=pl.col("value") * (weight / weight.sum().over("series", "window")))
         .group_by("series", "window")
         .agg(pl.sum("count"), value=pl.sum("part").fill_nan(None))
     )
     return (
-        values.select(LABELS)
-        .unique("series", keep="first", maintain_order=True)
-        .join(every, how="cross", maintain_order="left_right")
-        .join(means, on=["series", "window"], how="left", maintain_order="left")
+        rows.join(means, on=["series", "window"], how="left", maintain_order="left")
         .with_columns(pl.col("count").fill_null(0), time=start + pl.col("window") * length)
         .select(pl.col(name).cast(dtype) for name, dtype in SCHEMA.items())
     )
+
+
+def is_sparse(windows: pl.Series, series: int, samples: int) -> bool:
+    """Return whether padding each series from the first to the last window exceeds `max_rows`."""
+    return samples > 0 and series * (int(np.ptp(windows.to_numpy())) + 1) > max_rows(samples)
 
 
 def _named(rows: pl.DataFrame) -> pl.DataFrame:

@@ -15,7 +15,7 @@ from foundation_lab.analytics.display import About, about_of
 from foundation_lab.analytics.floats import usual_step
 from foundation_lab.analytics.frames import Frame, Rows, Timed, holds_seconds
 from foundation_lab.analytics.named_series import of_frames
-from foundation_lab.analytics.named_series.grid import NUMBER, PER_SECOND, SECONDS, Grid
+from foundation_lab.analytics.named_series.grid import NUMBER, PER_SECOND, SECONDS, Grid, max_rows
 from foundation_lab.analytics.named_series.of_services import series_of_services
 from foundation_lab.analytics.named_series.of_work import series_of_stream
 from foundation_lab.analytics.named_series.streams import streams_of
@@ -120,6 +120,9 @@ def time_series(
         - `value`: null if the window has none, as for a latency where no work succeeded
         - `count`: the number of requests, calls or samples on which the value rests
 
+        If the table would consist mostly of empty windows and far outgrow its samples, as with a
+        gap of months, each metric has rows only for the windows in which it was sampled.
+
     Raises:
         ValueError: The source has nothing to measure, a column is unknown or not numeric, or
             `window` is not above 0.
@@ -145,7 +148,7 @@ class SeriesTable(Generic[Frame]):
     """Named series with their times in seconds, as analyses take them.
 
     Attributes:
-        rows: The rows of `time_series`. Each series has all windows, in the order of time.
+        rows: The rows of `time_series`. Each series is in time order, and may omit empty windows.
         window: The length of a window.
         basis: What the series rest on, in words: "1,480 requests of web".
         timed: The source, which converts a result back to its library and its times.
@@ -155,6 +158,20 @@ class SeriesTable(Generic[Frame]):
     window: float
     basis: str
     timed: Timed[Frame]
+
+    def aligned(self) -> SeriesTable[Frame]:
+        """Return the table with the same windows in each series, widened to fit `max_rows`."""
+        rows, window = self.rows, self.window
+        labels = rows.select(of_frames.LABELS).unique("series", maintain_order=True)
+        while len(labels) * rows["time"].n_unique() > max_rows(len(self.rows)):
+            window *= 2
+            rows = of_frames.averaged(self.rows, window, cast("float", rows["time"].min()))
+        times = rows.select(pl.col("time").unique().sort())
+        if len(rows) < len(labels) * len(times):
+            padded = labels.join(times, how="cross", maintain_order="left_right")
+            values = rows.select("series", "time", "value", "count")
+            rows = padded.join(values, on=["series", "time"], how="left", maintain_order="left")
+        return replace(self, rows=rows.with_columns(pl.col("count").fill_null(0)), window=window)
 
     def used_by(self, analysis: str, title: str) -> Timed[Frame]:
         """Return the source as the input of an analysis; its results then know what they are."""
@@ -230,10 +247,10 @@ def _of_recording(
     if length is None:
         main = [stream.pieces for stream in streams if stream.kind.name == streams[0].kind.name]
         length = _window_for(main, first, last, is_fine=for_pairs)
-    grid = Grid.over(first, last, length)
     most = _MOST_FOR_PAIRS if for_pairs else _MOST_SUBJECTS
     busiest = {its.name for its in heapq.nlargest(most, streams, key=lambda its: len(its.pieces))}
     chosen = [stream for stream in streams if stream.name in busiest]
+    grid = Grid.over(first, last, length, len(chosen))
     series = [one for its in chosen for one in series_of_stream(its.name, its.pieces, grid)]
     services = series_of_services(recording, grid, most)
     rows = grid.rows([*series, *services.series])
@@ -349,7 +366,8 @@ def _of_work(
     if length is None:
         length = _window_for(list(streams.values()), first, last) if streams else 1.0
     origin = timed.start_of_windows(length) or 0.0
-    grid = Grid.over(origin + (max(first, origin) - origin) // length * length, last, length)
+    start = origin + (max(first, origin) - origin) // length * length
+    grid = Grid.over(start, last, length, len(streams))
     series = [one for key, own in streams.items() for one in series_of_stream(key, own, grid)]
     return SeriesTable(grid.rows(series), length, rows_text(rows, keys), timed)
 

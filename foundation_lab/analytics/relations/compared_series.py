@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, Generic
 
 import numpy as np
@@ -13,6 +13,7 @@ from foundation_lab.analytics.calls.call_trees import TREE
 from foundation_lab.analytics.floats import DURATION_DIGITS, Numbers, usual_step
 from foundation_lab.analytics.frames import Frame, Rows, Timed, holds_seconds
 from foundation_lab.analytics.named_series.grid import NUMBER, PER_SECOND, SECONDS, SHARE
+from foundation_lab.analytics.named_series.of_frames import is_sparse
 from foundation_lab.analytics.series.windows import (
     align,
     every_window,
@@ -47,7 +48,7 @@ class Compared(Generic[Frame]):
 
     Attributes:
         timed: The input.
-        times: The start of each window.
+        times: The start of each window; windows that are empty in all series may be omitted.
         series: A column for each series, with a row for each window.
         window: The length of a window.
         units: The units of those series whose unit is known.
@@ -61,11 +62,17 @@ class Compared(Generic[Frame]):
     units: Mapping[str, str] = field(default_factory=dict)
     relays: Collection[str] = ()
 
-    def values(self) -> Numbers:
-        """Return a matrix with a row for each series, and NaN where it has no value."""
+    def values(self, max_lag: int) -> Numbers:
+        """Return a matrix with a row for each series, and NaN where it has no value.
+
+        Up to `max_lag` omitted windows of each gap are restored, so that no lag bridges the gap.
+        """
         columns = [column.cast(pl.Float64).to_numpy() for column in self.series]
         values = np.array(columns).reshape(self.series.width, self.series.height)
         values = np.where(np.isfinite(values), values, np.nan)
+        omitted = (np.diff(self.times.to_numpy()) / self.window - 1).round().clip(0, max_lag)
+        gaps = np.arange(1, len(self.times)).repeat(omitted.astype(int))
+        values = np.insert(values, gaps, np.nan, axis=1)
         if not self.timed.about.is_seconds:
             return values
         return np.array([level_constant(row) for row in values]).reshape(values.shape)
@@ -92,11 +99,12 @@ def of_table(table: SeriesTable[Frame]) -> Compared[Frame]:
     """Return named series; of too many, those with the most values."""
     known = _keep_largest_groups(table.rows.drop_nulls("value"), "series")
     rows = table.rows.filter(pl.col("series").is_in(known["series"].unique().implode()))
-    parts = rows.partition_by("series", maintain_order=True)
+    table = replace(table, rows=rows).aligned()
+    parts = table.rows.partition_by("series", maintain_order=True)
     series = pl.DataFrame([part["value"].alias(part["series"][0]) for part in parts])
     units = {part["series"][0]: part["unit"][0] for part in parts}
     timed = table.used_by("correlations", f"Correlations of {series.width:,} series")
-    return Compared(timed, rows["time"].head(series.height), series, table.window, units)
+    return Compared(timed, table.rows["time"].head(series.height), series, table.window, units)
 
 
 def without_groups(
@@ -241,6 +249,8 @@ def _averaged(
         .group_by("window")
         .mean()
     )
-    grid = every_window(means["window"])
+    grid = means.select("window").sort("window")
+    if names and not is_sparse(windows, len(names), len(names) * len(rows)):
+        grid = every_window(windows)
     series = grid.join(means, on="window", how="left", maintain_order="left").drop("window")
     return start + grid["window"] * length, series, length

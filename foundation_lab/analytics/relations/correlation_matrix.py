@@ -123,11 +123,11 @@ def correlations(
     if not _has_rows_to_pair(frame):
         return _of_named_series(series_of(frame, window, time=time), max_lag, frame)
 
-    compared = compared_series.without_groups(frame, None, window, time)
     if isinstance(frame, Recording):
-        earlier = _all_pairs(compared, max_lag)
         table: SeriesTable[Frame] = series_of(cast("Frame", frame), window, for_pairs=True)
+        earlier = _all_pairs(compared_series.without_groups(frame, None, window, time), max_lag)
         return _of_named_series(table, max_lag, frame, earlier)
+    compared = compared_series.without_groups(frame, None, window, time)
     if compared.series.columns == ["value"]:  # a long frame
         return _of_named_series(series_of(frame, window, time=time), max_lag, frame)
     return _result(compared, max_lag, frame)
@@ -175,6 +175,7 @@ def _of_named_series(
     """Return the result for the series of `time_series`, after the `earlier` rows."""
     if not what_users_see.has_streams(table.rows):
         return _result(compared_series.of_table(table), max_lag, source)
+    table = table.aligned()
     steps = _steps(max_lag, table.window, table.rows["time"].n_unique())
     explained = what_users_see.explain(table, steps)
     finding = findings.of_streams(explained, table, source)
@@ -213,10 +214,10 @@ def _steps(max_lag: float | None, window: float, windows: int) -> int:
 
 def _all_pairs(compared: Compared[Frame], max_lag: float | None) -> pl.DataFrame:
     """Return each pair of series at its best lag, the most significant first."""
-    values, names = compared.values(), compared.series.columns
+    steps = _steps(max_lag, compared.window, compared.series.height)
+    values, names = compared.values(steps), compared.series.columns
     if len(values) < 2 or not values.size:
         return pl.DataFrame(schema=PAIRS)
-    steps = _steps(max_lag, compared.window, values.shape[1])
     found = best_lags(values, steps)
     tried = (2 * steps + 1) * len(found.correlation)
     chances = p_values(values, found.pairs, found.correlation, found.windows, tried)

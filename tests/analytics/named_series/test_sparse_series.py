@@ -1,0 +1,116 @@
+"""The size of a series table follows the number of samples, not the period that they span."""
+
+import os
+import subprocess
+import sys
+
+import numpy as np
+import polars as pl
+import pytest
+
+from foundation_lab import analytics, formats, lab
+from tests.systems import only_on_linux
+
+MARCH, JUNE, STEP = 1_772_323_200, 1_780_272_000, 15
+HOUR = STEP * np.arange(240)
+TIMES = {"gap": np.append(MARCH + HOUR, JUNE + HOUR), "1970": np.append(0, JUNE + HOUR)}
+
+
+def samples(times_by_host):
+    """Return a long frame of noise around 50."""
+    rng = np.random.default_rng(1)
+    return pl.concat(
+        pl.DataFrame({"time": times, "host": f"h{host}", "value": rng.normal(50, 1, len(times))})
+        for host, times in enumerate(times_by_host)
+    )
+
+
+def short_lived(hosts, count):
+    return samples(MARCH + STEP * np.arange(hosts * count).reshape(hosts, count))
+
+
+@pytest.mark.parametrize("window", [None, STEP])
+@pytest.mark.parametrize("shape", [*TIMES, "short-lived"])
+def test_sparse_table_has_one_row_per_sample(shape, window):
+    frame = samples([TIMES[shape]] * 2) if shape in TIMES else short_lived(300, 5)
+    table = analytics.time_series(frame, window)
+    assert table.height == frame.height
+    assert table.select("time", "series", "value").rows() == frame.rows()
+    assert analytics.time_series(table).equals(table)
+
+
+def test_overnight_gap_keeps_its_empty_windows():
+    table = analytics.time_series(samples([MARCH + np.append(HOUR, HOUR + 86_400)]))
+    assert (table.height, table["value"].count()) == (25 * 240, 480)
+
+
+@pytest.mark.parametrize("shape", TIMES)
+def test_incident_beside_a_gap_is_found_at_full_resolution(shape):
+    start, end = JUNE + 1800, JUNE + 2100
+    is_hit = pl.col("time").is_between(start, end, "left") & (pl.col("host") == "h1")
+    frame = samples([TIMES[shape]] * 2).with_columns(pl.col("value") + 200 * is_hit)
+    assert analytics.anomalies(frame).select("series", "time", "end").rows() == [("h1", start, end)]
+    assert analytics.change_points(frame)["time"].to_list() == [start, end]
+
+
+@pytest.mark.parametrize("prepare", [pl.DataFrame.clone, analytics.time_series])
+@pytest.mark.parametrize("lag", [2, 40])
+def test_lagged_correlation_pairs_no_samples_across_a_gap(prepare, lag):
+    web = np.random.default_rng(1).normal(size=480)
+    frame = pl.DataFrame({"time": TIMES["gap"], "web": web, "db": np.roll(web, lag)})
+    found = analytics.correlations(prepare(frame), max_lag=lag * STEP)
+    assert found.select("first", "lag", "pairs").rows() == [("web", lag * STEP, 480 - 2 * lag)]
+
+
+def test_sparse_series_are_correlated_by_time():
+    early = samples([TIMES["gap"]])
+    late = early.tail(100).with_columns(host=pl.lit("late"))
+    found = analytics.correlations(pl.concat([late, early]))
+    assert found.select("lag", "pairs", "correlation").row(0) == pytest.approx((0, 100, 1))
+
+
+def test_streams_are_correlated_beside_sparse_metrics():
+    streams = analytics.time_series(lab.run("first_run", until=20, progress=False), 0.1)
+    latency = streams.filter(series="latency of shop").drop_nulls("value").tail(100)
+    copy = latency.with_columns(series=pl.lit("copy"), role=pl.lit("metric"))
+    outlier = copy.tail(1).with_columns(time=1e7)
+    found = analytics.correlations(pl.concat([streams, copy, outlier]))
+    pair = found.filter(first="copy", second="latency of shop")
+    assert pair.select("pairs", "correlation").row(0) == pytest.approx((100, 1))
+
+
+@pytest.mark.parametrize("analysis", [analytics.time_series, analytics.correlations])
+def test_short_windows_over_a_gap_in_requests_need_a_period(analysis):
+    rows = samples([TIMES["gap"]] * 12).rename({"host": "service", "value": "duration_ms"})
+    run = formats.read_calls(rows)
+    assert 0 < analysis(run).height < 2 * rows.height
+    with pytest.raises(ValueError, match="between"):
+        analysis(run, window=STEP)
+    assert 0 < analysis(run.between(JUNE - MARCH), window=STEP).height < 4 * rows.height
+
+
+ANALYSE_WITHIN_2_GB = """
+import resource
+resource.setrlimit(resource.RLIMIT_DATA, (2**31, 2**31))
+from foundation_lab import analytics, formats, lab
+run = formats.read("metrics.csv")
+lab.report(run, "report.html")
+lab.plot(run)
+for name in ["correlations", "anomalies", "trend"]:
+    getattr(analytics, name)(run)
+print(analytics.time_series(run).height)
+"""
+
+
+@only_on_linux("a limit on the memory of a process")
+@pytest.mark.parametrize("shape", ["gap", pytest.param("short-lived", marks=pytest.mark.trials)])
+def test_large_sparse_file_is_analysed_under_a_memory_cap(tmp_path, shape):
+    hours = STEP * np.arange(2600)
+    times = np.append(MARCH + hours, JUNE + hours)
+    frame = samples([times] * 40) if shape == "gap" else short_lived(400, 500)
+    frame.write_csv(tmp_path / "metrics.csv")
+    assert (tmp_path / "metrics.csv").stat().st_size > 6_600_000
+    # Each thread reserves memory, so the cap must not depend on the number of cores.
+    env = os.environ | {"POLARS_MAX_THREADS": "1", "OPENBLAS_NUM_THREADS": "1"}
+    command = [sys.executable, "-c", ANALYSE_WITHIN_2_GB]
+    assert int(subprocess.check_output(command, cwd=tmp_path, env=env)) == frame.height
