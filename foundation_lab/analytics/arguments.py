@@ -14,8 +14,8 @@ import polars as pl
 
 from foundation_lab.errors import warn
 from foundation_lab.quantities import as_number, as_whole_number, seconds
+from foundation_lab.recording.calls import ROOT_COLUMNS
 from foundation_lab.recording.dataframes import column_name, index_columns, is_pandas, series_name
-from foundation_lab.recording.traces.failures import ROOT_COLUMNS
 
 _ATTRIBUTES = ("route", "node")
 """The columns that `Recording.with_attributes` adds to all calls."""

@@ -43,6 +43,9 @@ SCHEMA: Final = {
 }
 """The columns of the frame; `Recording.calls` describes them."""
 
+ROOT_COLUMNS: Final = {"root_error": pl.String, "root_service": pl.String}
+"""The columns that follow them; `Recording.requests` describes them."""
+
 OUTCOMES: Final = ("ok", "error", "timeout", "rejected", "cancelled")
 """The outcomes of a call, in the order of reports."""
 
@@ -108,12 +111,13 @@ def calls_of(recording: Recording) -> pl.DataFrame:
 def lazy_calls_of(recording: Recording) -> pl.LazyFrame:
     """Return the calls of a recording; see `Recording.lazy_calls`."""
     frames = []
+    untraced = {name: pl.lit(None, dtype) for name, dtype in ROOT_COLUMNS.items()}
     for name in _imported(recording):
         # The rows of a table are in the order of their events, so they need no join.
         stamps = recording.lazy().filter(event=name).select("time", "correlation_id")
         rows = pl.concat([recording.lazy_table(name), stamps], how="horizontal")
         absent = SCHEMA.keys() - rows.collect_schema().keys()
-        frames.append(rows.with_columns(**dict.fromkeys(absent)).select(_typed()))
+        frames.append(rows.with_columns(**dict.fromkeys(absent)).select(_typed(), **untraced))
     if not frames:
         return recording.calls.lazy()
     return frames[0] if len(frames) == 1 else frames[0].merge_sorted(frames[1], "sequence")
@@ -123,7 +127,7 @@ def requests_of(recording: Recording) -> pl.DataFrame:
     """Return the requests of a recording; see `Recording.requests`."""
     if (requests := _outermost_requests(recording)) is not None:
         return requests
-    calls = recording.calls
+    calls = recording.calls.drop(*ROOT_COLUMNS)
     if not recording.counts.keys() & _OF_CLIENTS:
         return requests_among(calls)
     ends = recording.lazy_frame("request.finished").select("sequence").collect().to_series()

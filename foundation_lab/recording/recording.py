@@ -18,6 +18,7 @@ from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording import dataframes, overview
 from foundation_lab.recording.absent_events import NoRows, absent_columns, warn_if_misnamed
 from foundation_lab.recording.calls import (
+    ROOT_COLUMNS,
     calls_of,
     has_consumers,
     imported_calls,
@@ -318,6 +319,8 @@ class Recording:
         - `parent`: the `sequence` of the enclosing call, if the enclosing call has ended. An
           abandoned call can end after its parent, and so does that of a consumer, whose parent is
           the call by which the queue accepted the message.
+        - `root_error`, `root_service`: where a failure began, as in `requests`. They are null in
+          imported calls, which are read row by row; use `requests` there.
 
         Calls are nested: a request is one call, and so is each call that it makes. Most questions
         about latency concern `requests`, or one service.
@@ -335,7 +338,9 @@ class Recording:
             TooLarge: Imported calls would not fit into the memory; use `lazy_calls` or `between`.
         """
         if self._calls is None:
-            self._calls = dataframes.with_facts_of(self, calls_of(self))
+            calls = calls_of(self)
+            calls = calls if "root_error" in calls else with_root_errors(self, calls, calls)
+            self._calls = dataframes.with_facts_of(self, calls)
         return self._calls
 
     @cached_property
@@ -347,7 +352,7 @@ class Recording:
         one of agents alone has its `sessions`, with their columns. The spans of consumers are
         requests only in traces that have no others; see ``work("messages")``.
 
-        Two more columns say where a failure began, and are null for a request that succeeded. They
+        Two columns say where a failure began, and are null for a request that succeeded. They
         describe the innermost call that `analytics.causes` blames; of a retry, the last attempt.
 
         - `root_error`: the type of its error, such as ``CircuitOpen``. The request's own `error` is
@@ -593,7 +598,8 @@ class Recording:
             >>> formats.read_calls(rows).with_attributes()["route"].to_list()
             ['/a/{id}', '/a/{id}']
         """
-        if calls is None or isinstance(calls, pl.DataFrame):
+        calls = with_root_errors(self, requests_of(self)) if calls is None else calls
+        if isinstance(calls, pl.DataFrame):
             return with_attributes(self, calls)
         rows = dataframes.to_polars(calls)
         added = with_attributes(
@@ -807,7 +813,7 @@ class Recording:
             return dataframes.beside_consumers(requests) if is_beside else requests
         if not self.sessions.is_empty():
             return self.sessions
-        return dataframes.in_place_of(self.calls.clone(), self.counts)
+        return dataframes.in_place_of(self.calls.drop(*ROOT_COLUMNS), self.counts)
 
     @property
     def _in_memory(self) -> Rows | None:

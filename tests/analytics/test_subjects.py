@@ -16,9 +16,7 @@ from tests.analytics import kinds
 
 def test_requests_are_the_calls_of_clients_the_root_spans_and_the_lines_of_a_log():
     simulated = kinds.nested()
-    assert simulated.requests.drop("root_error", "root_service").equals(
-        simulated.calls.filter(kind="client")
-    )
+    assert simulated.requests.equals(simulated.calls.filter(kind="client"))
     assert kinds.traces().requests["service"].to_list() == ["cart"] * kinds.REQUESTS
     assert kinds.traces().requests["duration"].min() == pytest.approx(0.1)
     assert len(kinds.access_log().requests) == kinds.REQUESTS

@@ -214,8 +214,7 @@ def test_requests_are_the_rows_of_the_clients_in_calls(send, tmp_path):
     loaded = Recording.load(sim.recording.save(tmp_path / "run"))
     for run in (sim.recording, loaded):
         assert not run.requests.is_empty()
-        requests = run.requests.drop("root_error", "root_service")
-        assert_frame_equal(requests, run.calls.filter(kind="client"), check_exact=True)
+        assert_frame_equal(run.requests, run.calls.filter(kind="client"), check_exact=True)
 
 
 def after_an_event(sim, call):

@@ -26,14 +26,13 @@ from foundation_lab.analytics.subjects import (
     rows_of,
 )
 from foundation_lab.recording import dataframes
-from foundation_lab.recording.calls import OUTCOMES
+from foundation_lab.recording.calls import OUTCOMES, ROOT_COLUMNS
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import are_sessions
 from foundation_lab.recording.texts.field_names import is_private
 from foundation_lab.recording.texts.shown import is_shown
 from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attributes import with_attribute_columns
-from foundation_lab.recording.traces.failures import ROOT_COLUMNS
 from foundation_lab.recording.traces.headings import copies_in
 from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
 from foundation_lab.recording.work.rows import TIME_UNIT

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.instants import latest
+from foundation_lab.recording.calls import ROOT_COLUMNS, calls_of
 from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
 from foundation_lab.recording.sessions.table import failed_sessions
 from foundation_lab.recording.traces.placed import served_calls
@@ -19,9 +20,6 @@ from foundation_lab.telemetry.events import coordination, queue
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
-
-ROOT_COLUMNS: Final = {"root_error": pl.String, "root_service": pl.String}
-"""The columns that requests have beside those of calls; `Recording.requests` describes them."""
 
 FAILED: Final = ("error", "timeout", "rejected")
 """A cancelled call is the effect of its caller's decision, so it explains nothing."""
@@ -35,13 +33,15 @@ _NETWORK_KINDS: Final = ("network_link", "transit")
 failure."""
 
 
-def with_root_errors(recording: Recording, requests: pl.DataFrame) -> pl.DataFrame:
-    """Return some requests of a recording with the `ROOT_COLUMNS`."""
-    failed = requests.filter(pl.col("outcome") != "ok")
+def with_root_errors(
+    recording: Recording, rows: pl.DataFrame, calls: pl.DataFrame | None = None
+) -> pl.DataFrame:
+    """Return some calls of a recording with the `ROOT_COLUMNS`; pass all `calls` if at hand."""
+    failed = rows.filter(pl.col("outcome") != "ok")
     roots = failed.select("sequence", root_error="error", root_service="service")
     if failed["correlation_id"].count() and _may_have_inner_calls(recording):
-        roots = roots.update(_roots(recording, failed), on="sequence")
-    return requests.join(roots, on="sequence", how="left", maintain_order="left")
+        roots = roots.update(_roots(recording, failed, calls), on="sequence")
+    return rows.join(roots, on="sequence", how="left", maintain_order="left")
 
 
 def with_roots_of_messages(recording: Recording, messages: pl.DataFrame) -> pl.DataFrame:
@@ -143,9 +143,9 @@ def _may_have_inner_calls(recording: Recording) -> bool:
     return not recording.facts.files or recording.calls["parent"].count() > 0
 
 
-def _roots(recording: Recording, failed: pl.DataFrame) -> pl.DataFrame:
-    """Return the `sequence` and the `ROOT_COLUMNS` of failed requests."""
-    calls = _calls_of(recording, failed["correlation_id"].drop_nulls())
+def _roots(recording: Recording, failed: pl.DataFrame, calls: pl.DataFrame | None) -> pl.DataFrame:
+    """Return the `sequence` and the `ROOT_COLUMNS` of failed calls."""
+    calls = _calls_of(recording, failed["correlation_id"].drop_nulls()) if calls is None else calls
     sessions = fatal_sessions(recording, calls)
     # The error of a session is a reason, such as no_bids, and never the type that its caller saw.
     unnamed = sessions.with_columns(error=pl.lit(None, pl.String))
@@ -173,7 +173,7 @@ def _calls_of(recording: Recording, correlation_ids: pl.Series) -> pl.DataFrame:
     if recording._calls is not None and not recording.facts.files:
         return recording.calls
     part = excerpt(recording, correlation_ids)
-    calls = served_calls(part) if recording.facts.files else part.calls
+    calls = served_calls(part) if recording.facts.files else calls_of(part)
     numbers = sequences_in_whole(part)
     return calls.with_columns(
         sequence=numbers.gather(calls["sequence"]), parent=numbers.gather(calls["parent"])

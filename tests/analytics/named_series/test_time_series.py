@@ -170,7 +170,7 @@ def test_longer_windows_of_the_table_weigh_each_value_by_its_count():
 def test_streams_have_their_words_and_their_rows():
     orders, reads = streams_of(shop())
     assert (orders.words, reads.noun) == ("requests of orders", "request")
-    assert reads.ended.equals(shop().calls.filter(kind="client", client="reads"))
+    assert reads.ended.equals(shop().requests.filter(client="reads").drop("^root_.*$"))
     assert [stream.words for stream in streams_of(kinds.agents())] == ["votes of majority_vote"]
 
 

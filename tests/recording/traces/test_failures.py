@@ -10,6 +10,7 @@ from foundation_lab import (
     CircuitBreaker,
     Fallback,
     Outage,
+    Recording,
     Retry,
     Server,
     ServiceError,
@@ -21,6 +22,7 @@ from foundation_lab import (
     inject,
     poisson,
 )
+from tests.analytics import kinds
 
 ROOT = ["root_error", "root_service"]
 
@@ -107,3 +109,21 @@ def test_roots_do_not_explain_a_change_of_the_error_rate():
     calm, broken = run_of(guarded).requests.filter(outcome="ok"), run_of(guarded).requests
 
     assert "root_" not in str(analytics.what_changed(calm, broken))
+
+
+@pytest.mark.parametrize("source", ["simulated", "traces", "log", "no failures"])
+def test_requests_and_calls_can_be_concatenated(source, tmp_path):
+    makers = {"traces": kinds.traces, "log": kinds.access_log, "no failures": kinds.nested}
+    whole = makers[source]() if source in makers else run_of(guarded)
+    for run in (whole, Recording.load(whole.save(tmp_path / "run")), whole.between(1, 5)):
+        parts = [run.lazy_calls().collect(), run.requests, run.calls, analytics.requests(run)]
+        assert pl.concat(parts).height == 2 * (run.requests.height + run.calls.height) > 0
+        assert parts[0].equals(run.calls)
+        assert run.with_attributes().equals(run.with_attributes(run.requests))
+
+
+def test_simulated_calls_have_the_root_errors_of_their_requests():
+    run = run_of(guarded)
+    assert run.requests.equals(run.calls.filter(kind="client"))
+    of_server = run.calls.filter(service="api").remove(outcome="ok")
+    assert Counter(of_server.select(ROOT).rows()) == roots_of_failures(run)
