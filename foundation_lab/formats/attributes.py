@@ -91,6 +91,9 @@ _FREE_TO_MEASURE: Final = re.compile(
 )
 """The keys of `_CONTENT` under which a number or a flag is no part of a conversation."""
 
+_NUMBER_OR_FLAG: Final = r"(?i)^\s*([-+]?\d*[.,]?\d*(e[-+]?\d+)?|true|false|nan?|n/a|null|none)\s*$"
+"""A number, a flag or a missing value in a column that was read as text."""
+
 _INNER_OBJECT: Final = r'[:\[]\{"'
 _NESTED: Final = (dict, list)
 
@@ -131,8 +134,12 @@ class AttributeFilter:
         is_free = _FREE_TO_MEASURE.fullmatch(key) is not None
         return is_free and self._verdict(key) == "content" and not is_private(key)
 
-    def allows(self, key: str) -> bool:
-        """Return `wants` without listing the field in the `notes`."""
+    def allows(self, key: str, column: pl.Series) -> bool:
+        """Return `wants_value` for a whole column, without listing the field in the `notes`."""
+        if self.keeps_only_numbers(key) and column.dtype == pl.String:
+            return column.str.contains(_NUMBER_OR_FLAG).all()
+        if self.keeps_only_numbers(key):
+            return column.dtype.is_numeric() or column.dtype == pl.Boolean
         return self._verdict(key) == "kept"
 
     def drops(self, heading: str) -> bool:
@@ -148,7 +155,7 @@ class AttributeFilter:
 
     def wants_field(self, name: str) -> bool:
         """Return whether a field of a log or a table may be kept, as far as its name decides."""
-        verdict = self._verdict(name)
+        verdict = "kept" if self.keeps_only_numbers(name) else self._verdict(name)
         if verdict == "kept" and not is_named(name, self.keep) and _DETAIL.search(words_of(name)):
             verdict = "detail"
         if verdict != "kept":
@@ -241,6 +248,8 @@ class AttributeFilter:
         values = column.drop_nulls()
         if values.is_empty() or not self.wants_field(column.name):
             return None
+        if not self.allows(column.name, values):
+            return "content"
         if values.dtype.is_nested() or values.dtype in (pl.Object, pl.Binary):
             return "detail"
         return "kept" if is_named(column.name, self.keep) else _verdict_on_values(_searched(values))
@@ -318,7 +327,7 @@ def json_texts(objects: Sequence[object]) -> pl.Series:
 
 
 def _strictest(verdicts: list[str | None]) -> str | None:
-    return next((each for each in ("private", "detail", "kept") if each in verdicts), None)
+    return next((v for v in ("content", "private", "detail", "kept") if v in verdicts), None)
 
 
 def _searched(values: pl.Series) -> pl.Series:

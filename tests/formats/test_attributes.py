@@ -224,3 +224,27 @@ def test_addresses_in_a_column_of_clients_are_left_out_unless_it_is_named(tmp_pa
     for options in ({"client": "client"}, {"keep_fields": "client"}):
         named = formats.read_calls(tmp_path / "shop.csv", **options)
         assert named.calls["client"].to_list() == ["198.51.100.7"]
+
+
+@pytest.mark.parametrize("suffix", ["csv", "parquet", "ndjson", "log"])
+@pytest.mark.parametrize("prefix", ["", "attributes."])
+@pytest.mark.parametrize("are_spans", [False, True])
+def test_unknown_gen_ai_column_is_kept_only_if_numeric(tmp_path, suffix, prefix, are_spans):
+    fields = {"request.n": 3, "cached": True, "prompt.pin": 4711, "dropped": 5, "note": "7"}
+    rows = [
+        {"time": 1_772_323_200 + row, "duration_ms": 20, "service": "chat", "status": 200}
+        | ({"trace_id": f"{row + 1:032x}", "span_id": f"a{row:015x}"} if are_spans else {})
+        | {f"{prefix}gen_ai.{key}": value for key, value in fields.items()}
+        for row in range(500)
+    ]
+    rows[301][f"{prefix}gen_ai.note"] = "confidential"
+    path = tmp_path / f"calls.{suffix}"
+    if suffix == "log":
+        lines = (" ".join(f"{key}={value}" for key, value in row.items()) for row in rows)
+        path.write_text("\n".join(lines) + "\n", encoding="utf-8")
+    else:
+        getattr(pl.DataFrame(rows), f"write_{suffix}")(path)
+    run = formats.read(path, drop_fields=["*.dropped"])
+    stored = json.loads(run.frame("request.finished")["attributes"][301])
+    kept = {key.removeprefix(prefix): str(value).lower() for key, value in stored.items()}
+    assert kept == {"gen_ai.request.n": "3", "gen_ai.cached": "true"}

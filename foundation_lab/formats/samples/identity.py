@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import re
+import unicodedata
 from collections import Counter, defaultdict
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, Literal, TypeVar
@@ -17,9 +18,11 @@ import numpy as np
 
 from foundation_lab.formats.samples.parts import UNNAMED
 from foundation_lab.recording.texts.field_names import is_private
+from foundation_lab.recording.texts.secrets import without_secrets
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Sequence
+    from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
     from foundation_lab.formats.samples.parts import Pairs, Part, Source
@@ -34,6 +37,7 @@ _IDENTIFYING: Final = (
 
 def kept_apart(parts: Sequence[Part], contents: Contents) -> list[Part]:
     """Return the parts with the names and labels that distinguish them; `contents` gets notes."""
+    _warn_of_lookalikes(parts, contents)
     named = _named_by_file(parts, contents)
     return _labelled(_labelled(named, "process", contents), "counter", contents)
 
@@ -56,6 +60,41 @@ def contradict(first: Part, second: Part) -> bool:
     (begin, end), (other_begin, other_end) = first.period, second.period
     shared = max(begin, other_begin), min(end, other_end)
     return _samples_in([first], *shared) != _samples_in([second], *shared)
+
+
+# -- Labels that look alike ------------------------------------------------------------------------
+
+
+def _warn_of_lookalikes(parts: Sequence[Part], contents: Contents) -> None:
+    """Warn once for each label that has spellings which differ only invisibly."""
+    keys = (part.key for part in reversed(parts))
+    files = {pair: k.source.path for k in keys for pair in (("__name__", k.metric), *k.labels)}
+    spellings = defaultdict(list)
+    for name, value in files:
+        spellings[_visible(name), _visible(value)].append((name, value))
+    for alike in {name: own for (name, _), own in spellings.items() if len(own) > 1}.values():
+        usual, *_, odd = sorted(alike, key=lambda pair: len(ascii(pair)))
+        first, second = (f"{n!a}={without_secrets(_label_value(n, v))!a}" for n, v in (odd, usual))
+        contents.doubt(
+            files[odd],
+            f"{_line_of(odd[1], files[odd])}the labels {first} and {second} look alike but form "
+            "separate series; to merge them, replace the no-break space or other invisible "
+            "difference at the source",
+        )
+
+
+def _visible(text: str) -> str:
+    """Return a text with single plain spaces, composed accents and no invisible characters."""
+    spaced = re.sub(r"\s", " ", re.sub("[\u034f\ufe00-\ufe0f]", "", text))  # marks without a glyph
+    return unicodedata.normalize("NFC", " ".join("".join(filter(str.isprintable, spaced)).split()))
+
+
+def _line_of(value: str, path: Path) -> str:
+    """Return ``line N: `` for a value with hidden characters, if a text file has it verbatim."""
+    if value.strip(" ") == _visible(value) or not path.is_file():
+        return ""
+    with path.open(encoding="utf-8", errors="replace") as lines:
+        return next((f"line {n}: " for n, line in enumerate(lines, 1) if value in line), "")
 
 
 # -- Answers to expressions, which have no name ----------------------------------------------------

@@ -96,7 +96,7 @@ def other_columns(further: pl.DataFrame, details: Details, choice: AttributeFilt
         if is_named(heading, choice.keep):
             return True
         if key := key_in(heading):
-            return not choice.drops(heading) and choice.allows(key)
+            return not choice.drops(heading) and choice.allows(key, further[heading])
         return heading not in details.headings
 
     return pl.DataFrame([each for each in further if is_wanted(each.name)])
