@@ -35,7 +35,7 @@ def new(
     folder = expanded(folder)
     require_valid_name(folder)
     name = folder.resolve().name
-    if not re.fullmatch(r"[A-Za-z][\w-]{0,79}", name, re.ASCII):
+    if not (re.fullmatch(r"[^_-].{0,79}", name) and name.replace("-", "_").isidentifier()):
         refuse(f"{name!r} cannot name a scenario; use up to 80 letters, digits, _ and -: my_shop")
     if folder.exists() and not folder.is_dir():
         refuse(f"{folder} is a file; choose another name")

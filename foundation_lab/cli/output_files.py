@@ -98,7 +98,7 @@ def load_recording(given: Path) -> tuple[Path, Recording]:
     """
     from foundation_lab.errors import InvalidRecording
     from foundation_lab.output.ownership import MANIFEST
-    from foundation_lab.output.reservation import expanded
+    from foundation_lab.output.reservation import expanded, safe_name
     from foundation_lab.recording.recording import Recording
 
     refuse_aggregates(given)
@@ -112,7 +112,8 @@ def load_recording(given: Path) -> tuple[Path, Recording]:
         if (expanded(given).exists() and not is_project) or not manifests:
             raise
         saved = [file.parent for file in manifests]
-        name = re.compile(rf"{re.escape(str(given))}(--?\d+-[0-9a-f]{{8}})?")
+        names = "|".join(map(re.escape, [str(given), safe_name(str(given))]))
+        name = re.compile(rf"({names})(--?\d+-[0-9a-f]{{8}})?")
         folder = next((each for each in saved if name.fullmatch(each.name)), None)
         if folder is None:
             newest = ", ".join(map(str, saved[:MOST_LISTED]))

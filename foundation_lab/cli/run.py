@@ -474,8 +474,10 @@ def run_name(scenario: Scenario) -> str:
     """Return the name of a run's folder: scenario, seed, and a hash of the whole scenario."""
     import hashlib
 
+    from foundation_lab.output.reservation import safe_name
+
     digest = hashlib.sha256(scenario.model_dump_json().encode()).hexdigest()
-    return f"{scenario.name}-{scenario.seed}-{digest[:8]}"
+    return f"{safe_name(scenario.name)}-{scenario.seed}-{digest[:8]}"
 
 
 def _function_run_name(source: FunctionSource) -> str:

@@ -14,6 +14,7 @@ import sys
 import tempfile
 import threading
 import time
+import unicodedata
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -45,9 +46,12 @@ _PAUSES: Final = (0.01, 0.1, 0.3, 0.6) if _IS_WINDOWS else ()
 
 _sleep: Final = partial(time.sleep)  # noqa: TID251  (waits for another program)
 
+_MAX_NAME_BYTES: Final = 80
+"""File systems allow 255 bytes; this leaves room for suffixes, and for Windows' short paths."""
+
 _FORBIDDEN_ON_WINDOWS: Final = re.compile(r'[<>:"|?*\x00-\x1f]')
 _DEVICES_OF_WINDOWS: Final = re.compile(
-    r"(con|prn|aux|nul|com[1-9]|lpt[1-9])(\..*)?", re.IGNORECASE
+    r"(con|prn|aux|nul|(com|lpt)[1-9¹²³])(\..*)?", re.IGNORECASE
 )
 
 
@@ -159,6 +163,14 @@ def reserved(
         if scratch is not None:
             with uninterrupted():
                 scratch.remove()
+
+
+def safe_name(text: str) -> str:
+    """Return a text as a file name prefix that is valid on every system, in its own script."""
+    letters = unicodedata.normalize("NFC", text).lstrip(".-") or "_"
+    name = "".join(c if c in ".-" or unicodedata.category(c)[0] in "LMN" else "_" for c in letters)
+    name = name.encode()[:_MAX_NAME_BYTES].decode(errors="ignore")
+    return f"_{name}" if "." in name and _DEVICES_OF_WINDOWS.fullmatch(name) else name
 
 
 def require_valid_name(path: Path) -> None:

@@ -38,7 +38,7 @@ def test_loaded_scenario_is_immutable(tmp_path: Path) -> None:
         ("horizon: 60", "horizon: 0", "horizon", "0", "greater than 0"),
         ("horizon: 60", "horizon: .inf", "horizon", "inf", "finite"),
         ("horizon: 60", "horizon: .nan", "horizon", "nan", "finite"),
-        ("name: shop", "name: a shop", "name", "'a shop'", "letters from a to z"),
+        ("name: shop", 'name: "a\\tshop"', "name", "'a\\tshop'", "control characters"),
         ("start: 2026-03-02T09:00:00Z", "start: today", "start", "'today'", "2026-01-31T12"),
         ("kind: retry", "kind: retri", "services.again.kind", "'retri'", "'retry'?"),
         ("jitter: full", "jitter: ful", "services.again.jitter", "'ful'", "'full'?"),

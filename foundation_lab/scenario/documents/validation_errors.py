@@ -22,7 +22,7 @@ from foundation_lab.scenario.documents.diagnostics import (
     suggestion,
 )
 from foundation_lab.scenario.documents.schema_keys import keys_by_kind, known_keys, known_tags
-from foundation_lab.scenario.schema.section import NAME, PERCENTAGE, TARGET, per_second
+from foundation_lab.scenario.schema.section import NAME, PERCENTAGE, TARGET, TITLE, per_second
 
 
 def explain(
@@ -335,7 +335,11 @@ _A_NAME = (
     "a name of letters from a to z, digits, '_', '.' and '-', which begins with one of the first "
     "two"
 )
-_PATTERNS = {NAME: _A_NAME, TARGET: f"{_A_NAME}, or a link between agents, such as a -> b"}
+_PATTERNS = {
+    NAME: _A_NAME,
+    TARGET: f"{_A_NAME}, or a link between agents, such as a -> b",
+    TITLE: "one line of text without control characters",
+}
 """Descriptions of regular expressions."""
 
 _SCHEDULE = "(?i)cron.*|schedule.?|batch|hourly|daily|nightly|weekly|periodic|recurring"
