@@ -19,6 +19,7 @@ import platform
 from collections import deque
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from functools import cached_property
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -48,6 +49,12 @@ WITH_THREAD = 1_000_000
 
 One after the other, these steps would take a quarter of an import on two cores.
 """
+
+MAX_CACHED_EVENTS = 50_000
+"""Loaded recordings up to this size keep their decoded tables, about 10 MB at the limit."""
+
+MAX_CACHED_FILE_BYTES = 2**20
+"""Larger files are never cached; even a short table can hold long texts."""
 
 
 def write_folder(recording: Recording, output: Output) -> Path:
@@ -156,21 +163,39 @@ class _SavedPart(FolderPart):
     """The rows of a saved recording.
 
     Lazy frames hold their files open, so they keep their rows if another run replaces the folder.
+    Small tables are decoded only once, because a report queries them hundreds of times.
     """
+
+    # Not set in `__init__`, because pickles of earlier releases lack these attributes.
+    @cached_property
+    def _is_small(self) -> bool:
+        return sum(facts.rows for facts in self.tables.values()) <= MAX_CACHED_EVENTS
+
+    @cached_property
+    def _cache(self) -> dict[Path, tuple[bytes, pl.DataFrame]]:
+        return {}
+
+    def __getstate__(self) -> dict[str, object]:
+        return {"folder": self.folder, "tables": self.tables}
 
     def spine(self) -> pl.LazyFrame:
         """Return the spine."""
-        return _scan_opened(spine_path(self.folder))
+        return self._rows(spine_path(self.folder))
 
     def table(self, name: str) -> pl.LazyFrame:
         """Return the table of an event."""
-        return _scan_opened(table_path(self.folder, name))
+        return self._rows(table_path(self.folder, name))
 
-
-def _scan_opened(path: Path) -> pl.LazyFrame:
-    require_threads()
-    with path.open("rb") as file:
-        return pl.scan_parquet(file)  # polars duplicates the file descriptor
+    def _rows(self, path: Path) -> pl.LazyFrame:
+        require_threads()
+        with path.open("rb") as file:
+            if not self._is_small or path.stat().st_size > MAX_CACHED_FILE_BYTES:
+                return pl.scan_parquet(file)  # polars duplicates the file descriptor
+            content = file.read()
+        # Compare contents, since timestamps can miss a rewrite, especially on Windows.
+        if path not in self._cache or self._cache[path][0] != content:
+            self._cache[path] = content, pl.read_parquet(content).rechunk()
+        return self._cache[path][1].lazy()
 
 
 class _Version(msgspec.Struct):

@@ -1,8 +1,10 @@
 import codecs
 import json
+import pickle
 import shutil
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import polars as pl
 import pytest
@@ -270,6 +272,54 @@ def test_checksum_of_a_file_is_checked_once(saved: Path, monkeypatch: pytest.Mon
     for _ in range(3):
         loaded.lazy_frame("retry.backoff").collect()
     assert [path.relative_to(saved) for path in read] == [Path("spine.parquet"), BACKOFF]
+
+
+@pytest.fixture(params=[None, "MAX_CACHED_EVENTS", "MAX_CACHED_FILE_BYTES"])
+def is_cached(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> bool:
+    if request.param:
+        monkeypatch.setattr(files, request.param, 10)
+    return request.param is None
+
+
+def test_only_small_tables_are_cached(saved: Path, is_cached, monkeypatch) -> None:
+    read = Mock(wraps=pl.read_parquet)
+    monkeypatch.setattr(pl, "read_parquet", read)
+    loaded = Recording.load(saved)
+    for _ in range(3):
+        assert loaded.lazy_frame("retry.backoff").collect().height == 12
+    assert read.call_count == (2 if is_cached else 0)  # the spine and the table
+
+
+def test_cache_is_not_pickled(saved: Path) -> None:
+    part, _ = files.open_folder(saved)
+    before = pickle.dumps(part)
+    rows = part.spine().collect()
+    assert pickle.dumps(part) == before
+    assert pickle.loads(before).spine().collect().equals(rows)
+
+
+def test_verify_finds_a_rewrite_with_unchanged_timestamps(saved: Path, monkeypatch) -> None:
+    loaded = Recording.load(saved)
+    loaded.verify()
+    stat = (saved / BACKOFF).stat()
+    rows = pl.read_parquet(saved / BACKOFF)
+    rows.with_columns(pl.col("delay") + 1).write_parquet(saved / BACKOFF)
+    with monkeypatch.context() as patch:
+        patch.setattr(Path, "stat", lambda *_, **__: stat)
+        with pytest.raises(InvalidRecording, match="rows have digest"):
+            loaded.verify()
+
+
+@pytest.mark.usefixtures("is_cached")
+def test_deleted_or_replaced_folder_raises_after_a_read(saved: Path) -> None:
+    loaded = Recording.load(saved)
+    loaded.lazy_frame("retry.backoff").collect()
+    shutil.rmtree(saved)
+    with pytest.raises(InvalidRecording, match="cannot be read any more"):
+        loaded.lazy_frame("retry.backoff")
+    busy(seed=SEED + 1, steps=7).recording.save(saved)
+    with pytest.raises(InvalidRecording, match="another run was saved"):
+        loaded.lazy_frame("retry.backoff")
 
 
 def test_manifest_may_start_with_a_byte_order_mark(saved: Path) -> None:
