@@ -74,16 +74,30 @@ def ctrl_c_is_heard() -> Iterator[None]:
     signal.signal(signal.SIGINT, before)
 
 
-@pytest.fixture(scope="session", autouse=True)
-def no_runs_in_the_checkout() -> None:
-    """Refuse the command line's default folder, which tests that run side by side would share."""
-    runs = Path(__file__).parents[1].absolute() / "runs"
+RUNS = Path(__file__).parents[1].absolute() / "runs"
 
-    def refuse(event: str, arguments: tuple[Any, ...]) -> None:
-        if event == "os.mkdir" and Path(os.fsdecode(arguments[0])).absolute().is_relative_to(runs):
-            pytest.fail(f"the test writes to {runs}; give --out, or change to tmp_path")
 
-    sys.addaudithook(refuse)
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call() -> Generator[None, object, object]:
+    """Fail a test that writes to the CLI's default folder, which parallel tests would share."""
+    before = runs_modified_at()
+    result = yield
+    if runs_modified_at() != before:
+        pytest.fail(f"this test or another process wrote to {RUNS}; pass --out, or use tmp_path")
+    return result
+
+
+def runs_modified_at(stat: Any = os.stat) -> int | None:  # bound early: tests patch `os.stat`
+    with suppress(FileNotFoundError):
+        return stat(RUNS).st_mtime_ns
+    return None
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collect_file() -> Generator[None, list[pytest.Collector], list[pytest.Collector]]:
+    """Skip doctest collection under `tests/`; only the package has doctests."""
+    collectors = yield
+    return [each for each in collectors if type(each).__name__ != "DoctestModule"]
 
 
 @pytest.fixture(autouse=True)

@@ -7,6 +7,7 @@ and for this module: ``from foundation_lab.errors import TimedOut as TimedOut``.
 from __future__ import annotations
 
 import ast
+from functools import cache
 from importlib import import_module
 from os.path import dirname
 from typing import TYPE_CHECKING, Any
@@ -63,6 +64,7 @@ def _homes(package: str, file: str) -> dict[str, str]:
     }
 
 
+@cache  # pytest and `inspect` probe modules for thousands of missing attributes
 def _modules(file: str) -> list[str]:
     from pkgutil import iter_modules  # noqa: PLC0415  (rarely needed)
 
