@@ -34,7 +34,7 @@ ACTIONLINT = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/foundation_lab/actionlint
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types pyright contracts sleeps test test-special \
         test-manual test-light test-downloads test-newer test-internals test-windows test-windows-short workflows \
-        search verdicts coverage coverage-report floors latest bench docs manual outputs approve gallery \
+        release-check test-newer-all search verdicts coverage coverage-report floors latest bench docs manual outputs approve gallery \
         check-service check-analysis check-protocol notebooks notebook-pages schema constraints clean
 
 help:  ## list the targets
@@ -51,7 +51,10 @@ core:  ## compile foundation_lab/_core again, after its C files have changed
 run:  ## run the first scenario
 	$(BIN)foundation-lab run scenarios/first_run.yaml
 
-check: static coverage search verdicts  ## all checks: format, lint, types, contracts, tests with coverage, races, verdicts
+check: static test  ## the static checks and the default tests
+
+release-check:  ## the release jobs: search, test-newer-all, coverage and verdicts; repeat it to resume
+	.ci/release
 
 check-service: schema manual  ## the tests that concern a new service: make check-service NAME=hedge
 	$(call PART_PYTEST,services) $(SIMULATED_PART_TESTS) tests/analytics/investigation/test_every_service.py \
@@ -111,7 +114,10 @@ test-light:  ## the light installation: its size, and the plugin in it
 test-downloads:  ## the tests that download public packages
 	CI=true $(BIN)pytest -q -n auto -m download $(WITHOUT_MANUAL) $$(grep -rl --include='test_*.py' mark.download tests)
 
-test-newer:  ## the tests of `make test`, and all notebooks, on the newest Python for which all dependencies have wheels
+test-newer:  ## the interpreter-dependent tests and notebooks, on the newest Python for which all dependencies have wheels
+	.ci/pythons runtime 3.14
+
+test-newer-all:  ## all default tests and all notebooks on that Python
 	.ci/pythons all 3.14
 
 test-internals:  ## the tests of virtual time and of the compiled core on the newest Python
@@ -126,8 +132,10 @@ test-windows-short:  ## a short part of them; it is skipped, with a warning, if 
 search:  ## search the services and the virtual runtime for races
 	$(BIN)pytest -q -n auto --lab-search=200 tests/races
 
+# The false-alarm test is left to CI: repeated for each block of systems, it could fail by chance.
 verdicts:  ## hold the verdicts on a thousand random systems against an oracle
-	RANDOM_SYSTEMS=$(or $(RANDOM_SYSTEMS),0:1000) $(BIN)pytest -q -n auto --tb=short tests/verdicts
+	RANDOM_SYSTEMS=$(or $(RANDOM_SYSTEMS),0:1000) $(BIN)pytest -q -n auto --tb=short tests/verdicts \
+	    -k 'not test_another_seed_is_seldom_taken_for_a_regression'
 
 coverage:  ## all tests in pure Python, with branch coverage and its gate
 	rm -f .coverage .coverage.*

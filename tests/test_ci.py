@@ -15,7 +15,7 @@ SCRIPT = Path(__file__).parents[1] / ".ci" / "run"
 README = "<!-- tests -->\n```sh\necho installed && echo '=== 3 passed ==='\n```\n"
 MAKE = """
 job=$3
-echo "$job has $PYTEST_XDIST_AUTO_NUM_WORKERS workers"
+echo "$job has $PYTEST_XDIST_AUTO_NUM_WORKERS workers and the options $PYTEST_ADDOPTS"
 case " $FAILING " in *" $job "*) echo "make: *** [$job] Error 1"; exit 2;; esac
 """
 
@@ -63,6 +63,25 @@ def test_the_job_named_test_is_the_command_of_the_readme(ci):
     assert results_in(done.stdout) == {"test": "passed"}
     assert done.stdout.endswith(" s  3 passed\n")
     assert done.returncode == 0
+
+
+@pytest.mark.parametrize(("other", "is_ignored"), [("test-manual", True), ("docs", False)])
+def test_the_manual_is_tested_in_exactly_one_job(ci, tmp_path, other, is_ignored):
+    readme = README.replace("echo '=== 3 passed ==='", "printenv PYTEST_ADDOPTS")
+    (tmp_path / "README.md").write_text(readme, encoding="utf-8")
+    test_log, _, other_log = ci("test", other, cores=1).stdout.partition(f"======== {other}")
+    assert ("--ignore=tests/manual" in test_log) == is_ignored
+    assert "--ignore" not in other_log.partition("last line")[0]
+
+
+@pytest.mark.parametrize(("part", "status"), [("runtime", 0), ("internals", 0), ("all", 1)])
+def test_missing_python_fails_only_the_release_job(tmp_path, monkeypatch, part, status):
+    (tmp_path / "micromamba").symlink_to(shutil.which("false"))
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+    command = ["bash", SCRIPT.with_name("pythons"), part, "3.14"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == status
+    assert "NO TEST RAN" in done.stderr
 
 
 def test_a_single_job_that_fails_fails_the_run(ci):
