@@ -1,17 +1,22 @@
-"""Finds out whether some objects are cyclic garbage, without a collection of the whole heap.
+"""Tells live objects from cyclic garbage, without collecting the whole heap.
 
-An ended simulation refers to itself, so it keeps its rate limiters until the next collection. That
-takes a tenth of a second once pandas is imported. This module applies the collector's own method to
-the few objects that a simulation reaches: what has no reference from outside of them is garbage.
+A collection takes a tenth of a second once pandas is imported, so two cheaper proofs come first.
+`LivePath` proves that an object is alive. `references_from_garbage` proves the opposite, by
+applying the collector's own method to the few objects that an ended simulation reaches.
 """
 
 from __future__ import annotations
 
 import gc
+import inspect
 import sys
 from collections import Counter
+from itertools import islice
+from traceback import walk_stack
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.simulation.asyncio_loop.clocks import readers
 
 if TYPE_CHECKING:
     import weakref
@@ -19,6 +24,49 @@ if TYPE_CHECKING:
 
 MOST_OBJECTS: Final = 20_000
 """Examining more objects than these takes about as long as a collection."""
+
+
+class LivePath:
+    """A chain of references from the running program to one of the values of a registry.
+
+    The chain is stored as ids, so it keeps nothing alive, and is verified on each use. References
+    from the registry itself do not count.
+    """
+
+    def __init__(self, registry: object) -> None:
+        self._registry = registry
+        self._ids: list[int] = []
+        self._is_hidden = False
+
+    def leads_near(self, targets: set[int]) -> bool:
+        """Return whether an object with one of these ids is close to what is left of the chain."""
+        links: list[object] = [_roots()]
+        for key in self._ids:
+            links += islice((part for part in gc.get_referents(links[-1]) if id(part) == key), 1)
+        return any(self._search(link, targets, readers.MOST_OBJECTS) for link in reversed(links))
+
+    def lead_to(self, targets: set[int]) -> None:
+        """Search the heap for the shortest chain to an object with one of these ids."""
+        if not self._is_hidden:
+            self._ids = self._search(_roots(), targets, limit=None)
+            self._is_hidden = not self._ids  # only another thread or compiled code has them
+
+    def _search(self, start: object, targets: set[int], limit: int | None) -> list[int]:
+        queue, parents = [start], {id(start): 0, id(self._registry): 0}
+        for holder in islice(queue, limit):
+            is_whole = limit is None or holder is start
+            for part in reversed(
+                gc.get_referents(holder) if is_whole else readers.parts_of(holder)
+            ):
+                if id(part) in targets:
+                    path = [id(part), id(holder)]
+                    while parent := parents[path[-1]]:
+                        path.append(parent)
+                    return path[-2::-1]
+                if type(part) not in (int, float, str) and id(part) not in parents:
+                    parents[id(part)] = id(holder)
+                    queue.append(part)
+        return []
 
 
 def references_from_garbage(owners: Iterable[weakref.ref[Any]]) -> Counter[int]:
@@ -37,6 +85,20 @@ def references_from_garbage(owners: Iterable[weakref.ref[Any]]) -> Counter[int]:
 
 OWN_REFERENCES: Final = max(map(sys.getrefcount, {0: float("0.5")}.values()))
 """The count that ``map(sys.getrefcount, ...)`` gives for a value that only a dictionary has."""
+
+
+def _roots() -> list[object]:
+    """Return the variables of the program's running functions, and the imported modules."""
+    roots: list[object] = []
+    for frame, _ in walk_stack(inspect.currentframe()):
+        # Up to Python 3.12, reading a frame's variables changes the dict that `locals` returned.
+        uses_locals = not {"locals", "exec"}.isdisjoint(frame.f_code.co_names)
+        if not readers.is_machinery(frame.f_globals.get("__name__")):
+            roots += [
+                frame.f_globals,
+                *(() if uses_locals else readers.variables_of(frame).values()),
+            ]
+    return [*roots, sys.modules]
 
 
 def _reached_from(

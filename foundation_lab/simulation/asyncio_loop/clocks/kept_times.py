@@ -7,8 +7,8 @@ present. If the program has times of both kinds, it gets a warning, unless the v
 merely results of earlier runs: the date then goes back just before it is first read.
 
 `KeptTimes` collects the objects that are virtual times: each reading, and at the end of a run the
-new times that its `readers` hold. Such an object is kept as long as anything else refers to it.
-Times in files and in databases are not found.
+new times that its `readers` hold. Such an object is kept as long as the program can reach it;
+garbage does not count. Times in files, databases and arrays are not found, and need `clocks=`.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from foundation_lab.simulation.asyncio_loop.readings import SECOND, is_whole_mil
 from foundation_lab.simulation.patching import dispatch
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Collection, Iterable
     from types import FrameType
 
     from foundation_lab.simulation.engine import Simulation
@@ -40,10 +40,7 @@ SAMPLES: Final = 8
 """The readings of one line of calls in a run whose readers are examined."""
 
 MOST_TIMES: Final = 1000
-"""The times that are followed; of more, those that are not kept and then the oldest are dropped."""
-
-CONFIRMATIONS: Final = 8
-"""After this many garbage collections in a row have left a time alive, they become rarer."""
+"""The times that are followed; if more are kept, only the oldest and the newest ones."""
 
 HARMLESS_SHARE: Final = 0.1
 """A deadline that loses less than this share of its time to the clock's lead gives no warning."""
@@ -95,13 +92,14 @@ class KeptTimes:
         self.lead: Lead | None = None
         self._times: dict[int, Any] = {}
         self._of_readers: set[int] = set()  # the keys of the times that are not mere results
+        self._days: set[int] = set()  # the hashes of the `date` objects among the times
         self._readers: list[readers.Reader] = []
         self._owners = deque[weakref.ref[Any]](maxlen=100)  # may be garbage that holds times
         self._samples = Counter[object]()
         self._older: set[int] = set()  # the hashes of the times before the run's first reading
         self._first, self._latest = inf, -inf  # the readings of the latest run that has any
         self._is_reading = self._has_news = False
-        self._confirmations = 0
+        self._path = cycles.LivePath(self._times)
         self._real_end = inf
 
     # -- during a run ----------------------------------------------------------------------------
@@ -131,7 +129,7 @@ class KeptTimes:
         copied = reading * 1
         self._times[id(copied)] = copied
         if len(self._times) > 2 * MOST_TIMES:
-            self._drop_oldest()
+            self._thin_out()
         return copied
 
     def end_run(self, sim: Simulation | None) -> None:
@@ -169,18 +167,23 @@ class KeptTimes:
         """Return whether the program still has a virtual time."""
         if self._is_reading:  # one simulation runs inside of another
             return True
-        self._drop_unused()
-        if self._times and self._has_news:
-            self._has_news = False
-            self._confirmations += 1
-            if self._confirmations <= CONFIRMATIONS or self._confirmations.bit_count() == 1:
-                self._drop_unused(cycles.references_from_garbage(self._owners))
-                if self._times:
-                    gc.collect()
-                    self._drop_unused()
-        return bool(self._times)
+        self._has_news = False
+        return self._is_any_alive(self._times)
 
     # -- private ---------------------------------------------------------------------------------
+
+    def _is_any_alive(self, keys: Collection[int]) -> bool:
+        """Return whether any of these times would survive a garbage collection."""
+        self._drop_unused()
+        if not (left := self._times.keys() & keys) or self._path.leads_near(left):
+            return bool(left)
+        self._drop_unused(cycles.references_from_garbage(self._owners))
+        if self._times.keys() & keys:
+            gc.collect()
+            self._drop_unused()
+        if left := self._times.keys() & keys:
+            self._path.lead_to(left)
+        return bool(left)
 
     def _can_examine(self) -> bool:
         # The search for races switches threads in its tracer. Python 3.11 would then write the
@@ -192,13 +195,20 @@ class KeptTimes:
         for caller in islice(readers.frames_of_readers(frame), readers.CALLERS):
             if not any(reader.covers(caller) for reader in self._readers):
                 self._readers.append(readers.Reader(caller))
+                # A kept day may be replaced by an equal one, which must then count as new.
+                self._readers[-1].before -= self._days
         if is_first:
             self._older = set(chain.from_iterable(reader.before for reader in self._readers))
 
     def _add_new(self, times: Iterable[Any]) -> None:
         earliest, latest = self._first - self._slack[0], self._latest + self._slack[1]
         for time in times:
-            if hash(time) not in self._older and self._lies_between(time, earliest, latest):
+            if hash(time) in self._older:
+                continue
+            if self is DATES and _is_a_future_day(time, self._real_end, latest):
+                self._times[id(time)] = time
+                self._days.add(hash(time))
+            elif self._lies_between(time, earliest, latest):
                 self._times[id(time)] = time
 
     def _add_those_of_own_epochs(self, times: list[Any], reader: readers.Reader) -> None:
@@ -214,9 +224,11 @@ class KeptTimes:
             if self._first - 1 <= (epoch + time) * unit <= self._latest + 1:
                 self._times[id(time)] = time
 
-    def _drop_oldest(self) -> None:
+    def _thin_out(self) -> None:
         self._drop_unused()
-        self._times = dict(list(self._times.items())[-MOST_TIMES:])
+        for key in list(self._times)[MOST_TIMES // 2 : -MOST_TIMES // 2]:
+            del self._times[key]
+            self._of_readers.discard(key)
 
     def _drop_unused(self, of_garbage: Counter[int] | None = None) -> None:
         references = list(map(sys.getrefcount, self._times.values()))
@@ -240,7 +252,7 @@ class KeptTimes:
             if type(time) in (int, float):
                 is_a_time = self is DATES or not self._is_a_count_or_duration(time)
                 return [time * unit for unit in self._units if is_a_time]
-            if self is DATES:
+            if self is DATES and isinstance(time, _datetime.datetime):
                 in_utc = time if time.tzinfo else time.replace(tzinfo=_datetime.UTC)  # `utcnow`
                 return list(map(_datetime.datetime.timestamp, (time, in_utc)))
         return []
@@ -258,8 +270,8 @@ class KeptTimes:
     def _settle(self, lead: Lead, reader: FrameType) -> int:
         """Look for real times at a run's first reading; return the seconds that it goes back."""
         self._drop_unused()
-        if len(self._of_readers) >= readers.ENDS:  # a large cache has more times than were found
-            return 0
+        if len(self._of_readers) >= readers.ENDS and self._is_any_alive(self._of_readers):
+            return 0  # a large cache has more times than were found
         now = dispatch.real(self._name)
         earliest = min(self._real_end - 1, now) if lead.counts_readings else now
         latest = now + lead.seconds / HARMLESS_SHARE
@@ -269,7 +281,7 @@ class KeptTimes:
                     self._lies_between(time, earliest, latest) and self._may_be_real(time, now)
                 ):
                     continue
-                if lead.go_back is not None and not self._of_readers:
+                if lead.go_back is not None and not self._is_any_alive(self._of_readers):
                     lead.go_back(int(lead.seconds))
                     return int(lead.seconds)
                 warn(
@@ -285,11 +297,10 @@ class KeptTimes:
 
     def _may_be_real(self, time: Any, now: float) -> bool:
         """Return whether a time is neither a virtual one, nor whole seconds away from one."""
-        for virtual in self._times.values():
-            if type(virtual) in (str, bytes) and type(time) not in (str, bytes):
-                return False  # it may have been decoded from that text
-            if type(virtual) is type(time) and (time == virtual or _are_whole_apart(time, virtual)):
-                return False
+        if id(time) in self._times or self._is_any_alive(
+            [key for key, virtual in self._times.items() if _may_come_from(time, virtual)]
+        ):
+            return False
         if self is DATES:
             return True
         # Many numbers are as large as an uptime. A deadline has the fraction of a recent reading.
@@ -312,6 +323,20 @@ def end_run(sim: Simulation | None = None) -> None:
     """Collect the times that a run or a block has stored."""
     DATES.end_run(sim)
     UPTIMES.end_run(sim)
+
+
+def _is_a_future_day(time: Any, now: float, latest: float) -> bool:
+    """Return whether a time is a `date` that a clock at the present would fall behind."""
+    if not isinstance(time, _datetime.date) or isinstance(time, _datetime.datetime):
+        return False
+    midnight = _datetime.datetime(time.year, time.month, time.day)
+    return DATES._lies_between(midnight, now, latest)
+
+
+def _may_come_from(time: Any, virtual: Any) -> bool:
+    if type(virtual) in (str, bytes) and type(time) not in (str, bytes):
+        return True  # it may have been decoded from that text
+    return type(virtual) is type(time) and (time == virtual or _are_whole_apart(time, virtual))
 
 
 def _are_whole_apart(one: Any, other: Any) -> bool:

@@ -124,15 +124,27 @@ def times_in(things: Iterable[object]) -> Iterator[Any]:
         deeper: list[object] = []
         for thing in level:
             kind = type(thing)  # `isinstance` would make lazy proxies load what they stand for
-            if kind is float or kind is int or issubclass(kind, _datetime.datetime):
+            if kind is float or kind is int or issubclass(kind, _datetime.date):
                 yield thing
             elif kind is str or kind is bytes:
                 if is_signed_token(thing) or times_in_text(thing):
                     yield thing
             elif id(thing) not in seen and len(deeper) + len(seen) < MOST_OBJECTS:
                 seen.add(id(thing))
-                deeper += _parts(thing)
+                deeper += parts_of(thing)
         level = deeper
+
+
+def parts_of(thing: Any) -> list[object]:
+    """Return what an object refers to; of many parts, only the first and the last ones."""
+    kind = type(thing)
+    if kind is dict:
+        return [*_ends(thing.values()), *_ends(thing.keys())]
+    if kind in (list, tuple, deque):
+        return _ends(thing)
+    if issubclass(kind, _OPAQUE) or is_machinery(kind.__module__):
+        return []
+    return _ends(gc.get_referents(thing))
 
 
 def is_signed_token(thing: object) -> bool:
@@ -158,7 +170,8 @@ def variables_of(frame: FrameType) -> dict[str, Any]:
     copied = dict(variables)
     # Up to Python 3.12 this is a snapshot, which would keep deleted variables alive. A tracer
     # writes it back into the frame, so it must stay as it is while there is one.
-    if type(variables) is dict and sys.gettrace() is None and sys.getprofile() is None:
+    is_private = type(variables) is dict and sys.getrefcount(variables) <= 3  # not from `locals()`
+    if is_private and sys.gettrace() is None and sys.getprofile() is None:
         variables.clear()
     return copied
 
@@ -216,18 +229,6 @@ def _text_of(thing: Any) -> str:
     if kind not in (str, bytes) or not 10 <= len(thing) <= LONGEST_TEXT:  # a timestamp has ten
         return ""
     return str(thing, "latin-1") if kind is bytes else str(thing)
-
-
-def _parts(thing: Any) -> list[object]:
-    """Return what an object refers to; of many parts, only the first and the last ones."""
-    kind = type(thing)
-    if kind is dict:
-        return [*_ends(thing.values()), *_ends(thing.keys())]
-    if kind in (list, tuple, deque):
-        return _ends(thing)
-    if issubclass(kind, _OPAQUE) or is_machinery(kind.__module__):
-        return []
-    return _ends(gc.get_referents(thing))
 
 
 def _ends(items: Any) -> list[object]:

@@ -72,6 +72,18 @@ PROGRAMS = {
     "returned deadline": ("x = run(lambda: {'exp': int(time.time()) + 900})", DATE),
     "returned milliseconds": ("x = run(lambda: int(time.time() * 1000))", DATE),
     "returned date": ("x = run(lambda: dt.datetime.now())", DATE),
+    "returned day": ("x = run(lambda: dt.date.today(), 3 * 86_400)", DATE),
+    "day in UTC": ("x = run(lambda: dt.datetime.now(dt.UTC).date(), 3 * 86_400)", DATE),
+    "day as a key": ("x = {}; run(lambda: x.update({dt.date.today(): 1}), 3 * 86_400)", DATE),
+    "day that is stored again": (
+        "x = {}\ndef f(): x['day'] = dt.date.today()\nrun(f, 3 * 86_400); run(f, 1)",
+        DATE,
+    ),
+    "day in the past": ("x = run(lambda: dt.date.today() - dt.timedelta(3))", NEITHER),
+    "day from outside": (
+        "x = dt.date.today() + dt.timedelta(9); run(lambda: dt.date.today() < x)",
+        NEITHER,
+    ),
     "returned text of a date": ("x = run(lambda: dt.datetime.now(dt.UTC).isoformat())", DATE),
     "returned signed token": ("x = run(lambda: SIGNED + str(int(time.time())) * 4)", DATE),
     "returned cookie": ("x = run(lambda: f'user=ann;until={time.time() + 9}'.encode())", DATE),
@@ -291,6 +303,73 @@ def simulate():
     alive = names["simulate"]()
     assert names["leads"]()[0]
     alive.event_loop().close()
+
+
+def test_daily_quota_refuses_no_call_in_consecutive_simulations(tmp_path):
+    source = """
+class Quota:
+    day, used = dt.date.min, 0
+    def allow(self):
+        if dt.date.today() > self.day:
+            self.day, self.used = dt.date.today(), 0
+        self.used += 1
+        return self.used <= 2
+
+quota = Quota()
+allowed = [run(quota.allow, 86_400) for _ in range(14)]
+"""
+    assert run_script(source, tmp_path)["allowed"] == [True] * 14
+
+
+@pytest.fixture
+def no_automatic_collection():
+    gc.disable()
+    yield
+    gc.enable()
+
+
+CYCLE = "x = Limiter(time.time); x.me = x\n"
+WITH_GARBAGE = {
+    "after many runs": (CYCLE + "for _ in range(9): run(x.take)", "not leads()[0]"),
+    "after a run without readings": (CYCLE + "run(x.take); run(int)", "not leads()[0]"),
+    "beside a result": (
+        CYCLE + "for _ in range(9): y = run(lambda: (x.take(), time.time()))",
+        "run(lambda end=time.time() + 900: time.time() < end, 1)",
+    ),
+    "with many readings": (
+        "x = y = run(lambda: time.time())\ndef litter(): z = [time.time()]; z.append(z)",
+        "run(lambda: [litter() for _ in range(2500)]) and leads()[0]",
+    ),
+}
+
+
+@pytest.mark.usefixtures("no_automatic_collection")
+@pytest.mark.parametrize("collection", ["", "import gc; gc.collect()"])
+@pytest.mark.parametrize("name", WITH_GARBAGE)
+def test_start_does_not_depend_on_garbage_collection(name, collection, tmp_path):
+    setup, check = WITH_GARBAGE[name]
+    assert run_script(f"{setup}\ndel x\n{collection}\nholds = {check}", tmp_path)["holds"]
+
+
+def test_long_lived_limiter_does_not_cost_a_collection_per_run(monkeypatch, tmp_path):
+    names = run_script("x = Limiter(); run(x.take); run(x.take)", tmp_path)
+    names["run"](int)
+    monkeypatch.setattr(gc, "collect", pytest.fail)
+    for _ in range(20):
+        names["run"](names["x"].take)
+    assert names["leads"]() == UPTIME
+
+
+@pytest.mark.parametrize("function", ["locals", "vars"])
+def test_search_for_kept_times_does_not_empty_the_result_of_locals(function, tmp_path):
+    source = f"""
+def experiment(rate):
+    parameters = {function}()
+    kept = run(lambda: time.time())
+    leads()
+    return parameters["rate"]
+"""
+    assert run_script(source, tmp_path)["experiment"](5) == 5
 
 
 def test_many_readings_take_little_memory():
