@@ -18,11 +18,6 @@ def waiting_place(task: Any) -> tuple[str, ...]:
     return tuple(map(place_of, waiting_frames(task)[-INNERMOST:]))
 
 
-def waiting_calls(task: Any) -> str:
-    """Return the same lines with their functions, as ``f (a.py:1) > g (b.py:2)``."""
-    return calls_of(waiting_frames(task)[-INNERMOST:])
-
-
 def waiting_frames(task: Any) -> list[FrameType]:
     """Return the frames of a task outside asyncio and this package, the outermost first."""
     return [frame for frame in _frames(task.get_coro()) if _is_users(frame)]

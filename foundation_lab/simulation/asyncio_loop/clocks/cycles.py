@@ -8,11 +8,9 @@ applying the collector's own method to the few objects that an ended simulation 
 from __future__ import annotations
 
 import gc
-import inspect
 import sys
 from collections import Counter
 from itertools import islice
-from traceback import walk_stack
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
@@ -27,7 +25,7 @@ MOST_OBJECTS: Final = 20_000
 
 
 class LivePath:
-    """A chain of references from the running program to one of the values of a registry.
+    """A chain of references from the imported modules to one of the values of a registry.
 
     The chain is stored as ids, so it keeps nothing alive, and is verified on each use. References
     from the registry itself do not count.
@@ -40,7 +38,7 @@ class LivePath:
 
     def leads_near(self, targets: set[int]) -> bool:
         """Return whether an object with one of these ids is close to what is left of the chain."""
-        links: list[object] = [_roots()]
+        links: list[object] = [sys.modules]
         for key in self._ids:
             links += islice((part for part in gc.get_referents(links[-1]) if id(part) == key), 1)
         return any(self._search(link, targets, readers.MOST_OBJECTS) for link in reversed(links))
@@ -48,8 +46,8 @@ class LivePath:
     def lead_to(self, targets: set[int]) -> None:
         """Search the heap for the shortest chain to an object with one of these ids."""
         if not self._is_hidden:
-            self._ids = self._search(_roots(), targets, limit=None)
-            self._is_hidden = not self._ids  # only another thread or compiled code has them
+            self._ids = self._search(sys.modules, targets, limit=None)
+            self._is_hidden = not self._ids  # only local variables or compiled code have them
 
     def _search(self, start: object, targets: set[int], limit: int | None) -> list[int]:
         queue, parents = [start], {id(start): 0, id(self._registry): 0}
@@ -85,20 +83,6 @@ def references_from_garbage(owners: Iterable[weakref.ref[Any]]) -> Counter[int]:
 
 OWN_REFERENCES: Final = max(map(sys.getrefcount, {0: float("0.5")}.values()))
 """The count that ``map(sys.getrefcount, ...)`` gives for a value that only a dictionary has."""
-
-
-def _roots() -> list[object]:
-    """Return the variables of the program's running functions, and the imported modules."""
-    roots: list[object] = []
-    for frame, _ in walk_stack(inspect.currentframe()):
-        # Up to Python 3.12, reading a frame's variables changes the dict that `locals` returned.
-        uses_locals = not {"locals", "exec"}.isdisjoint(frame.f_code.co_names)
-        if not readers.is_machinery(frame.f_globals.get("__name__")):
-            roots += [
-                frame.f_globals,
-                *(() if uses_locals else readers.variables_of(frame).values()),
-            ]
-    return [*roots, sys.modules]
 
 
 def _reached_from(

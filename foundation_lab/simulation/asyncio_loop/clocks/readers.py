@@ -170,8 +170,7 @@ def variables_of(frame: FrameType) -> dict[str, Any]:
     copied = dict(variables)
     # Up to Python 3.12 this is a snapshot, which would keep deleted variables alive. A tracer
     # writes it back into the frame, so it must stay as it is while there is one.
-    is_private = type(variables) is dict and sys.getrefcount(variables) <= 3  # not from `locals()`
-    if is_private and sys.gettrace() is None and sys.getprofile() is None:
+    if type(variables) is dict and sys.gettrace() is None and sys.getprofile() is None:
         variables.clear()
     return copied
 

@@ -275,7 +275,9 @@ def test_examining_runs_no_code_of_the_program():
 
 
 def test_models_that_read_no_clock_examine_and_collect_nothing(monkeypatch, tmp_path):
-    names = run_script("x = run(lambda: time.time()); leads(); run(int)", tmp_path)
+    names = run_script("x = run(lambda: time.time())", tmp_path)
+    monkeypatch.setitem(globals(), "KEPT", names["x"])
+    names["run"](int)
     monkeypatch.setattr(gc, "collect", pytest.fail)
     monkeypatch.setattr(readers, "times_in", pytest.fail)
     for _ in range(3):
@@ -351,25 +353,14 @@ def test_start_does_not_depend_on_garbage_collection(name, collection, tmp_path)
     assert run_script(f"{setup}\ndel x\n{collection}\nholds = {check}", tmp_path)["holds"]
 
 
-def test_long_lived_limiter_does_not_cost_a_collection_per_run(monkeypatch, tmp_path):
+def test_global_limiter_does_not_cost_a_collection_per_run(monkeypatch, tmp_path):
     names = run_script("x = Limiter(); run(x.take); run(x.take)", tmp_path)
+    monkeypatch.setitem(globals(), "LIMITER", names["x"])
     names["run"](int)
     monkeypatch.setattr(gc, "collect", pytest.fail)
     for _ in range(20):
         names["run"](names["x"].take)
     assert names["leads"]() == UPTIME
-
-
-@pytest.mark.parametrize("function", ["locals", "vars"])
-def test_search_for_kept_times_does_not_empty_the_result_of_locals(function, tmp_path):
-    source = f"""
-def experiment(rate):
-    parameters = {function}()
-    kept = run(lambda: time.time())
-    leads()
-    return parameters["rate"]
-"""
-    assert run_script(source, tmp_path)["experiment"](5) == 5
 
 
 def test_many_readings_take_little_memory():
