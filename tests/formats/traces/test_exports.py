@@ -51,7 +51,7 @@ def comparable(calls):
     parents = calls.select(parent="sequence", made_by=pl.format("{} {}", "kind", "service"))
     return (
         calls.join(parents, on="parent", how="left")
-        .drop("sequence", "parent")
+        .drop("sequence", "parent", "^root_.*$")  # imported calls have no root errors
         .sort(pl.col("time").round(8), "correlation_id", "kind", "service", "attempt")
     )
 
