@@ -1,11 +1,12 @@
 """The cost of a small run in a sweep, and of the first `run.requests`, beside the simulation.
 
 The queue is M/M/1 at a load of 0.8, the cheapest model for each request. The figures of the sweep
-are the lowest CPU times of several rounds.
+are the lowest CPU times of several rounds; a repeated sweep is the median ratio of elapsed times.
 """
 
 import time
 from collections.abc import Callable
+from statistics import median
 from typing import Any
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
@@ -41,6 +42,23 @@ def in_a_sweep(requests: int) -> None:
     )
 
 
+def repeated_sweep(requests: int, seeds: int) -> None:
+    def elapsed(workers: int | None) -> float:
+        began = time.perf_counter()
+        _ = lab.sweep(
+            queue, seeds=seeds, until=requests / RATE, workers=workers, progress=False
+        ).frame
+        return time.perf_counter() - began
+
+    elapsed(0)
+    first = elapsed(None)
+    ratios = [elapsed(None) / elapsed(0) for _ in range(3 * ROUNDS)]
+    print(
+        f"a repeated sweep of {seeds} runs with {requests:,} requests: {median(ratios):.2f} times "
+        f"workers=0 ({min(ratios):.2f} to {max(ratios):.2f}); the first took {first:.2f} s"
+    )
+
+
 def first_requests(name: str, model: Any, until: float) -> None:
     runs = []
     simulation = spent(lambda: runs.append(lab.run(model, until=until)))
@@ -50,5 +68,7 @@ def first_requests(name: str, model: Any, until: float) -> None:
 
 if __name__ == "__main__":
     in_a_sweep(1_000)
+    repeated_sweep(1_000, seeds=10)
+    repeated_sweep(100, seeds=4)
     first_requests("shop", "shop", until=600)
     first_requests("the queue", queue, until=1000)

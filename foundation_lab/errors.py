@@ -337,6 +337,10 @@ class ModelDefect(UserWarning):
     """
 
 
+class EstimatedSuccess(UserWarning):
+    """A warning that a success rate rests on a guess about the work that was still in flight."""
+
+
 class RunInterrupted(UserWarning):
     """A warning that Ctrl-C ended a run early, so that its figures describe only a part of it."""
 

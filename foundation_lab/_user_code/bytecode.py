@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import dis
 from collections.abc import Iterator, Sequence
-from functools import lru_cache
-from types import CodeType, FunctionType
+from types import CodeType
 from typing import Final
 
 _PREPARATORY_OPCODES: Final = frozenset({"EXTENDED_ARG", "NOP", "PRECALL", "KW_NAMES", "PUSH_NULL"})
@@ -21,18 +20,6 @@ def with_inner_code(code: CodeType) -> Iterator[CodeType]:
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
             yield from with_inner_code(constant)
-
-
-def names_in(function: FunctionType) -> set[str]:
-    """Return the names of the globals, attributes and imported modules that a function uses."""
-    return {name for code in with_inner_code(function.__code__) for name in code.co_names}
-
-
-@lru_cache(maxsize=1024)
-def imports_in(code: CodeType) -> frozenset[str]:
-    """Return the names of the modules that a function imports in its body."""
-    steps = (step for inner in with_inner_code(code) for step in dis.get_instructions(inner))
-    return frozenset(step.argval for step in steps if step.opname == "IMPORT_NAME")
 
 
 def steps_of(code: CodeType) -> list[dis.Instruction]:

@@ -73,7 +73,7 @@ AtLeast = Annotated[
 ]
 Workers = Annotated[
     int | None,
-    _option("--workers", "N", "Worker processes; by default one per core, if they pay.", min=0),
+    _option("--workers", "N", "Worker processes; by default up to one per core.", min=0),
 ]
 Scheduler = Annotated[
     str | None, _option("--scheduler", "ADDRESS", "Run on the Dask cluster with this scheduler.")

@@ -16,9 +16,10 @@ from typing import Any, NamedTuple, Self, cast
 
 import numpy as np
 
-from foundation_lab.errors import ModelDefect, warn
+from foundation_lab.errors import EstimatedSuccess, ModelDefect, warn, warn_without_failing
 from foundation_lab.experiments import saved
 from foundation_lab.experiments.arguments import redacted
+from foundation_lab.experiments.cautions.broken import on_estimates
 from foundation_lab.experiments.failures import UnusableModel, warn_of_failure
 from foundation_lab.experiments.forecasts.ranges import run_with_ends
 from foundation_lab.experiments.metrics import MET, Limit, metric_named
@@ -43,7 +44,7 @@ from foundation_lab.experiments.settings import (
     labels,
     printable,
 )
-from foundation_lab.formatting import count_text
+from foundation_lab.formatting import count_text, first_few
 from foundation_lab.output.ownership import RUNS
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import expanded, uninterrupted
@@ -124,13 +125,20 @@ class Experiment:
         self._package = package_of(self._function or self.measure)
         needs_inputs = self.out is not None or self.executor is not None
         watches_inputs = self._runs_users_code and needs_inputs
-        self._pool = Pool(self.workers, self.executor, self._package, watches_inputs=watches_inputs)
+        self._pool = Pool(
+            self.workers,
+            self.executor,
+            lambda: self._fingerprint_of_functions,
+            self._package,
+            watches_inputs=watches_inputs,
+        )
         self._entries: dict[Runs, _Entry] = {}
         self._store: store.Store | None = None
         self._show: Callable[[int, int], object] | None = None
         self._resumed = self._done = self._planned = 0
         self._refusals: Counter[store.Refusal] = Counter()
         self._passed_on: set[forwarding.Forwarded] = set()
+        self._changed_variables: set[str] = set()
         self._unchecked: str | None = None
         self._has_checked_metrics = self._has_warned_of_failure = False
 
@@ -145,9 +153,8 @@ class Experiment:
             model.basis = None
         run: Callable[..., Outcome] = run_once if model.basis is None else run_with_ends
         found = self._fingerprint((model.values, self._warm_up))
-        job = Job(partial(run, model, self.measure, warm_up=self._warm_up), found)
-        if self._runs_users_code:
-            job.users_values = self.measure, isinstance(model, FunctionModel) and model.users_values
+        volume = math.inf if self._runs_users_code else model.volume
+        job = Job(partial(run, model, self.measure, warm_up=self._warm_up), found, volume)
         origin = None
         if self.out is not None:
             origin = store.Origin(product_digest(), self._packages, found.digest)
@@ -175,6 +182,7 @@ class Experiment:
                 raise UnusableModel(finished.outcome.error)
             self._keep(runs_of[task], task, finished)
             self._pass_on(finished.warnings)
+            self._changed_variables.update(finished.changed)
             self._warn_of_first_failure(runs_of[task], task.seed)
             self._check_metrics(finished.outcome)
             if self._show is not None:
@@ -226,7 +234,11 @@ class Experiment:
             self._warn_of_same_runs()
         if kind is None:
             self._warn_of_collisions()
+            self._warn_of_shared_state()
             self._warn_of_first_defect()
+            finished = {entry.label: runs.finished for runs, entry in self._entries.items()}
+            for caution in on_estimates(finished):
+                warn_without_failing(printable(caution), EstimatedSuccess)
         return self.results.interrupted
 
     def _pass_on(self, of_worker: Iterable[forwarding.Forwarded]) -> None:
@@ -249,6 +261,15 @@ class Experiment:
                     run = f"{self.name} ({entry.label}, seed {seed})"
                     warn(printable(f"{run}: {defects[0].text}"), ModelDefect)
                     return
+
+    def _warn_of_shared_state(self) -> None:
+        if self._changed_variables and self._done > 1:
+            message = (
+                f"{self.name} changes {first_few(sorted(self._changed_variables), 3)}, which the "
+                "runs on one worker share. Unless each run resets that state, the results can "
+                "depend on scheduling; create it inside the function"
+            )
+            warn_without_failing(printable(message), RuntimeWarning)
 
     def _warn_of_collisions(self) -> None:
         outcomes = (outcome for runs in self._entries for outcome in runs.finished)

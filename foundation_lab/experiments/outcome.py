@@ -38,7 +38,7 @@ from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sketch
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import Defect
+from foundation_lab.recording.schema import Defect, Estimate
 from foundation_lab.recording.work.counted import counted_work, successful_requests
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
@@ -103,6 +103,10 @@ class Model(Protocol):
     first_seed: int
     layout: Layout
     basis: Basis | None
+
+    @property
+    def volume(self) -> float:
+        """The estimated number of requests in a run; infinite if it is unknown."""
 
     @property
     def takes_seed(self) -> bool:
@@ -176,6 +180,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         final_overdue: The overdue requests of each client that count in the `FINAL_WINDOWS`.
         usage: The figures of services with slots, such as ``db.utilisation``.
         is_batch: Whether all its work had arrived long before the end, and was finished.
+        estimates: The streams whose success rate is an estimate.
         stored_backlog: The `backlog` of an outcome that version 0.4.0 stored without a `total`.
     """
 
@@ -203,6 +208,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     usage: dict[str, float | int | None] = {}
     is_batch: bool = False
     stored_backlog: Backlog | None = msgspec.field(default=None, name="backlog")
+    estimates: tuple[Estimate, ...] = ()
 
     @property
     def backlog(self) -> Backlog | None:
@@ -326,7 +332,7 @@ def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None)
         result, outcome.defects = result
     _add(outcome, result)
     if isinstance(result, Aggregates | Recording):
-        outcome.defects = result.facts.defects
+        outcome.defects, outcome.estimates = result.facts.defects, result.facts.estimates
         usage = usage_of(result)
         outcome.figures |= resource_figures(usage)
         outcome.usage = service_figures(usage)

@@ -103,8 +103,8 @@ def sweep(
             `measure`, `warm_up` or the period of an objective needs events. Each result row has the
             digest of the data that was kept.
         measure: A function that returns further metrics, given the recording of a run.
-        workers: The number of worker processes; 0 uses this process. By default, runs begin in
-            this process, and move to one worker per core if that saves time. With `executor`, this
+        workers: The number of worker processes; 0 uses this process. By default, functions run
+            on one worker per core, and a small sweep of a scenario runs here. With `executor`, this
             is the maximum number of runs submitted at a time, by default 1,024.
         executor: Replaces the local workers: any executor, or a client of Dask. It stays open.
             Workers receive a scenario together with its tables and recorded traffic. The calling

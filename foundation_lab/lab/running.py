@@ -13,7 +13,7 @@ from foundation_lab.errors import RunInterrupted, warn_without_failing
 from foundation_lab.output.reservation import interrupts
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import require_events
-from foundation_lab.simulation.ending.ending import warn_of_defects
+from foundation_lab.simulation.ending.ending import warn_of_defects, warn_of_estimates
 from foundation_lab.simulation.ending.model_call import current_call, notifying
 from foundation_lab.simulation.engine import Simulation
 
@@ -169,6 +169,7 @@ def run(
     )
     _warn_if_interrupted(recording.facts, pressed)
     warn_of_defects(recording.facts.defects)
+    warn_of_estimates(recording.facts.estimates)
     return cast("Recording", recording)
 
 
@@ -212,6 +213,7 @@ def aggregate(
     )
     _warn_if_interrupted(aggregates.facts, pressed)
     warn_of_defects(aggregates.facts.defects)
+    warn_of_estimates(aggregates.facts.estimates)
     return cast("Aggregates", aggregates)
 
 
@@ -245,6 +247,7 @@ def finish(
         120.0
     """
     from foundation_lab.simulation.completion import complete
+    from foundation_lab.simulation.ending.look_ahead import Outlook, looked_ahead
 
     require_events(sim.keep, sim.name)
     if sim.telemetry.sealed:
@@ -261,9 +264,11 @@ def finish(
         live=_live_figure if live else None,
         before_seal=before_seal,
     )
-    recording = sim.recording
+    held = Outlook(failure="it needs a model function instead of a simulation")
+    recording = looked_ahead(sim, sim.recording, lambda _: held)
     _warn_if_interrupted(recording.facts, pressed)
     warn_of_defects(sim._ending.defects)
+    warn_of_estimates(recording.facts.estimates)
     return recording
 
 

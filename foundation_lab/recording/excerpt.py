@@ -99,6 +99,8 @@ def between(recording: Recording, start: float, end: float, share: float = 1) ->
         until=end,
         scenario=None,  # it would not give these events again
         sample_rate=rate if rate < 1 else None,
+        estimates=recording.facts.estimates if end >= recording.facts.until else (),
+        has_looked_ahead=recording.facts.has_looked_ahead and end >= recording.facts.until,
         later_work=recording.facts.later_work if end >= recording.facts.until else (),
     )
     sample = f"; counts and rates are those of {sample_text(facts)}" if rate < 1 else ""

@@ -135,6 +135,23 @@ class LaterWork(msgspec.Struct, frozen=True):
     cut_off: tuple[float, ...] = ()
 
 
+class Estimate(msgspec.Struct, frozen=True):
+    """A stream whose success rate rests on a guess about its work in flight.
+
+    Attributes:
+        kind, group: As in `LaterWork`.
+        in_flight: The number of requests, messages or sessions that had not ended.
+        overdue: How many of them count as failed.
+        reason: Why no look-ahead was possible; ``None`` if there was one, or none was tried.
+    """
+
+    kind: str
+    group: str
+    in_flight: int
+    overdue: int
+    reason: str | None = None
+
+
 NO_STATUSES: Final = "no column with statuses"
 """Words of the note on a file that does not say which calls failed; stored recordings have them."""
 
@@ -172,6 +189,8 @@ class Facts(msgspec.Struct, frozen=True):
         has_run: False for the snapshot of a simulation that was only built.
         defects: The mistakes in the model that make the figures of the run unreliable.
         later_work: What became of open work that seemed to hang, if the simulation could go on.
+        has_looked_ahead: Whether the simulation was continued to judge such work.
+        estimates: The streams with such work that no look-ahead has settled.
         resources: The capacities of services, and the use of their slots that no event states.
         requesters: For each request to a SimPy resource, the number of the process on whose behalf
             it was made, or 0; packed as integers of four bytes.
@@ -208,6 +227,8 @@ class Facts(msgspec.Struct, frozen=True):
     stores: tuple[StoreFacts, ...] = ()
     handovers: bytes = b""
     later_work: tuple[LaterWork, ...] = ()
+    has_looked_ahead: bool = False
+    estimates: tuple[Estimate, ...] = ()
 
     @property
     def parameters(self) -> dict[str, Any]:

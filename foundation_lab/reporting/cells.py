@@ -53,7 +53,6 @@ if TYPE_CHECKING:
     from foundation_lab.clock import Clock
     from foundation_lab.recording.recording import Recording
     from foundation_lab.summary.description import Kind
-    from foundation_lab.summary.requests import Client
     from foundation_lab.summary.summary import Summary
 
 __all__ = [
@@ -232,7 +231,7 @@ def summary_cell(summary: Summary) -> str:
     """Return the figures of a summary as HTML, and its tables folded."""
     shown = with_known_outcomes(tables(summary), summary)
     folded = [_folded(_safe(table.title), _table(table, None)) for table in shown]
-    figures = _figures(summary.requests, has_outcomes=has_outcomes(summary))
+    figures = _figures(summary, has_outcomes=has_outcomes(summary))
     made_by = f", made by {summary.run.call}" if summary.run.call else ""
     parts = [_paragraph(f"Summary of {summary.run.name}{made_by}"), figures, *folded]
     return f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
@@ -269,7 +268,7 @@ def _findings(recording: Recording) -> list[str]:
         RED if found.is_trouble else GREY if evidence.faults.obstacle or not are_known else GREEN
     )
     figures = [
-        _figures(summary.requests, has_outcomes=are_known),
+        _figures(summary, has_outcomes=are_known),
         _figures_of_agents(recording, summary),
         *_main_tables(summary),
     ]
@@ -295,7 +294,7 @@ def _quick_findings(recording: Recording) -> list[str]:
         parts.append(_paragraph(f"The run includes {named_with_times(faults, recording.clock)}."))
     if recording.counts.get("foundation.request.finished", 0) <= MOST_REQUESTS:
         summary, are_known = lazy_summary(recording), not recording.facts.unknown_outcomes
-        parts.append(_figures(summary.requests, has_outcomes=are_known))
+        parts.append(_figures(summary, has_outcomes=are_known))
         if not recording.facts.files:
             has_few_messages = len(recording) <= MOST_EVENTS_OF_AGENTS
             parts.append(_figures_of_agents(recording, summary) if has_few_messages else "")
@@ -326,9 +325,11 @@ def _answer(found: Answer, colour: str) -> str:
     return text + _grid([Column(each, "text") for each in headings], rows, set(), longest=None)
 
 
-def _figures(requests: Client, *, has_outcomes: bool) -> str:
+def _figures(summary: Summary, *, has_outcomes: bool) -> str:
+    requests = summary.requests
+    notes = _note(summary.run.estimate) if summary.run.estimate else ""
     if not (judged := requests.finished + requests.overdue):
-        return ""
+        return notes
     figures = {
         "requests": number_text(judged),
         "succeeded": share_text(requests.success) if has_outcomes else "unknown",
@@ -337,7 +338,8 @@ def _figures(requests: Client, *, has_outcomes: bool) -> str:
     if requests.latency.p50 is not None:
         figures["p50"] = duration_text(requests.latency.p50)
         figures["p99"] = duration_text(requests.latency.p99)
-    return _tiles(figures) + (_note(ONLY_SUCCESSFUL) if has_outcomes and "p50" in figures else "")
+        notes = (_note(ONLY_SUCCESSFUL) if has_outcomes else "") + notes
+    return _tiles(figures) + notes
 
 
 def _figures_of_agents(recording: Recording, summary: Summary) -> str:

@@ -309,6 +309,7 @@ def _workbook(
     recording, found = evidence.recording, answer(evidence, summary)
     facts, (texts, own_tables) = recording.facts, sections.for_workbook()
     cautions = [*facts.doubts, *_unquoted(facts.unread[:1]), *filter(None, [sample_text(facts)])]
+    cautions += filter(None, [summary.run.estimate])
     if summary.run.status != "complete":
         cautions.append("This recording is partial.")
     rows = [

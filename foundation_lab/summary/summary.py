@@ -24,6 +24,7 @@ from foundation_lab.recording.sessions.table import (
     has_peer_sessions,
     sessions_of,
 )
+from foundation_lab.recording.work.estimates import caution_on, estimates_in
 from foundation_lab.summary.description import Description
 from foundation_lab.summary.incidents import (
     Alert,
@@ -306,6 +307,7 @@ def run_of(
         warm_up=facts.warm_up,
         defects=tuple(each.text for each in facts.defects),
         call=None if facts.function is None else str(facts.function),
+        estimate=caution_on(estimates_in(source)) or None,
     )
 
 
@@ -359,6 +361,7 @@ class Run(msgspec.Struct, frozen=True):
         warm_up: The time from which the figures of a SimPy model count, if one was set.
         defects: The bugs and violated rules that were found at its end, as sentences.
         call: The model function with all its arguments, such as ``shop(tills=3)``, if one made it.
+        estimate: A caution, if a success rate rests on a guess about the work in flight.
     """
 
     name: str
@@ -375,6 +378,7 @@ class Run(msgspec.Struct, frozen=True):
     warm_up: float | None = None
     defects: tuple[str, ...] = ()
     call: str | None = None
+    estimate: str | None = None
 
     @property
     def length(self) -> str:

@@ -80,6 +80,8 @@ def _headline(summary: Summary | AggregateSummary) -> Text:
         text.append(f"\nmade by {run.call}")
     if run.error is not None:
         text.append(f"\n{run.error}", "red")
+    if run.estimate is not None:
+        text.append(f"\n{run.estimate}", "yellow")
     if not isinstance(summary, Summary):  # a run with events says this in its answer
         for defect in run.defects:
             text.append(f"\n{defect}", "red")

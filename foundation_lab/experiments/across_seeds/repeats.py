@@ -115,18 +115,19 @@ def _answers(
     models = [_with_events(runs.model) for runs in results.runs]
     function = models[0].source.function if isinstance(models[0], FunctionModel) else None
     package = package_of(function)
-    # Workers compare their copy of the user's code and variables with this process.
-    is_sent = function is not None and (workers.count != 0 or workers.executor is not None)
-    code = fingerprint([function], package) if is_sent else Fingerprint()
+    # Workers compare their copy of the user's code and variables with this process. The
+    # fingerprint is that of a sweep without `measure`, so its workers are reused.
+    is_sent = workers.count != 0 or workers.executor is not None
+    code = fingerprint([function, None], package) if is_sent else Fingerprint()
     places: dict[Task, int] = {}
     for place, (runs, model) in enumerate(zip(results.runs, models, strict=True)):
         expected = {seed: _identity(runs.outcomes[seed]) for seed in _complete_seeds(runs)}
         state = code | fingerprint(model.values, package) if is_sent else code
         run = partial(_examined, model, expected, runs.warm_up, examine)
-        job = Job(run, state, model.users_values if isinstance(model, FunctionModel) else None)
+        job = Job(run, state, model.volume)
         places |= {Task(job, seed): place for seed in expected}
     with (
-        closing(Pool(workers.count, workers.executor, package)) as pool,
+        closing(Pool(workers.count, workers.executor, lambda: code, package)) as pool,
         Progress(results.name, "runs") if workers.has_bar else nullcontext() as bar,
     ):
         for done, (task, finished) in enumerate(pool.run(list(places)), start=1):

@@ -16,6 +16,7 @@ def cautions_of(settings: Settings) -> list[str]:
     return [
         *broken.bad_news(settings),
         *broken.on_open_work(settings),
+        *broken.on_estimates(settings),
         *overload_cautions(figures),
         *unsettled.cautions(settings),
     ]

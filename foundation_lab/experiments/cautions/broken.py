@@ -11,6 +11,7 @@ from foundation_lab.experiments.cautions.listing import Settings, by_work, in_ru
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.resources import on_idle_workers
 from foundation_lab.formatting import share_text
+from foundation_lab.recording.work.estimates import caution_on
 from foundation_lab.summary.judge import NOTABLE_SHARE, TOO_LONG, is_more_than, stood_still
 from foundation_lab.summary.requests import Client
 from foundation_lab.telemetry.events.coordination import PeerEndedAgain
@@ -32,6 +33,13 @@ def bad_news(settings: Settings) -> list[str]:
             f"Sessions ended twice, in different ways, {where}; only the first end counts."
         )
     return sentences
+
+
+def on_estimates(settings: Settings) -> Iterator[str]:
+    """Yield the caution of the first run whose success rate is an estimate."""
+    if where := _where(settings, lambda run: bool(run.estimates)):
+        first = next(run.estimates for runs in settings.values() for run in runs if run.estimates)
+        yield caution_on(first, where)
 
 
 def on_open_work(settings: Settings) -> Iterator[str]:

@@ -12,7 +12,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from copy import copy, deepcopy
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar, cast
 
 import msgspec
 import simpy
@@ -21,6 +21,7 @@ from foundation_lab.errors import EventsNotKept, SimulationFailed
 from foundation_lab.experiments.arguments import literal, noted, redacted, scalar
 from foundation_lab.experiments.failures import UnusableModel, WithDefects
 from foundation_lab.experiments.layout import Layout
+from foundation_lab.experiments.look_ahead.rerun import Rerun
 from foundation_lab.experiments.models import dates, parameters
 from foundation_lab.experiments.models.edits import Definition, has_recordings
 from foundation_lab.experiments.reuse.fingerprint import package_of
@@ -32,9 +33,8 @@ from foundation_lab.recording.origin import made_by
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, FunctionCall
 from foundation_lab.simulation.completion import complete
-from foundation_lab.simulation.ending.confinement import UserModel
 from foundation_lab.simulation.ending.ending import as_defects
-from foundation_lab.simulation.ending.look_ahead import look_ahead, looked_ahead
+from foundation_lab.simulation.ending.look_ahead import looked_ahead
 from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling, notifying
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded
@@ -264,17 +264,14 @@ class FunctionSource:
         **watching: Any,
     ) -> tuple[Any, str | None]:
         """Return the recording, aggregates or numbers of a run, and its `obstacle`."""
-        model, date_readings = (self.function, self.arguments), dates.date_readings()
+        date_readings, until = dates.date_readings(), self.until if end is None else end
+        plain = replace(self, definition=None)
+        change = prepare if purpose == "repeat" else None
+        rerun = Rerun(self.function, partial(plain._repeated, purpose, change, until))
         try:
-            with (
-                nullcontext() if purpose == "run" else whole_or_interrupted(),
-                notifying(is_allowed=self.notify),
-                calling(model, purpose, package_of(self.function)) as call,
-            ):
-                result, obstacle = self._run(
-                    prepare, self.until if end is None else end, **watching
-                )
-                result = self._looked_ahead(_concluded(result, call), call)
+            with self._calling(purpose) as call:
+                result, obstacle = self._run(prepare, until, **watching)
+                result = _looked_ahead(_concluded(result, call), call.last_run, rerun)
         finally:
             if self.definition is not None:
                 self.definition.settle()
@@ -284,22 +281,25 @@ class FunctionSource:
             dates.compare_with_earlier_run(self, result.digest)
         return result, obstacle
 
-    def _looked_ahead(self, result: Any, call: ModelCall) -> Any:
-        """Return a result with what becomes of the suspect work and tasks of its simulation."""
-        sim, package = call.last_run, package_of(self.function)
-        if sim is None:
-            return result
-        model = self.function, self.arguments
-        if isinstance(result, Recording | Aggregates):
-            return looked_ahead(sim, result, UserModel(model, package, self._surroundings))
-        if not isinstance(result, WithDefects):
-            return result
-        # The values that the function has returned may be lists to which its processes append.
-        known = set(sim._ending.defects)
-        look_ahead(sim, (), 0, UserModel((model, result.result), package, self._surroundings))
-        withdrawn = known - set(sim._ending.defects)
-        defects = tuple(defect for defect in result.defects if defect not in withdrawn)
-        return WithDefects(result.result, defects) if defects else result.result
+    @contextmanager
+    def _repeated(
+        self, purpose: Purpose, prepare: Callable[[Simulation], object] | None, until: float | None
+    ) -> Iterator[tuple[Simulation, Recording | Aggregates]]:
+        """Make a run again on a worker, and let the block continue its simulation."""
+        with self._calling("reproduction" if purpose == "run" else purpose) as call:
+            result = _concluded(self._run(prepare, until)[0], call)
+            sim = cast("Simulation", call.last_run)
+            with self._surroundings():
+                yield sim, result if isinstance(result, Recording | Aggregates) else _kept_by(sim)
+
+    @contextmanager
+    def _calling(self, purpose: Purpose) -> Iterator[ModelCall]:
+        with (
+            nullcontext() if purpose == "run" else whole_or_interrupted(),
+            notifying(is_allowed=self.notify),
+            calling((self.function, self.arguments), purpose, package_of(self.function)) as call,
+        ):
+            yield call
 
     @contextmanager
     def _surroundings(self) -> Iterator[None]:
@@ -331,8 +331,7 @@ class FunctionSource:
                         error.recording = self._with_origin(error.recording, obstacle)
                     raise
                 _conclude_once(returned)
-                is_kept = returned.keep == "events"
-                return returned.recording if is_kept else returned.aggregates, obstacle
+                return _kept_by(returned), obstacle
         if isinstance(returned, simpy.Environment) and end is not None:
             return self._of_plain_environment(end), f"{self.name} is a plain SimPy model"
         return self._own_result(returned), obstacle
@@ -460,7 +459,7 @@ class FunctionModel:
 
     @property
     def users_values(self) -> object:
-        """The function and its arguments, through which a run reaches the user's variables."""
+        """The function and its arguments."""
         return self.source.function, self.source.arguments
 
     def run(self, seed: int, *, events: bool = False) -> Any:
@@ -496,6 +495,25 @@ def _concluded(result: Any, call: ModelCall) -> Any:
         result = copy(result)  # the function may keep the original
         result.facts = msgspec.structs.replace(result.facts, defects=defects, sent=sent)
     return result
+
+
+def _looked_ahead(result: Any, sim: Simulation | None, rerun: Rerun) -> Any:
+    """Return a result with what becomes of the suspect work and tasks of its simulation."""
+    if sim is None:
+        return result
+    if isinstance(result, Recording | Aggregates):
+        return looked_ahead(sim, result, rerun.look_ahead)
+    if not (isinstance(result, WithDefects) and sim._ending.has_unawaited_tasks):
+        return result
+    known = set(sim._ending.defects)
+    looked_ahead(sim, _kept_by(sim), rerun.look_ahead)
+    withdrawn = known - set(sim._ending.defects)
+    defects = tuple(defect for defect in result.defects if defect not in withdrawn)
+    return WithDefects(result.result, defects) if defects else result.result
+
+
+def _kept_by(sim: Simulation) -> Recording | Aggregates:
+    return sim.recording if sim.keep == "events" else sim.aggregates
 
 
 def _copied(arguments: Setting) -> Setting:

@@ -25,8 +25,13 @@ from foundation_lab._user_code.own_code import is_installed_file
 
 Kind: TypeAlias = Literal["file", "folder", "path", "variable", "environment", "unchecked"]
 
-THREAD_LIMITS: Final = ("POLARS_MAX_THREADS", "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS")
-"""Environment variables that are set for workers; they change no result."""
+WORKER_DEFAULTS: Final = {
+    "POLARS_MAX_THREADS": "1",
+    "OMP_NUM_THREADS": "1",
+    "OPENBLAS_NUM_THREADS": "1",
+    "PYTHONHASHSEED": "0",  # all workers iterate over a set in the same order
+}
+"""Environment variables that are set for workers, and so do not count as inputs."""
 
 _SYSTEM_FOLDERS: Final = ("/proc/", "/sys/", "/dev/", "\\\\.\\")
 """Their files describe the process and the machine, and differ at each reading."""
@@ -157,7 +162,7 @@ class Watch:
         elif event == "environment":
             self._inputs.add(Input.now("environment", ""))
         elif event == "variable":
-            if subject not in THREAD_LIMITS:
+            if subject not in WORKER_DEFAULTS:
                 self._inputs.add(Input.now("variable", subject))
         elif (name := self._name(subject)) is None:
             return
@@ -239,7 +244,7 @@ def _digest(kind: Kind, name: str) -> str:
         case "folder":
             content = sorted(entry.name for entry in Path(name).iterdir())
         case "environment":
-            content = sorted(os.environ.keys() - THREAD_LIMITS)
+            content = sorted(os.environ.keys() - WORKER_DEFAULTS.keys())
         case _:
             content = [name, os.environ[name]]
     return hashlib.sha256(ascii(content).encode()).hexdigest()

@@ -3,40 +3,43 @@
 If one of these places breaks down or does not have the caller's code, the remaining runs move to
 the next one, with a warning. This process always has the caller's code.
 
-By default, each run is a `trial` in this process, until their `timing` shows that workers pay.
+By default, the user's functions always run on workers, where they cannot change the caller's state.
+A scenario has no such state and gives the same result anywhere, so small experiments on one stay in
+this process.
 
-Each local worker is an executor of its own with one run at a time. When a worker dies, the run
-that caused it is therefore known, and the other workers continue.
+Each local worker makes one run at a time. When a worker dies, the run that caused it is
+therefore known, and the other workers continue.
 """
 
 from __future__ import annotations
 
+import math
 import os
 import pickle
+import time
 import warnings
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import BrokenExecutor, CancelledError, Executor, Future
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property, partial
+from functools import cached_property
 from queue import Empty, SimpleQueue
 from typing import Any, Final, NamedTuple
 
 from foundation_lab.experiments.outcome import Outcome, failure
 from foundation_lab.experiments.reuse.fingerprint import Fingerprint, Variable
 from foundation_lab.experiments.reuse.inputs import Input, Watch
-from foundation_lab.experiments.running import worker
+from foundation_lab.experiments.running import warm, worker
+from foundation_lab.experiments.running.pickler import pickled
+from foundation_lab.experiments.running.process import Process
 from foundation_lab.experiments.running.shipment import (
     Finished,
     Mismatch,
     Shipment,
-    pickled,
     pickled_values,
     watched_run,
 )
-from foundation_lab.experiments.running.timing import Timing
-from foundation_lab.experiments.running.trial import Trial
 from foundation_lab.experiments.settings import printable
 from foundation_lab.formatting import first_few
 
@@ -50,6 +53,12 @@ DIED: Final = "its worker process died in every attempt; the run may crash or ex
 
 MOST_SUBMITTED: Final = 1024
 """The default number of unfinished runs in an executor of the user."""
+
+SMALL_VOLUME: Final = 50_000
+"""Scenario runs with fewer requests in total finish before workers would have started."""
+
+START_SECONDS: Final = 2.0
+"""The CPU time after which scenario runs move to workers anyway, as their volume was misleading."""
 
 POLL_SECONDS: Final = 0.5
 """The longest wait for a result. Ctrl-C on Windows and a closed Dask client do not end a wait."""
@@ -88,12 +97,12 @@ class Job:
     Attributes:
         run: Makes a run, given its seed.
         fingerprint: The state of the code and variables that `run` uses.
-        users_values: The user's functions that `run` calls, with their arguments, if it calls any.
+        volume: The estimated number of requests in a run; infinite if it calls the user's code.
     """
 
     run: Callable[[int], Outcome]
     fingerprint: Fingerprint
-    users_values: object = None
+    volume: float = math.inf
 
     @cached_property
     def pickled(self) -> bytes:
@@ -138,6 +147,7 @@ class Pool:
     Args:
         workers: As for `lab.sweep`.
         executor: As for `lab.sweep`.
+        code: Returns the fingerprint of the user's functions, without their arguments.
         package: The package that fingerprints count as the user's own.
         watches_inputs: Whether to report the inputs of each run.
     """
@@ -146,6 +156,7 @@ class Pool:
         self,
         workers: int | None,
         executor: Executor | None,
+        code: Callable[[], Fingerprint],
         package: str | None = None,
         *,
         watches_inputs: bool = False,
@@ -157,10 +168,10 @@ class Pool:
         self._waiting: deque[Task] = deque()
         self._running: dict[Future[bytes], _Submission] = {}
         self._done: SimpleQueue[Future[bytes]] = SimpleQueue()
-        self._idle_workers: list[Any] = []
-        self._pipe: tuple[Any, ...] = ()
-        self._timing = Timing()
-        self._needs_workers = False
+        self._idle_workers: list[Process] = []
+        self._reused_workers: set[Process] = set()
+        self._code = code
+        self._seconds_here = 0.0
         self._variables_to_send: frozenset[Variable] = frozenset()
         self._values: bytes | None = None
         self._compared_inputs: set[Input] = set()
@@ -168,50 +179,44 @@ class Pool:
     def run(self, tasks: Sequence[Task]) -> Iterator[tuple[Task, Finished]]:
         """Yield each task with its result as soon as it has finished."""
         self._waiting = deque(tasks)
+        volume = sum(task.job.volume for task in tasks)
         while self._waiting or self._running:
-            if self._waiting and (finished := self._made_here(self._waiting[0])):
-                yield self._waiting.popleft(), finished
+            if self._waiting and self._stays_here(volume):
+                task = self._waiting.popleft()
+                yield task, self._run_here(task)
             elif self._waiting and self._has_room(self._waiting[0]):
                 self._submit(self._waiting.popleft())
             else:
                 yield from self._wait()
 
     def close(self) -> None:
-        """Cancel unfinished runs and end the local workers; the user's executor stays open."""
+        """Cancel unfinished runs and release the local workers; the user's executor stays open."""
         for future, submission in self._running.items():
             if submission.executor is self._users_executor:
                 with suppress(Exception):  # a closed client of Dask raises
                     future.cancel()
             else:
-                submission.executor.shutdown(kill_workers=True)
-        for executor in self._idle_workers:
-            executor.shutdown()
-        for end in self._pipe:
-            end.close()
+                submission.executor.close(kill=True)
+        for process in self._idle_workers:
+            if self._key is None or self._workers == 0:
+                process.close()
+            else:
+                warm.keep(process, self._key)
         worker.end_children(self._experiment)
 
     # -- Starting runs -------------------------------------------------------------------------
 
-    def _made_here(self, task: Task) -> Finished | None:
-        """Return the result of a task, unless it belongs in another process."""
-        make_run = partial(watched_run, task.job.run, task.seed, self._watch)
-        if self._executor is None and self._workers == 0:
-            worker.collect_garbage()
-            return make_run()
-        if self._users_executor is not None or self._workers is not None or self._needs_workers:
-            return None
-        finished = None
-        if not self._timing.favours_workers(len(self._waiting), self._cores):
-            _ = task.job.pickled  # a model that cannot be sent is refused, however short it is
-            worker.collect_garbage()
-            with self._timing.run():
-                trial = Trial(task.job.users_values, self._package, self._is_too_long)
-                finished = trial.run(make_run)
-        self._needs_workers = finished is None
-        return finished
+    def _stays_here(self, volume: float) -> bool:
+        if self._executor is not None or self._workers is not None:
+            return self._executor is None and self._workers == 0
+        return volume < SMALL_VOLUME and self._seconds_here < START_SECONDS
 
-    def _is_too_long(self) -> bool:
-        return self._timing.favours_workers(len(self._waiting), self._cores, is_running=True)
+    def _run_here(self, task: Task) -> Finished:
+        worker.collect_garbage()
+        began = time.process_time()
+        finished = watched_run(task.job.run, task.seed, self._watch)
+        self._seconds_here += time.process_time() - began
+        return finished
 
     def _has_room(self, task: Task) -> bool:
         if self._executor is None:
@@ -234,7 +239,7 @@ class Pool:
         try:
             future = _submit_to(executor, parcel, task.seed)
         except Exception as error:  # noqa: BLE001  (each executor has exceptions of its own)
-            future = Future()  # the executor was closed, or a worker died while it was idle
+            future = Future()  # the executor was closed
             future.set_exception(BrokenExecutor(error))
         self._running[future] = _Submission(task, executor, self._variables_to_send)
         future.add_done_callback(self._done.put)
@@ -252,13 +257,17 @@ class Pool:
         )
         return worker.Parcel(self._experiment, pickle.dumps(shipment))
 
-    def _local_worker(self) -> Any:
-        from multiprocessing import Pipe  # noqa: PLC0415  (only workers need it)
-
+    def _local_worker(self) -> Process:
         if self._idle_workers:
             return self._idle_workers.pop()
-        self._pipe = self._pipe or Pipe(duplex=False)
-        return worker.new_process(self._pipe[0])
+        if process := warm.take(self._key):
+            self._reused_workers.add(process)
+        return process or Process()
+
+    @cached_property
+    def _key(self) -> object:
+        # Stored runs must list all their inputs, including those that a process reads only once.
+        return warm.key_for(self._code()) if self._watch is None else None
 
     # -- Collecting runs -----------------------------------------------------------------------
 
@@ -286,6 +295,10 @@ class Pool:
         except Exception as error:  # noqa: BLE001  (each executor has exceptions of its own)
             return self._after_error(error, submission)
         if submission.executor is not self._users_executor:
+            if isinstance(answer, Mismatch) and submission.executor in self._reused_workers:
+                submission.executor.close()  # earlier runs have changed its modules
+                self._waiting.appendleft(submission.task)
+                return None
             self._idle_workers.append(submission.executor)
         if isinstance(answer, Mismatch):
             self._after_mismatch(answer, submission)
@@ -313,7 +326,7 @@ class Pool:
         is_broken = isinstance(error, BrokenExecutor)
         is_killed = type(error).__name__ == "KilledWorker"
         if submission.executor is not self._users_executor:
-            submission.executor.shutdown()
+            submission.executor.close(kill=True)
         elif is_broken or _is_closed_client(submission.executor):
             self._waiting.append(task)
             cause = str(error) or type(error).__name__

@@ -9,28 +9,25 @@ of a run if its own differ, and the next shipment brings the caller's values of 
 from __future__ import annotations
 
 import importlib
-import io
 import os
 import pickle
 import sys
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
-from functools import cached_property, lru_cache
-from types import CodeType, ModuleType
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from foundation_lab._user_code.own_code import is_own_module
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
 from foundation_lab.experiments.reuse.fingerprint import (
     MISSING,
     Variable,
     cached_results,
-    object_of_the_process,
     state_of,
 )
 from foundation_lab.experiments.reuse.inputs import Watch
 from foundation_lab.experiments.reuse.installation import product_digest
-from foundation_lab.experiments.running import forwarding, structs
+from foundation_lab.experiments.running import forwarding
+from foundation_lab.experiments.running.pickler import copied_caches, pickled
 from foundation_lab.formatting import first_few
 from foundation_lab.telemetry.event import catalogue
 
@@ -38,16 +35,21 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
 
     from foundation_lab.experiments.outcome import Outcome
-    from foundation_lab.experiments.reuse.fingerprint import Fingerprint
+    from foundation_lab.experiments.reuse.fingerprint import Fingerprint, State
     from foundation_lab.experiments.reuse.inputs import Input
 
 
 class Finished(NamedTuple):
-    """The outcome of a run, its inputs if they were watched, and its warnings in a worker."""
+    """The outcome of a run, its inputs if they were watched, and its warnings in a worker.
+
+    Attributes:
+        changed: The module variables that it has left changed for the worker's next run.
+    """
 
     outcome: Outcome
     inputs: list[Input]
     warnings: tuple[forwarding.Forwarded, ...] = ()
+    changed: tuple[str, ...] = ()
 
 
 class Mismatch(NamedTuple):
@@ -91,7 +93,7 @@ class Shipment:
         if self.product != product_digest():
             return Mismatch("have another version of foundation-lab")
         visit = _visit(self.experiment)
-        _copied_caches.clear()
+        copied_caches.clear()
         with ExitStack() as stack:
             stack.enter_context(_environment_with(self.expected.environment))
             try:
@@ -110,13 +112,18 @@ class Shipment:
                 finished = watched_run(function, seed, visit.watch if self.watches_inputs else None)
             if different := self._different_caches(visit):
                 return Mismatch(f"get other results of {_listing(different)} than its cache holds")
-            return finished._replace(warnings=tuple(warnings))
+            return finished._replace(warnings=tuple(warnings), changed=self._changed(visit))
+
+    def _changed(self, visit: _Visit) -> tuple[str, ...]:
+        """Return the variables that differ after the first run that could change them."""
+        before, visit.fresh = visit.fresh, {}
+        return tuple(str(each) for each in before if state_of(each, self.package) != before[each])
 
     def _different_caches(self, visit: _Visit) -> frozenset[Variable]:
         """Return the cached functions that gave a run other results than the caller has kept."""
         different = set()
         for variable, expected in self.expected.caches.items():
-            function = _copied_caches.get(variable, variable.value())
+            function = copied_caches.get(variable, variable.value())
             calls = {call for call in expected if (variable, call) not in visit.compared_calls}
             if not calls or not isinstance(function, CACHED_FUNCTION):
                 continue
@@ -136,7 +143,9 @@ class Shipment:
                 continue
             # A copy of data is right, even if it has another layout in memory.
             is_copy = variable in sent and not expected.has_code
-            if is_copy or state_of(variable, self.package).digest == expected.digest:
+            state = state_of(variable, self.package)
+            if is_copy or state.digest == expected.digest:
+                visit.fresh[variable] = state
                 visit.compared.add(variable)
             else:
                 different.add(variable)
@@ -148,36 +157,6 @@ def watched_run(function: Callable[[int], Outcome], seed: int, watch: Watch | No
     with nullcontext() if watch is None else watch.run():
         outcome = function(seed)
     return Finished(outcome, [] if watch is None else watch.inputs)
-
-
-def pickled(value: object) -> bytes:
-    """Return a value as bytes, also if a notebook defines it."""
-    import cloudpickle  # noqa: PLC0415  (only workers need it)
-
-    class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
-        def reducer_override(self, each: object) -> Any:  # noqa: PLR0911  (one for each kind)
-            # `random.seed` in a worker would not seed a copy of the caller's generator.
-            if variable := object_of_the_process(each):
-                return _imported, tuple(variable)
-            if isinstance(each, CACHED_FUNCTION) and not _is_importable(each):
-                return _with_cache, (each.__wrapped__, each.cache_parameters())
-            if type(each) is ModuleType and _is_displaced(each):
-                # cloudpickle makes this dict the globals of the module's functions.
-                shared = self.globals_ref.setdefault(id(vars(each)), {})
-                state = {key: value for key, value in vars(each).items() if key != "__builtins__"}
-                return _CopiedModule, (shared,), state
-            if structs.is_struct_class(each) and not _is_importable(each):
-                return structs.reduced(each)
-            if type(each) is cached_property:  # in Python 3.11, it holds a lock
-                return cached_property, (each.func,), {"attrname": each.attrname}
-            if isinstance(each, CodeType):
-                _, arguments = self.dispatch_table[CodeType](each)
-                return _code_in_file, (each.co_filename, arguments)
-            return super().reducer_override(each)
-
-    file = io.BytesIO()
-    Pickler(file).dump(value)
-    return file.getvalue()
 
 
 def pickled_values(variables: Iterable[Variable]) -> bytes:
@@ -197,27 +176,7 @@ def _event_classes() -> Iterator[bytes]:
                 yield pickled(event_class)
 
 
-def _is_displaced(module: ModuleType) -> bool:
-    """Return whether importing the name of a user's module would give another one, or none."""
-    return sys.modules.get(module.__name__) is not module and is_own_module(module.__name__)
-
-
-def _is_importable(function: Any) -> bool:
-    home = Variable(str(function.__module__), getattr(function, "__qualname__", ""))
-    return home.module != "__main__" and home.value() is function
-
-
 # -- In the worker ---------------------------------------------------------------------------------
-
-_copied_caches: dict[Variable, Any] = {}
-"""The cached functions of a script or notebook in the current run; no module has them here."""
-
-
-class _CopiedModule:
-    """Stands for a module that a worker cannot import; a real one cannot be given its dict."""
-
-    def __init__(self, variables: dict[str, Any]) -> None:
-        self.__dict__ = variables
 
 
 class _Visit:
@@ -225,6 +184,7 @@ class _Visit:
 
     def __init__(self) -> None:
         self.compared: set[Variable] = set()
+        self.fresh: dict[Variable, State] = {}
         self.compared_calls: set[tuple[Variable, bytes]] = set()
         self.watch = Watch()
         self.values = lru_cache(maxsize=1)(pickle.loads)
@@ -233,22 +193,6 @@ class _Visit:
 @lru_cache(maxsize=4)  # the experiments that may share an executor at one time
 def _visit(_experiment: str) -> _Visit:
     return _Visit()
-
-
-def _imported(module: str, name: str) -> Any:
-    return getattr(importlib.import_module(module), name)
-
-
-def _code_in_file(file: str, arguments: tuple[Any, ...]) -> CodeType:
-    """Return code with the name of its file, which errors show and cloudpickle may leave out."""
-    return CodeType(*arguments).replace(co_filename=file)
-
-
-def _with_cache(function: Any, parameters: dict[str, Any]) -> Any:
-    cached = lru_cache(**parameters)(function)
-    home = Variable(cached.__module__, getattr(cached, "__qualname__", ""))
-    _copied_caches.setdefault(home, cached)  # pickle keeps the first copy of a recursive function
-    return cached
 
 
 def _listing(variables: Iterable[Variable]) -> str:

@@ -1,23 +1,15 @@
-"""The code that runs in worker processes. It imports little, so that it takes effect early."""
+"""The entry point of a run on a worker, whether that is local or belongs to the user's executor."""
 
 from __future__ import annotations
 
-import atexit
 import gc
-import os
 import pickle
-import signal
 import threading
 import time
-from concurrent.futures import BrokenExecutor
-from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
-from foundation_lab.experiments.reuse.inputs import THREAD_LIMITS
-from foundation_lab.simulation.kernel.garbage import GC_THRESHOLD
-
-if TYPE_CHECKING:
-    from multiprocessing.connection import Connection
+from foundation_lab.experiments.running import warm
+from foundation_lab.experiments.running.process import Process
 
 GC_PERIOD: Final = 20
 """The CPU time between two full collections, in multiples of their duration: they take 5 %."""
@@ -36,20 +28,6 @@ class Parcel(NamedTuple):
     shipment: bytes
 
 
-class _Child(NamedTuple):
-    """The process that makes the runs of one thread, and the pipe that keeps it alive."""
-
-    experiment: str
-    executor: Any
-    pipe: tuple[Any, Any]
-
-    def end(self) -> None:
-        self.executor.shutdown(kill_workers=True)
-        for end in self.pipe:
-            end.close()
-
-
-_children: dict[int, _Child] = {}
 _next_collection = 0.0
 
 
@@ -69,35 +47,10 @@ def run(parcel: Parcel, seed: int) -> bytes:
     return pickle.dumps(shipment.run(seed))
 
 
-def new_process(parent: Connection, idle_seconds: float | None = None) -> Any:
-    """Return an executor with one process, which ends when the other end of a pipe closes."""
-    import loky  # noqa: PLC0415  (only workers need it)
-
-    limits = {name: os.environ.get(name, "1") for name in THREAD_LIMITS}
-    return loky.ProcessPoolExecutor(
-        1, timeout=idle_seconds, initializer=start, initargs=(parent,), env=limits
-    )
-
-
-def start(parent: Connection) -> None:
-    """Leave Ctrl-C to the parent, and end this process when the parent's end of a pipe closes."""
-
-    def end_with_parent() -> None:  # pragma: no cover  (the process ends without a report)
-        with suppress(EOFError, OSError):
-            parent.recv_bytes()
-        os._exit(1)
-
-    signal.signal(signal.SIGINT, signal.SIG_IGN)
-    threading.Thread(target=end_with_parent, daemon=True).start()
-    gc.set_threshold(GC_THRESHOLD)
-    atexit.register(gc.freeze)
-
-
 def end_children(experiment: str) -> None:
     """End the processes that threads of this process started for an experiment."""
-    for thread, child in list(_children.items()):
-        if child.experiment == experiment:
-            _end_child(thread)
+    while child := warm.take(experiment):
+        child.close()
 
 
 def collect_garbage() -> None:
@@ -116,28 +69,8 @@ def collect_garbage() -> None:
 
 
 def _run_in_child(parcel: Parcel, seed: int) -> bytes:
-    thread = threading.get_ident()
-    child = _children.get(thread)
-    # Each experiment gets a new child, which imports the user's modules as they are now.
-    if child is None or child.experiment != parcel.experiment:
-        _end_child(thread)
-        child = _children[thread] = _new_child(parcel.experiment)
-    try:
-        return bytes(child.executor.submit(run, parcel, seed).result())
-    except BrokenExecutor as error:
-        _end_child(thread)
-        raise ChildProcessError(str(error)) from None
-
-
-def _new_child(experiment: str) -> _Child:
-    import multiprocessing  # noqa: PLC0415  (only workers need it)
-
-    # Python forbids children of daemons, as Dask's workers are, because they could outlive it.
-    multiprocessing.current_process().daemon = False
-    pipe = multiprocessing.Pipe(duplex=False)
-    return _Child(experiment, new_process(pipe[0], IDLE_SECONDS), pipe)
-
-
-def _end_child(thread: int) -> None:
-    if child := _children.pop(thread, None):
-        child.end()
+    # Each experiment gets new children, which import the user's modules as they are now.
+    child = warm.take(parcel.experiment) or Process()
+    answer = child.call(run, parcel, seed)
+    warm.keep(child, parcel.experiment, IDLE_SECONDS)
+    return answer

@@ -25,11 +25,12 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
+from msgspec.structs import replace
 
 from foundation_lab.instants import reached
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.aggregates.tally import OTHER
-from foundation_lab.recording.schema import LaterWork
+from foundation_lab.recording.schema import Estimate, LaterWork
 from foundation_lab.recording.work import counted, kinds, overdue, pieces
 from foundation_lab.telemetry.events import fault
 
@@ -78,6 +79,10 @@ class Suspect(NamedTuple):
     totals: Counted
     guess: OpenWork
     at_risk_until: float = -math.inf
+
+    def estimate(self, reason: str | None = None) -> Estimate:
+        """Return the guess as an estimate, given why no look-ahead was possible."""
+        return Estimate(self.trail.kind, self.group, self.totals.open, self.guess.overdue, reason)
 
 
 def suspects_in(run: Recording | Aggregates) -> list[Suspect]:
@@ -175,6 +180,14 @@ class Follower:
             too_long=tuple(end.start for end in fates[_Fate.TOO_LONG]),
             cut_off=tuple(end.start for end in fates[_Fate.CUT_OFF]) if lost else (),
         )
+
+    def estimate(self, verdict: LaterWork | None) -> Estimate | None:
+        """Return an estimate if the run's own verdict stands without being confirmed."""
+        if verdict is not None and verdict.standstill is None:
+            return None
+        failed = (verdict or self.suspect.guess).overdue
+        confirmed = self.suspect.totals.open - sum(end.is_ok for end in self._ends)
+        return replace(self.suspect.estimate(), overdue=failed) if failed > confirmed else None
 
     def _fate(self, end: _End, *, is_old: bool, is_any_old: bool, causes: set[Cause]) -> _Fate:
         if end.cause is Cause.END_OF_FAULT:

@@ -4,8 +4,7 @@ Start reading at `ending.py`. Each simulation has an `Ending`, which scenarios, 
 the fixture `sim` all conclude. `model_call` does so for functions that run a simulation themselves.
 
 If a run ends with suspect work or a failed task, `look_ahead` lets its simulation go on to see what
-becomes of it, and `confinement` keeps that from having any effect on the user's `variables` or on
-the world `outside`.
+becomes of it.
 
 Three modules find a forgotten ``yield from``: `user_code` collects the functions of a model,
 `unused_results` reads which of their calls could never be started, and `call_watch` confirms during

@@ -11,14 +11,14 @@ from collections import defaultdict
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from foundation_lab.errors import ModelDefect, warn
+from foundation_lab.errors import EstimatedSuccess, ModelDefect, warn, warn_without_failing
 from foundation_lab.simulation.ending.model_call import current_call, may_notify
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
     from contextlib import AbstractContextManager
 
-    from foundation_lab.recording.schema import Defect
+    from foundation_lab.recording.schema import Defect, Estimate
     from foundation_lab.simulation.ending.call_watch import CallWatch
     from foundation_lab.simulation.ending.model_call import Purpose
     from foundation_lab.simulation.engine import Simulation
@@ -67,15 +67,18 @@ class Ending:
         """Whether a defect rests only on failed tasks, which the model may still await."""
         return any(map(_is_any_unawaited, self._dead.values()))
 
-    def withdraw_awaited_tasks(self) -> None:
-        """Take back the defects whose tasks have been awaited since `conclude`."""
-        awaited = {defect for defect, tasks in self._dead.items() if not _is_any_unawaited(tasks)}
-        self.defects = tuple(defect for defect in self.defects if defect not in awaited)
+    def awaited_tasks(self) -> tuple[int, ...]:
+        """Return the positions of the `defects` whose tasks have been awaited since `conclude`."""
+        awaited = (defect for defect, tasks in self._dead.items() if not _is_any_unawaited(tasks))
+        return tuple(map(self.defects.index, awaited))
+
+    def withdraw(self, positions: Sequence[int]) -> set[Defect]:
+        """Take back some of the `defects`, and return them."""
+        withdrawn = {defect for at, defect in enumerate(self.defects) if at in positions}
+        self.defects = tuple(defect for defect in self.defects if defect not in withdrawn)
         if (call := current_call()) is not None:
-            call.defects = [defect for defect in call.defects if defect not in awaited]
-        if (loop := self._sim._coroutines.loop) is not None:
-            for task in loop._unseen():  # those that failed after the run are not its defects
-                task.exception()
+            call.defects = [defect for defect in call.defects if defect not in withdrawn]
+        return withdrawn
 
     def watch_calls(self) -> None:
         """Watch for unstarted calls in later runs, as the simulation of a model function does."""
@@ -171,6 +174,14 @@ def warn_of_defects(defects: Sequence[Defect]) -> None:
         warn(
             f"the model is defective, so the figures of this run may be wrong:{lines}", ModelDefect
         )
+
+
+def warn_of_estimates(estimates: Sequence[Estimate]) -> None:
+    """Give one warning for a run. Inside a model function, that is left to its caller."""
+    if estimates and current_call() is None:
+        from foundation_lab.recording.work.estimates import caution_on
+
+        warn_without_failing(caution_on(estimates), EstimatedSuccess)
 
 
 def as_defects(kind: str, sentences: Iterable[str]) -> Iterator[Defect]:

@@ -6,16 +6,17 @@ suspect, its simulation continues in two stages, until nothing is suspect any mo
 1. It runs for as long again, as it would have. Work that starves is still open after that.
 2. The workloads stop, which makes it cheap to wait for the work that simply takes very long.
 
-The result of the run was taken before, and only gets the verdicts. `confinement` keeps the model
-from having any effect meanwhile, and `recording.work.later` decides what the ends mean.
+The result of the run was taken before, and only gets the verdicts. `recording.work.later` decides
+what the ends mean. The user's code never continues in the caller; see `experiments.look_ahead`.
 """
 
 from __future__ import annotations
 
-from contextlib import suppress
+import threading
+import warnings
 from copy import copy
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 import msgspec
 from simpy.resources.resource import PriorityRequest, Request
@@ -23,26 +24,26 @@ from simpy.resources.resource import PriorityRequest, Request
 from foundation_lab.instants import passed
 from foundation_lab.output.reservation import at_first_interrupt, whole_or_interrupted
 from foundation_lab.recording.work.later import Cause, Follower, suspects_in
-from foundation_lab.simulation.ending.confinement import Confinement
-from foundation_lab.simulation.ending.outside import OutsideEffect
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.queues.disciplines import Fifo
 from foundation_lab.simulation.queues.slots import Waiter
 from foundation_lab.telemetry.events import fault, queue
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.schema import LaterWork
+    from foundation_lab.recording.schema import Estimate, LaterWork
     from foundation_lab.recording.work.counted import Trail
     from foundation_lab.recording.work.later import Suspect
-    from foundation_lab.simulation.ending.confinement import UserModel
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.record import Record
 
 _Run = TypeVar("_Run", bound="Recording | Aggregates")
+
+_ONE_AT_A_TIME: Final = threading.RLock()
+"""Warning filters belong to the process; overlapping blocks would restore them wrongly."""
 
 _LONGEST_LOOK: Final = 1000
 """The look ends after this many lengths of the run: about a day after a run of a minute and a half.
@@ -66,56 +67,75 @@ _FAULTS_THAT_HOLD_NOTHING: Final = frozenset(
 """Work goes on under these faults, so it does not wait for their end."""
 
 
-def looked_ahead(sim: Simulation, run: _Run, model: UserModel | None = None) -> _Run:
-    """Return the result of a run with the verdicts of a look ahead, if it needs one.
+class Outlook(NamedTuple):
+    """The result of a look-ahead.
+
+    Attributes:
+        verdicts: What became of the suspect work.
+        estimates: The suspects that it left unsettled.
+        awaited: The positions of the defects whose failed tasks were awaited after all.
+        failure: Why the look-ahead was impossible, as a clause.
+    """
+
+    verdicts: tuple[LaterWork, ...] = ()
+    estimates: tuple[Estimate, ...] = ()
+    awaited: tuple[int, ...] = ()
+    failure: str | None = None
+
+
+def looked_ahead(
+    sim: Simulation, run: _Run, elsewhere: Callable[[_Run], Outlook] | None = None
+) -> _Run:
+    """Return the result of a run with the verdicts of a look-ahead, if it needs one.
 
     Args:
-        sim: The simulation, whose ending is concluded; it is of no use afterwards.
+        sim: The simulation, whose ending is concluded.
         run: What it has recorded. It is not changed.
-        model: The user's code behind it; a scenario has none.
+        elsewhere: Looks ahead without the simulation, which is otherwise of no use afterwards.
 
     Raises:
-        KeyboardInterrupt: Ctrl-C was pressed during the look.
+        KeyboardInterrupt: Ctrl-C was pressed during the look-ahead.
     """
-    is_of_the_end = (len(run), run.facts.until) == (sim.recorder.rows, sim.now)
-    if run.facts.status != "complete" or not is_of_the_end or sim._ending.has_looked_ahead:
+    facts, ending = run.facts, sim._ending
+    is_of_the_end = (len(run), facts.until) == (sim.recorder.rows, sim.now)
+    if facts.status != "complete" or not is_of_the_end or ending.has_looked_ahead:
         return run
-    known = sim._ending.defects
-    later = look_ahead(sim, suspects_in(run), run.facts.since, model)
-    withdrawn = set(known) - set(sim._ending.defects)
-    if not (later or withdrawn):
+    suspects = suspects_in(run)
+    if not (suspects or ending.has_unawaited_tasks) or not passed(facts.since, now=sim.now):
         return run
-    defects = tuple(defect for defect in run.facts.defects if defect not in withdrawn)
+    if sim.stopped or sim.failure is not None or sim.telemetry.pauses:
+        outlook = Outlook(failure="the simulation was stopped, or its recording was paused")
+    else:
+        outlook = elsewhere(run) if elsewhere else look_ahead(sim, suspects, facts.since)
+    guesses = tuple(suspect.estimate(outlook.failure) for suspect in suspects if outlook.failure)
+    withdrawn = ending.withdraw(outlook.awaited)
     run = copy(run)  # a function may keep the original
-    run.facts = msgspec.structs.replace(run.facts, defects=defects, later_work=later)
+    run.facts = msgspec.structs.replace(
+        facts,
+        defects=tuple(defect for defect in facts.defects if defect not in withdrawn),
+        later_work=outlook.verdicts,
+        has_looked_ahead=not outlook.failure,
+        estimates=outlook.estimates + guesses,
+    )
     return run
 
 
-def look_ahead(
-    sim: Simulation, suspects: Sequence[Suspect], since: float, model: UserModel | None
-) -> tuple[LaterWork, ...]:
-    """Return what becomes of some suspects; the ending withdraws the tasks that are awaited."""
-    ending = sim._ending
-    if not (suspects or ending.has_unawaited_tasks) or not passed(since, now=sim.now):
-        return ()
-    if sim.stopped or sim.failure is not None or sim.telemetry.pauses:  # then events are missing
-        return ()
-    confinement = Confinement(sim, model)
-    if not confinement.is_possible:
-        return ()
-    ending.has_looked_ahead = True
-    look = _Look(sim, suspects, since)
+def look_ahead(sim: Simulation, suspects: Sequence[Suspect], since: float) -> Outlook:
+    """Continue a simulation, and return what becomes of its suspects and its failed tasks."""
+    sim._ending.has_looked_ahead = True
+    look, reason = _Look(sim, suspects, since), "stopped or grew too fast"
     with (
         whole_or_interrupted(),
         at_first_interrupt(sim.stop),
-        confinement.enforced(),
+        _ONE_AT_A_TIME,
+        warnings.catch_warnings(action="ignore"),
         sim.telemetry._reopened(),
-        # A model need not work beyond its end, where its data may run out. Its run is still valid.
-        suppress(Exception, SystemExit, OutsideEffect),
     ):
-        look.run()
-    ending.withdraw_awaited_tasks()
-    return look.verdicts()
+        try:
+            look.run()
+        except (Exception, SystemExit) as error:  # noqa: BLE001  (its data may end with the run)
+            reason = f"raised {type(error).__name__}"
+    return look.outlook(f"the model {reason} after the end of the run")
 
 
 class _Look:
@@ -149,14 +169,18 @@ class _Look:
         Timer(self._sim, self._end + _FIRST_CHECK * self._length, self._check)
         self._sim.run()
 
-    def verdicts(self) -> tuple[LaterWork, ...]:
-        """Return the verdicts. If the look broke off, only groups without open work have one."""
-        decided = [
-            follower.verdict(self._sim.now)
-            for follower in self._followers.values()
-            if self._is_complete or not follower.still_open
-        ]
-        return tuple(filter(None, decided))
+    def outlook(self, reason: str) -> Outlook:
+        """Return the result. If the look broke off, open work gets an estimate with `reason`."""
+        verdicts, estimates = [], []
+        for follower in self._followers.values():
+            if follower.still_open and not self._is_complete:
+                estimates.append(follower.suspect.estimate(reason))
+                continue
+            if verdict := follower.verdict(self._sim.now):
+                verdicts.append(verdict)
+            if estimate := follower.estimate(verdict):
+                estimates.append(estimate)
+        return Outlook(tuple(verdicts), tuple(estimates), self._sim._ending.awaited_tasks())
 
     def _steps(self) -> int:
         """Return a measure of the effort so far: the timers that were set, and the events."""

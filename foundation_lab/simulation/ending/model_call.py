@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Iterator
 
     from foundation_lab.recording.schema import Defect
     from foundation_lab.simulation.ending.call_watch import CallWatch
@@ -79,21 +79,6 @@ def may_notify() -> bool:
     return _THREAD.may_notify
 
 
-@contextmanager
-def reporting_progress(progress: Callable[[float], object]) -> Iterator[None]:
-    """Give a function to all runs in the block that have no `progress` of their own."""
-    outer, _THREAD.progress = _THREAD.progress, progress
-    try:
-        yield
-    finally:
-        _THREAD.progress = outer
-
-
-def default_progress() -> Callable[[float], object] | None:
-    """Return the function of the block of `reporting_progress` that this thread is in, if any."""
-    return _THREAD.progress
-
-
 def current_call() -> ModelCall | None:
     """Return the call of the model function that this thread is in, if any."""
     return _THREAD.call
@@ -102,7 +87,6 @@ def current_call() -> ModelCall | None:
 class _Thread(threading.local):
     call: ModelCall | None = None
     may_notify: bool = True
-    progress: Callable[[float], object] | None = None
 
 
 _THREAD: Final = _Thread()

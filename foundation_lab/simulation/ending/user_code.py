@@ -39,7 +39,6 @@ class UserCode:
     Attributes:
         functions: The functions and methods.
         owners: The classes and modules.
-        objects: All that was reached, such as the values of their variables.
     """
 
     def __init__(self, root: object, package: str | None) -> None:
@@ -52,7 +51,6 @@ class UserCode:
                 if id(part) not in reached:
                     reached[id(part)] = part
                     pending.append(part)
-        self.objects = list(reached.values())
 
     def _is_own(self, module: object) -> bool:
         package = str(module).partition(".")[0]

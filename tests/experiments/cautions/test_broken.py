@@ -73,7 +73,8 @@ def test_overdue_work_fails_and_work_that_the_end_cuts_off_does_not(model, plura
     sound, stuck, dead = results.summary("success")["estimate"]
     assert (sound, dead) == (1, 0)
     assert stuck == pytest.approx(0.18, abs=0.02)
-    standstill, caution = results.cautions
+    standstill, caution, *estimates = results.cautions
+    assert len(estimates) == (keep == "aggregates")  # these also count the last, healthy piece
     assert standstill == f"The {plural} stood still from 1 s in 2 of 2 runs (hang=10)."
     assert caution.startswith(f"Of the {plural}, 82.5 % (hang=8), 100 % (hang=10) never ended.")
 

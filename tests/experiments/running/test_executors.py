@@ -1,7 +1,6 @@
 """The table is the same wherever runs take place, and whichever process is killed."""
 
 import asyncio
-import multiprocessing
 import os
 import signal
 import subprocess
@@ -13,10 +12,11 @@ from concurrent.futures import Executor, Future, ProcessPoolExecutor, ThreadPool
 from concurrent.futures.process import BrokenProcessPool
 from functools import partial
 
+import psutil
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.experiments.running import pool, worker
+from foundation_lab.experiments.running import pool, warm, worker
 from foundation_lab.experiments.running.pool import DIED
 from tests.cli.running import ROOT, command_line
 from tests.experiments.failing import with_failing_runs
@@ -42,7 +42,6 @@ def test_killed_worker_costs_only_its_run(serial, tmp_path):
 
     assert lab.sweep(in_a_cell, **PLAN, workers=2).digest == serial.digest
     assert repeated(tmp_path) == {"1,2": 2}
-    assert not multiprocessing.active_children()
 
 
 @with_failing_runs
@@ -285,31 +284,9 @@ def test_cancelled_run_is_a_failed_row(error):
 def test_each_thread_and_experiment_gets_a_process_of_its_own():
     with ThreadPoolExecutor(1) as threads:
         sweeps = [sweep_here(lambda _: os.getpid(), seeds=2, executor=threads) for _ in range(2)]
-        assert not multiprocessing.active_children()
     (first,), (second,) = (set(each.frame["value"]) for each in sweeps)
     assert len({first, second, os.getpid()}) == 3
-
-
-def test_thread_replaces_its_child_for_a_new_experiment(monkeypatch):
-    children = []
-
-    class Child(Executor):
-        is_open = True
-
-        def submit(self, *_):
-            return AtOnce().submit(bytes)
-
-        def shutdown(self, **_):
-            self.is_open = False
-
-    monkeypatch.setattr(worker, "new_process", lambda *_: children.append(Child()) or children[-1])
-    with ThreadPoolExecutor(1) as thread:
-        for experiment in "aab":
-            thread.submit(worker.run, worker.Parcel(experiment, b""), 0).result()
-    worker.end_children("a")
-    assert [child.is_open for child in children] == [False, True]
-    worker.end_children("b")
-    assert not children[1].is_open
+    assert not any(map(psutil.pid_exists, (first, second)))
 
 
 @pytest.mark.parametrize("is_local", [False, True])
@@ -320,13 +297,14 @@ def test_ctrl_c_ends_unfinished_runs_and_only_local_workers(monkeypatch, is_loca
         def submit(self, function, parcel, seed):
             return unfinished if seed else super().submit(function, parcel, seed)
 
-        def shutdown(self, *, kill_workers=False):
-            ended.append(kill_workers)
+        def close(self, *, kill=False):
+            ended.append(kill)
 
     def interrupt(*_):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(worker, "new_process", lambda _: Hanging())
+    monkeypatch.setattr(pool, "Process", Hanging)
+    monkeypatch.setattr(warm, "key_for", lambda _: None)
     executor = None if is_local else Hanging()
     results = lab.sweep(abs, seeds=2, workers=2, executor=executor, progress=interrupt)
     assert repr(results) == "Results of abs: 1 run of 1 setting; interrupted"
@@ -347,8 +325,11 @@ def test_run_whose_process_dies_three_times_is_a_stored_failure(
             future.set_exception(error())
             return future
 
+        def close(self, **_):
+            pass
+
     dying = Dying()
-    monkeypatch.setattr(worker, "new_process", lambda _: dying)
+    monkeypatch.setattr(pool, "Process", lambda: dying)
     place = {"workers": 1} if is_local else {"executor": dying}
     results = lab.sweep(abs, seeds=1, out=tmp_path, **place)
     assert (results.frame["error"].to_list(), dying.given) == ([DIED], 3)

@@ -14,7 +14,7 @@ from unittest import mock
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.experiments.running import worker
+from foundation_lab.experiments.running import pool, warm
 from tests.experiments.models import sweep_here
 
 SHOP = """
@@ -59,6 +59,9 @@ class OtherProcess(Executor):
             assert "SHOP_RATE" not in os.environ
         return future
 
+    def close(self):
+        pass
+
 
 def values(model, *arguments, executor=None, **options):
     executor = executor or OtherProcess()
@@ -79,7 +82,8 @@ def test_worker_gets_what_the_caller_has_set_and_does_not_keep_it(module, change
 
 def test_unchanged_module_needs_no_second_attempt(module):
     shop, executor = module(SHOP), OtherProcess()
-    assert values(shop.counting, {"x": [1, 2]}, executor=executor) == [1, 1, 2, 2]
+    with pytest.warns(RuntimeWarning, match="Customer.count"):
+        assert values(shop.counting, {"x": [1, 2]}, executor=executor) == [1, 1, 2, 2]
     assert (executor.given, executor.module.Customer.count) == (4, 4)
 
 
@@ -128,7 +132,8 @@ def test_edited_file_is_not_run_in_place_of_the_imported_one(module, before, aft
 def test_value_that_cannot_be_sent_moves_the_runs_to_this_process(module, monkeypatch):
     shop = module(SHOP)
     shop.LOCK = threading.RLock()
-    monkeypatch.setattr(worker, "new_process", lambda _: OtherProcess())
+    monkeypatch.setattr(pool, "Process", OtherProcess)
+    monkeypatch.setattr(warm, "key_for", lambda _: None)
     with pytest.warns(RuntimeWarning, match="shop_model.LOCK, so .* this process") as warned:
         results = lab.sweep(shop.model, seeds=3, workers=2, progress=False)
     assert (results.frame["value"].to_list(), len(warned)) == ([111] * 3, 1)
@@ -180,6 +185,7 @@ def test_mock_in_the_callers_module_is_not_lost(module):
     shop = module(SHOP)
     with (
         mock.patch.object(shop, "cost", return_value=0),
+        pytest.warns(RuntimeWarning, match="shop_model.cost"),  # the mock counts its calls
         pytest.warns(RuntimeWarning, match="local workers"),
     ):
         assert values(shop.model) == [11, 11]
@@ -230,7 +236,8 @@ def test_cached_function_runs_in_workers_unless_its_result_was_edited(
     names = vars(module(code))
     if is_in_a_cell:
         exec(code, names := {"__name__": "__main__"})
-    monkeypatch.setattr(worker, "new_process", lambda _: OtherProcess())
+    monkeypatch.setattr(pool, "Process", OtherProcess)
+    monkeypatch.setattr(warm, "key_for", lambda _: None)
 
     def rates():
         return lab.sweep(names["model"], seeds=2, workers=1).frame["value"].to_list()

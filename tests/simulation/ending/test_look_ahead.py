@@ -12,6 +12,7 @@ from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.reporting.answer import answer
 from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.simulation.ending.look_ahead import looked_ahead
 
 END = 100
 KEEP = pytest.mark.parametrize("keep", ["events", "aggregates"])
@@ -255,11 +256,9 @@ def test_late_request_counts_in_the_period_in_which_it_began(tmp_path):
     assert [objective.observed for objective in objectives] == pytest.approx([0.1, 60.1])
 
 
-def test_ordinary_run_is_not_continued(monkeypatch):
-    runs, run = [], fl.Simulation.run
-    monkeypatch.setattr(fl.Simulation, "run", lambda *a, **k: runs.append(run(*a, **k)))
-    lab.run(shop, until=END, overrides={"backend": {"concurrency": 50, "service_time": 3}})
-    assert len(runs) == 1
+def test_ordinary_run_is_not_continued():
+    run = lab.run(shop, until=END, overrides={"backend": {"concurrency": 50, "service_time": 3}})
+    assert not run.facts.has_looked_ahead
 
 
 def continued(act):
@@ -279,8 +278,10 @@ def test_model_that_breaks_after_its_end_keeps_its_run_and_the_guess():
 
 
 def test_ctrl_c_during_the_look_is_raised():
+    sim = continued(lambda: signal.raise_signal(signal.SIGINT))()
+    run = lab.run(sim, until=END)
     with pytest.raises(KeyboardInterrupt):
-        lab.run(continued(lambda: signal.raise_signal(signal.SIGINT)), until=END)
+        looked_ahead(sim, run)
 
 
 def page(seed=1, *, ending="gather", returns_numbers=False):

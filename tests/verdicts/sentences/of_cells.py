@@ -24,6 +24,7 @@ NOT_READ = (
 )
 """These folded tables each sum up the events of one kind of service; see tests/summary."""
 
+TYPES["in_flight"] = TYPES["broke"] = ".+?"
 TYPES["call"] = r"model\(.*?keep='events'\)"
 
 
@@ -62,6 +63,19 @@ def untruths_of_cell(cell: str, scene: Scene) -> list[str]:
 def headline(scene, seed, length, call):
     seed.equals(scene.seed)
     length.equals(scene.run.until)
+
+
+@reads(
+    "The success rate is an estimate: the run ended with {in_flight} in flight, "
+    "{failed:count} counted as failed[. No look-ahead: the model {broke} after the end of the run]"
+)
+def estimate(scene, in_flight, failed, broke):
+    for count, group, noun in re.findall(r"([\d,]+) `(\w+)` (request|message)", in_flight):
+        Figure("count", count).equals(Tally.of(scene.run, f"{noun}s", group).count("open"))
+    counts = re.findall(r"\b\d+", in_flight.replace(",", ""))
+    failed.lies_between(
+        0 if broke else 1, math.inf if "more" in in_flight else sum(map(int, counts))
+    )
 
 
 @reads(

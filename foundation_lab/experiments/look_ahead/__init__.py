@@ -1,0 +1,5 @@
+"""The look-ahead of a model function, which runs in another process to leave the caller's alone.
+
+Start reading at `rerun.py`. It sends a `model_copy` to a worker, where a `guard` blocks its side
+effects. `simulation.ending.look_ahead` then continues the simulation, as it does for a scenario.
+"""

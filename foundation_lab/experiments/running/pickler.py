@@ -1,0 +1,93 @@
+"""Extends cloudpickle to the things that models in notebooks and scripts commonly hold."""
+
+from __future__ import annotations
+
+import importlib
+import io
+import sys
+from functools import cached_property, lru_cache
+from types import CodeType, ModuleType
+from typing import Any
+
+import cloudpickle
+
+from foundation_lab._user_code.own_code import is_own_module
+from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
+from foundation_lab.experiments.reuse.fingerprint import Variable, object_of_the_process
+from foundation_lab.experiments.running import structs
+
+_OF_IMPORTER = ("__builtins__", "__loader__", "__spec__")
+
+
+def pickled(value: object) -> bytes:
+    """Return a value as bytes, also if a notebook defines it."""
+    file = io.BytesIO()
+    Pickler(file).dump(value)
+    return file.getvalue()
+
+
+class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
+    """Pickles by value whatever a worker cannot import."""
+
+    def copies(self, module: str) -> bool:
+        """Return whether the definitions of a module are sent by value."""
+        return module == "__main__"
+
+    def reducer_override(self, value: Any) -> Any:  # noqa: PLR0911  (one for each kind)
+        """Return how to rebuild a value, as ``__reduce__`` does."""
+        # `random.seed` in a worker would not seed a copy of the caller's generator.
+        if variable := object_of_the_process(value):
+            return _imported, tuple(variable)
+        if isinstance(value, CACHED_FUNCTION) and not self._is_importable(value):
+            return _with_cache, (value.__wrapped__, value.cache_parameters())
+        if type(value) is ModuleType and (self.copies(value.__name__) or _is_displaced(value)):
+            # cloudpickle makes this dict the globals of the module's functions.
+            shared = self.globals_ref.setdefault(id(vars(value)), {})
+            state = {name: each for name, each in vars(value).items() if name not in _OF_IMPORTER}
+            return _CopiedModule, (shared,), state
+        if structs.is_struct_class(value) and not self._is_importable(value):
+            return structs.reduced(value)
+        if type(value) is cached_property:  # in Python 3.11, it holds a lock
+            return cached_property, (value.func,), {"attrname": value.attrname}
+        if isinstance(value, CodeType):
+            _, arguments = self.dispatch_table[CodeType](value)
+            return _code_in_file, (value.co_filename, arguments)
+        return super().reducer_override(value)
+
+    def _is_importable(self, definition: Any) -> bool:
+        home = Variable(str(definition.__module__), getattr(definition, "__qualname__", ""))
+        return not self.copies(home.module) and home.value() is definition
+
+
+def _is_displaced(module: ModuleType) -> bool:
+    """Return whether importing the name of a user's module would give another one, or none."""
+    return sys.modules.get(module.__name__) is not module and is_own_module(module.__name__)
+
+
+# -- In the worker ---------------------------------------------------------------------------------
+
+copied_caches: dict[Variable, Any] = {}
+"""The cached functions of a script or notebook in the current run; no module has them here."""
+
+
+class _CopiedModule:
+    """Stands for a module that a worker cannot import; a real one cannot be given its dict."""
+
+    def __init__(self, variables: dict[str, Any]) -> None:
+        self.__dict__ = variables
+
+
+def _imported(module: str, name: str) -> Any:
+    return getattr(importlib.import_module(module), name)
+
+
+def _code_in_file(file: str, arguments: tuple[Any, ...]) -> CodeType:
+    """Return code with the name of its file, which errors show and cloudpickle may leave out."""
+    return CodeType(*arguments).replace(co_filename=file)
+
+
+def _with_cache(function: Any, parameters: dict[str, Any]) -> Any:
+    cached = lru_cache(**parameters)(function)
+    home = Variable(cached.__module__, getattr(cached, "__qualname__", ""))
+    copied_caches.setdefault(home, cached)  # pickle keeps the first copy of a recursive function
+    return cached

@@ -1,0 +1,51 @@
+"""Says which success rates are estimates, because no look-ahead has settled the work in flight."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from foundation_lab.formatting import first_few
+from foundation_lab.recording.schema import Estimate
+from foundation_lab.recording.work.kinds import kind_named
+from foundation_lab.recording.work.later import suspects_in
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.recording.aggregates.aggregates import Aggregates
+    from foundation_lab.recording.recording import Recording
+
+
+def estimates_in(run: Recording | Aggregates) -> tuple[Estimate, ...]:
+    """Return the estimates of a simulated run, even if the user took it from the simulation."""
+    facts = run.facts
+    if facts.estimates or facts.has_looked_ahead or facts.later_work or facts.files:
+        return facts.estimates
+    return tuple(suspect.estimate() for suspect in suspects_in(run) if suspect.guess.overdue)
+
+
+def caution_on(estimates: Sequence[Estimate], in_runs: str = "") -> str:
+    """Return the caution on the estimates of one run; an empty text if it has none.
+
+    For an experiment, pass those of the first such run, and words like ``in 2 of 5 runs``.
+
+    >>> from foundation_lab.recording.schema import Estimate
+    >>> caution_on([Estimate("requests", "web", 40, 12)])
+    'The success rate is an estimate: the run ended with 40 `web` requests in flight, 12 counted as
+    failed.'
+    """
+    if not estimates:
+        return ""
+    work = first_few([_in_flight(estimate) for estimate in estimates], 3)
+    failed, reason = sum(estimate.overdue for estimate in estimates), estimates[0].reason
+    scope = f" {in_runs}: the first" if in_runs else ": the run"
+    return (
+        f"The success rate is an estimate{scope} ended with {work} in flight, "
+        f"{failed:,} counted as failed." + (f" No look-ahead: {reason}." if reason else "")
+    )
+
+
+def _in_flight(estimate: Estimate) -> str:
+    kind = kind_named(estimate.kind)
+    stream = f"`{estimate.group}` " if estimate.group else ""
+    return f"{estimate.in_flight:,} {stream}{kind.noun if estimate.in_flight == 1 else kind.plural}"

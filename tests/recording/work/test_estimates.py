@@ -1,0 +1,85 @@
+"""A success rate that rests on a guess says so, wherever it is shown."""
+
+import html
+import warnings
+
+import pytest
+
+from foundation_lab import Simulation, Workload, lab, timestamps
+from foundation_lab.errors import EstimatedSuccess
+from foundation_lab.recording.schema import Estimate
+from foundation_lab.recording.work.estimates import caution_on
+from foundation_lab.reporting import summarise
+
+
+def shop(seed=1, *, exports=(50, 70), breaks=False, keep="events"):
+    sim = Simulation(seed, keep=keep)
+    Workload(sim, "web", timestamps(range(99)), lambda: sim.sleep(0.1))
+    Workload(sim, "exports", timestamps(exports), lambda: sim.sleep(90))
+    sim.call_at(101, lambda: breaks and 1 / 0)
+    return sim
+
+
+def counts(run):
+    return [(each.group, each.in_flight, each.overdue) for each in run.facts.estimates]
+
+
+def test_same_events_give_the_measured_rate_or_a_warning(tmp_path):
+    measured = lab.run(shop, until=100)
+    with pytest.warns(EstimatedSuccess) as warned:
+        guessed = lab.run(shop(), until=100)
+    assert (guessed.digest, len(warned)) == (measured.digest, 1)
+    assert (summarise(measured).requests.success, summarise(measured).run.estimate) == (1, None)
+    assert summarise(guessed).requests.success == 99 / 101
+    assert counts(lab.load(guessed.save(tmp_path / "run"))) == [("exports", 2, 2)]
+    assert counts(guessed.between(0, 40)) == []
+
+
+def test_cell_and_report_of_a_held_simulation_have_the_caution(tmp_path):
+    sim = shop()
+    sim.run(until=100)
+    caution = caution_on([Estimate("requests", "exports", 2, 2)])
+    assert summarise(sim.recording).run.estimate == caution
+    report = lab.report(sim.recording, tmp_path / "report.html").read_text(encoding="utf-8")
+    for page in (sim.recording._repr_html_(), report):
+        assert f">{caution}<" in html.unescape(page)
+
+
+def test_run_without_suspect_work_is_no_estimate(recwarn):
+    assert counts(lab.run(shop(exports=[1]), until=100)) == []
+    assert not recwarn
+
+
+def test_warning_is_never_an_error():
+    with warnings.catch_warnings(action="error", record=True) as warned:
+        run = lab.aggregate(shop, until=100, overrides={"breaks": True, "keep": "aggregates"})
+    assert ([each.category for each in warned], counts(run)) == (
+        [EstimatedSuccess],
+        [("exports", 2, 2)],
+    )
+
+
+def test_sweep_warns_once_and_keeps_the_caution(tmp_path):
+    for resumed in (0, 4):
+        with pytest.warns(EstimatedSuccess) as warned:
+            results = lab.sweep(
+                shop, {"breaks": [False, True]}, seeds=2, until=100, workers=0, out=tmp_path
+            )
+        (warning,) = (each for each in warned if each.category is EstimatedSuccess)
+        assert str(warning.message) in results.cautions
+        assert results.resumed == resumed
+
+
+@pytest.mark.parametrize(("stall", "expected"), [(70, [("web", 49, 49)]), (None, [])])
+def test_stall_is_an_estimate_unless_the_look_ahead_confirms_the_loss(stall, expected):
+    def model():
+        def page():
+            yield 0.1 if sim.now < 50 else stall or sim.event()
+
+        sim = Simulation()
+        Workload(sim, "web", timestamps(range(99)), page)
+        return sim
+
+    run = lab.run(model, until=100)
+    assert (counts(run), summarise(run).requests.success) == (expected, 50 / 99)
+    assert bool(summarise(run).run.estimate) == bool(expected)
