@@ -140,7 +140,6 @@ class BlockDecoder(Generic[Decoded]):
         self._all = msgspec.json.Decoder(GenericAlias(list, kind), strict=False)
         ids = msgspec.defstruct("Ids", [(key, str, "") for key in trace_keys], gc=False)
         self._ids = msgspec.json.Decoder(GenericAlias(list, ids))
-        self._trace_keys = trace_keys
 
     def all(self, texts: Sequence[msgspec.Raw]) -> list[Decoded]:
         """Return the spans; errors are those of msgspec."""

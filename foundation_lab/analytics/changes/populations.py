@@ -74,7 +74,6 @@ class Populations:
         strata: `service` and `route`, as far as both sides share their values.
         times: The times of each side in seconds; ``None`` if rates cannot be compared.
         shared_times: The times of each side if they overlap, as those of a run and its replay do.
-        are_simultaneous: Whether the sides are from the same period, like a canary and the rest.
         sample_rates: The share of all requests that each side has.
         noun: What a row is: a request, or other work such as a message or a vote.
         in_model_time: Whether the times are those of a SimPy model, and not seconds.
@@ -88,7 +87,6 @@ class Populations:
     strata: pl.DataFrame
     times: tuple[np.ndarray, np.ndarray] | None
     shared_times: tuple[np.ndarray, np.ndarray] | None
-    are_simultaneous: bool
     sample_rates: tuple[float, float]
     noun: str = "request"
     in_model_time: bool = False
@@ -163,7 +161,6 @@ def populations_of(before: Any, after: Any, by: str | Sequence[str] | None) -> P
         strata=rows.select(name for name in strata if not _is_renamed(rows[name], side)),
         times=times if is_sampled_alike and not are_simultaneous else None,
         shared_times=times if times is not None and _overlap(*times) else None,
-        are_simultaneous=are_simultaneous,
         sample_rates=sample_rates,
         noun=(kind_of_rows(rows) or REQUESTS).noun,
         in_model_time=in_model_time(before, first),

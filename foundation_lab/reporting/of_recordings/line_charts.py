@@ -256,7 +256,7 @@ def percentile_lines(
 
 
 def outcome_bars(
-    ended: pl.DataFrame, facts: Facts, timeline: Timeline, width: float, panel: int = 0
+    ended: pl.DataFrame, facts: Facts, timeline: Timeline, width: float
 ) -> Iterator[Bars]:
     """Yield the rows per second of each outcome that occurs; an unknown one counts as an error."""
     is_known = pl.col("outcome").is_in(OUTCOMES)
@@ -274,7 +274,6 @@ def outcome_bars(
                 colour,
                 width=timeline.length(windows["end"] - windows["start"]),
                 unit="per second",
-                panel=panel,
             )
 
 
