@@ -177,6 +177,11 @@ def first_few(values: Iterable[object], most: int, separator: str = ", ") -> str
     return f"{shown} and {others:,} more" if others > 0 else shown
 
 
+def printable(text: str) -> str:
+    """Return a text with escape sequences in place of its unprintable characters."""
+    return "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)
+
+
 def event_text(name: str) -> str:
     """Return the name of an event as summaries, reports and documentation write it.
 

@@ -25,6 +25,7 @@ from foundation_lab.collecting.growing import lasting_until
 from foundation_lab.collecting.monitor import Monitor
 from foundation_lab.collecting.receiver import Receiver
 from foundation_lab.errors import InvalidFile
+from foundation_lab.formatting import printable
 from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import Output, placed, reserved
@@ -70,8 +71,7 @@ class Collected(NamedTuple):
 
 
 def _print(text: str) -> None:
-    shown = "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)
-    print(shown, file=sys.stderr)  # noqa: T201
+    print(printable(text), file=sys.stderr)  # noqa: T201
 
 
 @explains_keywords

@@ -8,6 +8,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from foundation_lab.clock import Clock
+from foundation_lab.formatting import printable
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -62,8 +63,7 @@ def understood(facts: Facts, most: int = 10) -> list[str]:
         unread = (*unread[: most - 2], "... (facts.unread and the report list more)", unread[-1])
     call = [] if facts.function is None else [f"made by {facts.function}"]
     return [
-        "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)
-        for text in (*call, *(f"not read: {part}" for part in unread), *facts.notes)
+        printable(text) for text in (*call, *(f"not read: {part}" for part in unread), *facts.notes)
     ]
 
 

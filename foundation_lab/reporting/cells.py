@@ -23,6 +23,7 @@ from foundation_lab.formatting import (
     event_text,
     length_text,
     number_text,
+    printable,
     share_text,
 )
 from foundation_lab.recording import overview
@@ -499,4 +500,4 @@ def _note(text: str) -> str:
 
 
 def _safe(text: str) -> str:
-    return html.escape("".join(each if each.isprintable() else repr(each)[1:-1] for each in text))
+    return html.escape(printable(text))

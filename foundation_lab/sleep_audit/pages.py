@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import structs
 
+from foundation_lab.formatting import count_text
 from foundation_lab.sleep_audit.finding import MEANINGS
 
 if TYPE_CHECKING:
@@ -26,7 +27,7 @@ def headline(audit: Audit) -> str:
     unknown = sum(finding.total is None for finding in audit.findings)
     allowed = len(audit.findings) - len(audit.counted)
     parts = [
-        f"{_plural(len(audit.findings), 'sleep')} in {_plural(audit.files, 'file')}",
+        f"{count_text(len(audit.findings), 'sleep')} in {count_text(audit.files, 'file')}",
         f"{'at least ' if unknown else ''}{seconds(total)}",
     ]
     if unknown:
@@ -34,7 +35,7 @@ def headline(audit: Audit) -> str:
     if allowed:
         parts.append(f"{allowed:,} allowed")
     if audit.problems:
-        parts.append(_plural(len(audit.problems), "problem"))
+        parts.append(count_text(len(audit.problems), "problem"))
     return ", ".join(parts)
 
 
@@ -64,7 +65,7 @@ def measured(result: Measurement) -> RenderableType:
     rows = _table("Slept, by test", ("test",), ("seconds",))
     for test, slept in result.by_test[:MAX_ROWS]:
         rows.add_row(Text(test), f"{slept:.3f}")
-    tests = _plural(result.tests, "test")
+    tests = count_text(result.tests, "test")
     lines = [f"{tests} in {seconds(result.seconds)}, of which {seconds(result.slept)} slept"]
     if result.virtual_seconds is not None and result.saved is not None:
         lines.append(
@@ -181,10 +182,6 @@ def _grouped(audit: Audit) -> dict[str, list[Sum]]:
         "By file": audit.by_file(),
         "By test": audit.by_test(),
     }
-
-
-def _plural(number: int, noun: str) -> str:
-    return f"{number:,} {noun}{'' if number == 1 else 's'}"
 
 
 def _sums(title: str, rows: list[Sum]) -> RenderableType:

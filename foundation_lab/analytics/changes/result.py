@@ -16,7 +16,7 @@ from foundation_lab.analytics.changes.statements import Statement, period_text
 from foundation_lab.analytics.changes.stream_table import SCHEMA, aligned, texts_of
 from foundation_lab.analytics.changes.verdict import across_seeds, verdict
 from foundation_lab.analytics.display import About, Redirecting
-from foundation_lab.formatting import count_text, duration_text, share_text
+from foundation_lab.formatting import count_text, duration_text, printable, share_text
 from foundation_lab.recording import overview
 
 if TYPE_CHECKING:
@@ -316,11 +316,11 @@ class Changes(Redirecting):
     def __repr__(self) -> str:
         lines = self.sentences
         if self.of_streams and self.measures:
-            table = aligned([list(map(_printable, line)) for line in self.of_streams.texts])
+            table = aligned([list(map(printable, line)) for line in self.of_streams.texts])
             lines = [verdict(self), *table, *self.notes, *self._on_seed]
         elif self.across_seeds:
             lines = [verdict(self), *lines]
-        return "\n".join(map(_printable, lines))
+        return "\n".join(map(printable, lines))
 
     def _repr_html_(self) -> str:
         if self.of_streams and self.measures:
@@ -330,10 +330,6 @@ class Changes(Redirecting):
             return str(cell(verdict(self), self.of_streams.texts, notes, details))
         evidence = map(html.escape, self.sentences if self.measures else [])
         return "<br>".join([f"<b>{html.escape(verdict(self))}</b>", *evidence])
-
-
-def _printable(text: str) -> str:
-    return "".join(letter if letter.isprintable() else repr(letter)[1:-1] for letter in text)
 
 
 def _undecided_text(change: Change) -> str:

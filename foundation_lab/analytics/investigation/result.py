@@ -25,7 +25,7 @@ from foundation_lab.analytics.investigation.timeline import (
 )
 from foundation_lab.analytics.investigation.z_scores import score_of_shares
 from foundation_lab.clock import Clock
-from foundation_lab.formatting import duration_text, joined, share_text
+from foundation_lab.formatting import duration_text, joined, printable, share_text
 
 SERVICES: Final = {
     "service": pl.String,
@@ -260,10 +260,7 @@ class Investigation(Redirecting):
         return reason if reason in self.clues["text"] else f"{service}: {reason}"
 
     def __repr__(self) -> str:
-        return "\n".join(
-            "".join(each if each.isprintable() else repr(each)[1:-1] for each in line)
-            for line in self.sentences
-        )
+        return "\n".join(printable(line) for line in self.sentences)
 
     def _repr_html_(self) -> str:
         return "<br>".join(html.escape(line) for line in self.sentences)
