@@ -714,6 +714,11 @@ def parts(
             yield key, found[key]
 
 
+def per_group(expression: pl.Expr, groups: Sequence[str]) -> pl.Expr:
+    """Return an expression that is evaluated within each group; without groups, on all rows."""
+    return expression.over(groups) if groups else expression
+
+
 def in_order(result: pl.DataFrame, frame: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:
     """Return a result with its groups in the order in which the frame names them."""
     if not groups:

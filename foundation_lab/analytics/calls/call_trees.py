@@ -457,7 +457,7 @@ def _steps_and_calls(
 ) -> Iterator[Any]:
     """Yield the call's own steps, and for each call that it waited for, such an iterator."""
     now = call["time"] if until is None else until
-    for inner in sorted(inside.get(call["sequence"], ()), key=_end, reverse=True):
+    for inner in sorted(inside.get(call["sequence"], ()), key=end_order, reverse=True):
         end = min(inner["time"], now)
         start = max(inner["start"], call["start"])
         if end <= start:
@@ -477,5 +477,6 @@ def _steps_and_calls(
         yield {**call, "time": now}
 
 
-def _end(call: dict[str, Any]) -> tuple[float, int]:
+def end_order(call: dict[str, Any]) -> tuple[float, int]:
+    """Return the key that sorts calls by their end."""
     return call["time"], call["sequence"]

@@ -11,7 +11,12 @@ from typing import Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.calls.call_trees import add_inner_calls, by_parent, path_steps
+from foundation_lab.analytics.calls.call_trees import (
+    add_inner_calls,
+    by_parent,
+    end_order,
+    path_steps,
+)
 from foundation_lab.analytics.calls.session_causes import explain, listed
 from foundation_lab.errors import DeadlinePassed, TimedOut
 from foundation_lab.formatting import count_text, duration_text, event_text
@@ -139,7 +144,7 @@ def _awaited(call: Row, children: Children) -> Row | None:
         for each in children.get(found["sequence"], ())
         if not passed(call["time"], each["start"]) and not _outlasts(call, each)
     ]:
-        found = max(pending, key=_end_order)
+        found = max(pending, key=end_order)
     return None if found is call or found["is_relay"] else found
 
 
@@ -150,10 +155,6 @@ def _needs_time_breakdown(call: Row) -> bool:
 
 def _outlasts(call: Row, other: Row) -> bool:
     return passed(other["time"], call["time"])
-
-
-def _end_order(call: Row) -> tuple[float, int]:
-    return call["time"], call["sequence"]
 
 
 # -- Sentences on the calls ------------------------------------------------------------------------

@@ -21,7 +21,7 @@ from foundation_lab.analytics.detection.sources import holds_calls
 from foundation_lab.analytics.detection.trailing_spread import spread_before, trailing_spread
 from foundation_lab.analytics.detection.words import MOST_SENTENCES, in_unit, when
 from foundation_lab.analytics.floats import tick_count, ticks
-from foundation_lab.analytics.frames import Frame, Rows, Timed
+from foundation_lab.analytics.frames import Frame, Rows, Timed, per_group
 from foundation_lab.analytics.named_series.grid import METRIC, NUMBER, SHARE, STREAM
 from foundation_lab.analytics.named_series.of_work import FAILURES
 from foundation_lab.analytics.named_series.table import SeriesTable
@@ -152,8 +152,7 @@ def _prepared(rows: pl.DataFrame, column: str) -> pl.DataFrame:
 
 def _default_window(rows: pl.DataFrame, groups: Sequence[str], min_points: int) -> float:
     """Return the default length of the window, in seconds."""
-    steps = pl.col("time").cast(pl.Float64).diff()
-    steps = steps.over(groups) if groups else steps
+    steps = per_group(pl.col("time").cast(pl.Float64).diff(), groups)
     gap = rows.select(steps.median().fill_null(0)).item()
     return 100.0 * gap if min_points * gap > _WINDOW else _WINDOW
 

@@ -14,7 +14,7 @@ from foundation_lab.analytics.arguments import (
     require_unused_names,
 )
 from foundation_lab.analytics.floats import tolerance, window_numbers
-from foundation_lab.analytics.frames import Frame, Rows, Timed
+from foundation_lab.analytics.frames import Frame, Rows, Timed, per_group
 from foundation_lab.analytics.quantiles import VALUE, measured
 from foundation_lab.analytics.selection import Selection, selects_values
 from foundation_lab.analytics.subjects import messages_instead, unmixed
@@ -163,7 +163,7 @@ def _pool_windows(rows: pl.DataFrame, groups: Sequence[str], coverage: float) ->
     pools = (windows.sum() // (_POOLED * _fewest_windows(coverage))).clip(lower_bound=1)
     pool = ((windows.cum_sum() - windows) / windows.sum() * pools).floor()
     by_level = slots.sort("__level", "__slot")
-    return by_level.select(*groups, "__slot", __pool=pool.over(groups) if groups else pool)
+    return by_level.select(*groups, "__slot", __pool=per_group(pool, groups))
 
 
 def _fewest_windows(coverage: float) -> int:

@@ -21,6 +21,7 @@ from foundation_lab.analytics.frames import (
     describe,
     finite_rows,
     in_order,
+    per_group,
     values_of,
 )
 from foundation_lab.analytics.runs import Runs, for_each_run
@@ -83,7 +84,7 @@ def histogram(
     filled = (
         grid.join(counted, on=[*groups, "bin"], how="left", nulls_equal=True, maintain_order="left")
         .with_columns(pl.col("count").fill_null(0).cast(pl.Int64))
-        .with_columns(share=pl.col("count") / (total.over(groups) if groups else total))
+        .with_columns(share=pl.col("count") / per_group(total, groups))
         .select(*groups, "low", "high", "count", "share")
     )
     about = describe("histogram", "Histogram of {}", frame, given, column, groups=groups)
@@ -180,7 +181,7 @@ def cdf(
     values = finite_rows(given, column, groups).select(*groups, "value")
     counted = values.group_by([*groups, "value"]).agg(count=pl.len()).sort("value")
     share = pl.col("count").cum_sum() / pl.col("count").sum()
-    result = counted.select(*groups, "value", share=share.over(groups) if groups else share)
+    result = counted.select(*groups, "value", share=per_group(share, groups))
     about = describe("cdf", "Cumulative distribution of {}", frame, given, column, groups=groups)
     return back(in_order(result, given, groups), about)
 

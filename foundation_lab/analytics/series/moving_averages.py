@@ -15,7 +15,7 @@ from foundation_lab.analytics.arguments import (
     require_unused_names,
 )
 from foundation_lab.analytics.floats import tick_count, ticks
-from foundation_lab.analytics.frames import Frame, Rows, Timed
+from foundation_lab.analytics.frames import Frame, Rows, Timed, per_group
 from foundation_lab.analytics.selection import Selection, selects_values
 from foundation_lab.analytics.subjects import messages_instead
 from foundation_lab.formatting import count_text
@@ -82,7 +82,7 @@ def moving_average(
         average = values.rolling_mean(int(window), min_samples=1)
     else:
         raise ValueError(f"unit={unit!r} is unknown; give 'seconds' or 'rows'")
-    rows = rows.with_columns(_over(average, groups).alias("moving_average"))
+    rows = rows.with_columns(per_group(average, groups).alias("moving_average"))
     length = timed.length_text(window) if unit == "seconds" else count_text(int(window), "row")
     timed = timed.used_by("moving_average", f"Moving average of {{}} over {length}", groups)
     return timed.restored(rows.drop(_TICK, strict=False), "moving_average")
@@ -151,12 +151,8 @@ def ewma(
     inputs = [pl.col("time").cast(pl.Float64), pl.col(column).cast(pl.Float64).fill_nan(None)]
     average = pl.map_batches(inputs, decayed, return_dtype=pl.Float64)
     title = f"Weighted average of {{}} (half-life {timed.length_text(half)})"
-    rows = rows.with_columns(_over(average, groups).alias("ewma"))
+    rows = rows.with_columns(per_group(average, groups).alias("ewma"))
     return timed.used_by("ewma", title, groups).restored(rows, "ewma")
-
-
-def _over(expression: pl.Expr, groups: Sequence[str]) -> pl.Expr:
-    return expression.over(groups) if groups else expression
 
 
 def _decayed_averages(

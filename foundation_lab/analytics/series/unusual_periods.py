@@ -13,6 +13,7 @@ import polars as pl
 from numpy.lib.stride_tricks import sliding_window_view
 
 from foundation_lab.analytics.floats import Numbers
+from foundation_lab.analytics.frames import per_group
 from foundation_lab.analytics.outcomes import is_large_change_of_share
 from foundation_lab.analytics.series.excursions import (
     FEWEST_AFFECTED,
@@ -165,7 +166,7 @@ def order_by_start(
     else:
         start = end - duration
     # A log begins with an end. Of the calls that began earlier, it has only the slow ones.
-    place = pl.when(pl.col("time") >= _within(groups, pl.min(_END))).then("time").otherwise(_END)
+    place = pl.when(pl.col("time") >= per_group(pl.min(_END), groups)).then("time").otherwise(_END)
     return calls.with_columns(end.alias(_END), time=start).sort(place, maintain_order=True)
 
 
@@ -200,10 +201,6 @@ def search_calls(
 
 
 # -- private ---------------------------------------------------------------------------------------
-
-
-def _within(groups: Sequence[str], figure: pl.Expr) -> pl.Expr:
-    return figure.over(groups) if groups else figure
 
 
 def _find_periods(
@@ -296,7 +293,7 @@ def _relate_to_routes(calls: pl.DataFrame, groups: Sequence[str] = ()) -> np.nda
     So a time with more calls of a slow route is no slow period. Rare routes share one median.
     """
     logarithm = pl.col("duration").cast(pl.Float64).clip(lower_bound=_SHORTEST).log()
-    usual = _within(groups, logarithm.median())
+    usual = per_group(logarithm.median(), groups)
     if route := [name for name in _ROUTE if name in calls.columns and name not in groups]:
         is_frequent = pl.len().over([*groups, *route]) >= FEWEST_VALUES
         usual = (

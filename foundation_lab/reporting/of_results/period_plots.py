@@ -12,6 +12,7 @@ import polars as pl
 
 from foundation_lab.analytics.detection.sources import IS_MAIN, STREAM
 from foundation_lab.analytics.display import About
+from foundation_lab.analytics.frames import per_group
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.runs import RUN
 from foundation_lab.analytics.series.unusual_periods import IS_OK
@@ -200,7 +201,7 @@ def _summarise(calls: pl.DataFrame, found: pl.DataFrame, about: About) -> pl.Dat
     begun, ended = (found[name].cast(times.dtype).sort() for name in ("time", "end"))
     edges_passed = begun.search_sorted(times, "right") + ended.search_sorted(times, "left")
     count = (pl.len() // _IN_WINDOW).clip(_IN_WINDOW, _MOST_WINDOWS)
-    count = count.over(about.groups) if about.groups else count
+    count = per_group(count, about.groups)
     instant = pl.col("time").to_physical().cast(pl.Float64)
     passed = instant - instant.min().over(_PART)
     length = passed.max().over(_PART)
