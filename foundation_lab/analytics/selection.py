@@ -30,8 +30,8 @@ from foundation_lab.clock import Moment
 from foundation_lab.errors import UnknownName
 from foundation_lab.instants import latest
 from foundation_lab.recording import dataframes
-from foundation_lab.recording.calls import OUTCOMES
 from foundation_lab.recording.recording import Recording
+from foundation_lab.telemetry.call_parts import OUTCOMES
 
 
 class OfClient(TypedDict, total=False):

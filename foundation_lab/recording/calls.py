@@ -46,9 +46,6 @@ SCHEMA: Final = {
 ROOT_COLUMNS: Final = {"root_error": pl.String, "root_service": pl.String}
 """The columns that follow them; `Recording.requests` describes them."""
 
-OUTCOMES: Final = ("ok", "error", "timeout", "rejected", "cancelled")
-"""The outcomes of a call, in the order of reports."""
-
 _OUTCOME_OF_ERROR: Final = {
     name: each.outcome
     for name, each in vars(errors).items()

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.recording.calls import IMPORTED
+
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
-
-_EVENTS: Final = ("foundation.request.finished", "call.finished")
 
 _MOST: Final = 0.02
 """The largest share of outliers on each side; more calls are a period of their own."""
@@ -52,7 +52,7 @@ def clock_outliers_of(recording: Recording) -> ClockOutliers | None:
     first, last = recording.horizon
     if not recording.facts.files or last - first < _SHORTEST:
         return None
-    names = [name for name in _EVENTS if name in recording.counts]
+    names = [name for name in IMPORTED if name in recording.counts]
     count = sum(recording.counts[name] for name in names)
     if count < _FEWEST_CALLS:
         return None

@@ -13,7 +13,6 @@ import msgspec
 import polars as pl
 
 from foundation_lab.instants import reached
-from foundation_lab.recording import calls
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.recording.work.kinds import REQUESTS, Work, has_clients
@@ -22,9 +21,7 @@ from foundation_lab.summary.description import Description, Share, Time
 from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.spans import with_service
 from foundation_lab.telemetry import events
-
-OUTCOMES = calls.OUTCOMES
-"""The outcomes of a request, in the order of reports."""
+from foundation_lab.telemetry.call_parts import OUTCOMES
 
 ONLY_SUCCESSFUL = "Latencies are those of successful requests."
 

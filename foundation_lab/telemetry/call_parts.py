@@ -14,6 +14,7 @@ Role = Literal["client", "server", "wrapper", "gate", "queue", "consumer", "task
 """What a service does in its calls; see `CallKind`."""
 
 OUTCOMES: Final = ("ok", "error", "timeout", "rejected", "cancelled")
+"""The ways in which a call can end, in the order of reports."""
 
 
 class CallKind(msgspec.Struct, frozen=True, omit_defaults=True):

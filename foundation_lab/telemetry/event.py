@@ -14,7 +14,7 @@ from typing import Annotated, Any, ClassVar, get_args, get_origin, get_type_hint
 import msgspec
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.telemetry.call_parts import CallPart
+from foundation_lab.telemetry.call_parts import OUTCOMES, CallPart
 
 
 class Measurement(msgspec.Struct, frozen=True):
@@ -43,9 +43,6 @@ Labels = Annotated[tuple[str, ...], Metadata()]
 Details = Annotated[dict[str, Any], Metadata()]
 OptionalSeconds = Annotated[float | None, Measurement("s")]
 OptionalLabel = Annotated[str | None, Metadata()]
-
-OUTCOMES = ("ok", "error", "timeout", "rejected", "cancelled")
-"""The ways in which a call can end."""
 
 Outcome = Annotated[str, Metadata(OUTCOMES)]
 HealthStatus = Annotated[str, Metadata(("healthy", "degraded", "unhealthy", "unknown"))]

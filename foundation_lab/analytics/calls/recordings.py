@@ -15,12 +15,13 @@ from foundation_lab.analytics.frames import Timed, durations_fit, series_as_dura
 from foundation_lab.analytics.subjects import refuse_several
 from foundation_lab.quantities import date_of
 from foundation_lab.recording import dataframes
-from foundation_lab.recording.calls import OUTCOMES, ROOT_COLUMNS, SCHEMA
+from foundation_lab.recording.calls import ROOT_COLUMNS, SCHEMA
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, TableFacts
 from foundation_lab.recording.storage.dtypes import SPINE
 from foundation_lab.recording.storage.parts import FramePart
 from foundation_lab.recording.traces.routes import OPERATIONS
+from foundation_lab.telemetry.call_parts import OUTCOMES
 
 Calls: TypeAlias = Any
 """A recording, or a frame or series of calls; see `as_recording`."""

@@ -26,7 +26,7 @@ from foundation_lab.analytics.subjects import (
     rows_of,
 )
 from foundation_lab.recording import dataframes
-from foundation_lab.recording.calls import OUTCOMES, ROOT_COLUMNS
+from foundation_lab.recording.calls import ROOT_COLUMNS
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import are_sessions
 from foundation_lab.recording.texts.field_names import is_private
@@ -36,6 +36,7 @@ from foundation_lab.recording.traces.attributes import with_attribute_columns
 from foundation_lab.recording.traces.headings import copies_in
 from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
 from foundation_lab.recording.work.rows import TIME_UNIT
+from foundation_lab.telemetry.call_parts import OUTCOMES
 
 BEFORE, AFTER = 0, 1
 NAMES: Final = ("before", "after")

@@ -10,7 +10,6 @@ import polars as pl
 from foundation_lab._interface.keywords import older_keywords
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.formatting import count_text, duration_text, nice_width, unit_of
-from foundation_lab.recording.calls import OUTCOMES
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import TOO_LATE
 from foundation_lab.recording.sessions.words import noun_for
@@ -20,6 +19,7 @@ from foundation_lab.reporting.drawing.marks import Bars, Dash, Line, Marker, Poi
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.of_recordings.comparison import windows_of
 from foundation_lab.reporting.palette import BLUE, GREY, OUTCOME_COLOURS, PINK
+from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.telemetry.events.coordination import MessageDropped, MessageSent
 
 _SESSIONS_PER_WINDOW: Final = 4

@@ -31,12 +31,12 @@ from foundation_lab.reporting.palette import (
     SERIES_COLOURS,
     outcome_style,
 )
-from foundation_lab.summary.requests import OUTCOMES
 from foundation_lab.summary.spans import (
     active_connections,
     capacities,
     waiting_owners,
 )
+from foundation_lab.telemetry.call_parts import OUTCOMES
 
 MAX_CLIENTS = 5
 """The largest number of clients whose latencies get a panel each."""

@@ -14,7 +14,8 @@ from numbers import Real
 from typing import TYPE_CHECKING, Any, Final, get_origin
 
 from foundation_lab.errors import ServiceError, SessionFailed
-from foundation_lab.telemetry.event import OUTCOMES, Field, catalogue, fields_of
+from foundation_lab.telemetry.call_parts import OUTCOMES
+from foundation_lab.telemetry.event import Field, catalogue, fields_of
 from foundation_lab.telemetry.near_names import family_of
 from foundation_lab.telemetry.spelling import choices, is_misspelt, is_misspelt_value
 from foundation_lab.testing.formatting import describe_got, describe_wanted
