@@ -264,7 +264,7 @@ def finish(
         live=_live_figure if live else None,
         before_seal=before_seal,
     )
-    held = Outlook(failure="it needs a model function instead of a simulation")
+    held = Outlook(failure="pass the model function to lab.run instead of its simulation")
     recording = looked_ahead(sim, sim.recording, lambda _: held)
     _warn_if_interrupted(recording.facts, pressed)
     warn_of_defects(sim._ending.defects)

@@ -7,13 +7,14 @@ processes raise `PermissionError`. The guard stays for the life of the worker.
 from __future__ import annotations
 
 import builtins
+import importlib
 import io
 import os
 import sys
 import tempfile
 from functools import cache, partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 import polars as pl
 
@@ -30,21 +31,21 @@ _BLOCKED_EVENTS: Final = frozenset(
 
 _COMPILED_WRITERS: Final = (
     "MySQLdb", "confluent_kafka", "duckdb", "grpc", "h5py", "psycopg", "psycopg2", "pyarrow.csv",
-    "pyarrow.feather", "pyarrow.parquet", "pyodbc", "tables", "zmq",
+    "pyarrow.feather", "pyodbc", "tables", "zmq",
 )  # fmt: skip
 """These libraries raise no audit events, so they cannot be imported."""
 
 _scratch_folders: Final[set[Path]] = set()
-_blocked: Final[list[str]] = []
+blocked: Final[list[str]] = []
+"""What the present model has tried in vain."""
 
 
-def confine_to(scratch: Path) -> list[str]:
-    """Allow writes only in a folder, and return the list that collects the blocked attempts."""
+def confine_to(scratch: Path) -> None:
+    """Allow writes only in a folder, and forget what was `blocked` so far."""
     _install()
     _scratch_folders.add(scratch)
     tempfile.tempdir = str(scratch)
-    _blocked.clear()
-    return _blocked
+    blocked.clear()
 
 
 @cache
@@ -61,7 +62,7 @@ def _install() -> None:
     sys.addaudithook(_audit)
 
 
-def _audit(event: str, arguments: tuple[Any, ...]) -> None:
+def _audit(event: str, arguments: tuple[Any, ...]) -> None:  # noqa: C901  (a table)
     match event, *arguments:
         case "open", path, _, flags:
             is_blocked = flags & (os.O_WRONLY | os.O_RDWR | os.O_CREAT) and _is_outside(path)
@@ -78,13 +79,21 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
         case "sqlite3.connect", database:
             is_blocked = database != ":memory:" and _is_outside(database)
         case "import", module, *_ if module in _COMPILED_WRITERS:
-            _blocked.append(module)
+            blocked.append(module)
             raise ImportError(f"{module} is not allowed in a look-ahead")
+        case "import", "pyarrow.parquet", *_:  # pandas needs it for reading
+            parquet: Any = importlib.import_module("pyarrow.parquet")
+            parquet.ParquetWriter.__init__ = parquet.write_to_dataset = partial(_block, "pyarrow")
+            is_blocked = False
         case _:
             is_blocked = event in _BLOCKED_EVENTS
     if is_blocked:
-        _blocked.append(event)
-        raise PermissionError(f"{event} is not allowed in a look-ahead")
+        _block(event)
+
+
+def _block(effect: str, *_arguments: object, **_keywords: object) -> NoReturn:
+    blocked.append(effect)
+    raise PermissionError(f"{effect} is not allowed in a look-ahead")
 
 
 def _is_outside(target: object) -> bool:

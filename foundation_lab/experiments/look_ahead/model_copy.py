@@ -1,34 +1,26 @@
 """Pickles a model with all the user's code that it refers to, so that no worker imports that code.
 
-An import could find an edited file, and would miss variables that the caller has set. The copy need
-not be perfect, because the digest of the rerun verifies it.
+An import could find an edited file, and would miss variables that the caller has set.
 """
 
 from __future__ import annotations
 
 import io
 import math
-import re
+import pickle
 import sys
 import threading
 import warnings
 from functools import cache
-from itertools import count
 from types import FunctionType
-from typing import Any, Final, Self
+from typing import Any, Final
 
 import cloudpickle
 
 from foundation_lab._user_code.own_code import is_own_module
+from foundation_lab.experiments.look_ahead import stand_ins
+from foundation_lab.experiments.reuse.references import Uses
 from foundation_lab.experiments.running.pickler import Pickler
-from foundation_lab.simulation.engine import Simulation
-
-_RECREATED: Final[dict[type, Any]] = {
-    type(make()): make for make in (threading.Lock, threading.RLock, threading.local)
-}
-
-_MODULES_OF_HANDLES: Final = ("multiprocessing.", "tempfile", "unittest.mock")
-"""A copy of their objects would still refer to the caller's resources, or could not be loaded."""
 
 _ONE_AT_A_TIME: Final = threading.RLock()
 """Warning filters and cloudpickle's registry of modules belong to the whole process."""
@@ -39,45 +31,43 @@ def dumps(model: object, max_bytes: float = math.inf) -> bytes:
     file = _LimitedFile()
     file.max_bytes = max_bytes
     with _ONE_AT_A_TIME, warnings.catch_warnings(action="ignore"):
-        _Copier(file).dump(model)
+        copier = _Copier(file)
+        copier.dump(model)
+        sent: set[str] = set()
+        while names := sorted((copier.imports - sent) & sys.modules.keys()):
+            sent.update(names)
+            copier.dump({name: sys.modules[name] for name in names if copier.copies(name)})
+        copier.dump(None)
     return file.getvalue()
 
 
-class Placeholder:
-    """Replaces what cannot be copied, such as a file or a connection, and ignores all calls."""
-
-    def __getattr__(self, name: str) -> Self:
-        if name.startswith("__"):
-            raise AttributeError(name)
-        return self
-
-    def __call__(self, *_arguments: object, **_keywords: object) -> Self:
-        """Do nothing."""
-        return self
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        pass
+def loads(copy: bytes) -> Any:
+    """Return a model, and install the copies of the user's modules that its functions import."""
+    unpickler = pickle.Unpickler(io.BytesIO(copy))  # noqa: S301  (from the user's own process)
+    model = unpickler.load()
+    for modules in iter(unpickler.load, None):
+        sys.modules.update(modules)
+    return model
 
 
 class _Copier(Pickler):
+    def __init__(self, file: io.BytesIO) -> None:
+        super().__init__(file)
+        self.imports: set[str] = set()
+
     def copies(self, module: str) -> bool:
         file = getattr(sys.modules.get(module), "__file__", None)
         return (file is None or file.endswith(".py")) and _is_own(module, file)
 
     def reducer_override(self, value: Any) -> Any:
         kind = type(value)
+        if kind is FunctionType and self.copies(str(value.__module__)):
+            self.imports.update(Uses(value).imports())
         if kind is FunctionType or issubclass(kind, type):
             return self._definition(value)
         if (reduced := super().reducer_override(value)) is not NotImplemented:
             return reduced
-        if kind in _RECREATED:
-            return _RECREATED[kind], ()
-        if kind is count and (whole := re.fullmatch(r"count\(([-\d, ]+)\)", repr(value))):
-            return count, tuple(map(int, whole[1].split(",")))  # Python 3.14 cannot pickle it
-        return self._instance(value)
+        return stand_ins.reduced(value) or self._instance(value)
 
     def _definition(self, value: Any) -> Any:
         name = str(value.__module__)
@@ -92,15 +82,25 @@ class _Copier(Pickler):
 
     def _instance(self, value: Any) -> Any:
         kind = type(value)
-        is_handle = kind is io.TextIOWrapper or str(kind.__module__).startswith(_MODULES_OF_HANDLES)
-        if is_handle or issubclass(kind, Simulation):  # that of an earlier run
-            return Placeholder, ()
         if kind in self.dispatch_table:
             return NotImplemented
         try:
-            return value.__reduce_ex__(self.proto)
+            reduced = value.__reduce_ex__(self.proto)
         except Exception:  # noqa: BLE001  (the user's objects may raise anything)
-            return Placeholder, ()
+            return stand_ins.Placeholder, (kind.__name__,)
+        match reduced:
+            case str() if hasattr(value, "__wrapped__") and self.copies(value.__module__):
+                return object.__new__, (kind,), vars(value)  # a decorated function of the user
+            # Pickle asks the empty object for `__setstate__`, on which `__getattr__` may recurse.
+            case create, arguments, dict(state), items, pairs if hasattr(
+                kind, "__getattr__"
+            ) and not hasattr(kind, "__setstate__"):
+                return create, arguments, state, items, pairs, _set_attributes
+        return reduced
+
+
+def _set_attributes(instance: object, state: dict[str, Any]) -> None:
+    vars(instance).update(state)
 
 
 @cache

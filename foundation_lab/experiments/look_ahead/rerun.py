@@ -5,7 +5,6 @@ from __future__ import annotations
 import faulthandler
 import gc
 import os
-import pickle
 import sys
 import tempfile
 import time
@@ -17,6 +16,7 @@ from weakref import WeakSet
 
 from foundation_lab._user_code.own_code import is_own_module
 from foundation_lab.experiments.look_ahead import guard, model_copy
+from foundation_lab.experiments.reuse.inputs import unwatched
 from foundation_lab.experiments.running import warm
 from foundation_lab.experiments.running.process import Process
 from foundation_lab.recording.work.later import suspects_in
@@ -35,7 +35,6 @@ if TYPE_CHECKING:
 
 NOT_COPIED: Final = Outlook(failure="the model cannot be copied to a worker process")
 DIFFERENT: Final = Outlook(failure="the model did not reproduce its events on a worker process")
-SIDE_EFFECT: Final = Outlook(failure="the model uses files, the network or other programs")
 DIED: Final = Outlook(failure="the model hung or crashed in the look-ahead")
 
 GRACE_SECONDS: Final = 10
@@ -70,6 +69,7 @@ class Rerun:
                 _large_models.add(function)
         self._began = _stopwatch()
 
+    @unwatched()
     def look_ahead(self, run: Recording | Aggregates) -> Outlook:
         """Return what happens after the end of the run, or why that is unknown."""
         seconds = MAX_SLOWDOWN * (_stopwatch() - self._began)
@@ -118,10 +118,10 @@ class _Request:
         os.environ.clear()
         os.environ.update(self.environment)
         sys.path[:], sys.argv[:] = self.path, self.argv
-        blocked = guard.confine_to(scratch)
+        guard.confine_to(scratch)
         modules = set(sys.modules)
         _exit_after(self.seconds + IMPORT_SECONDS)
-        outlook = self._rerun(blocked)
+        outlook = self._rerun()
         for name in filter(is_own_module, sys.modules.keys() - modules):
             del sys.modules[name]  # the user may edit it before the next request
         gc.collect()  # the `finally` blocks of this model must not run during the next one
@@ -129,18 +129,20 @@ class _Request:
         faulthandler.cancel_dump_traceback_later()
         return outlook
 
-    def _rerun(self, blocked: list[str]) -> Outlook:
+    def _rerun(self) -> Outlook:
         try:
-            _, repeat = map(pickle.loads, (self.event_classes, self.repeat))
+            _, repeat = map(model_copy.loads, (self.event_classes, self.repeat))
         except Exception:  # noqa: BLE001  (the user's objects may raise anything)
             return NOT_COPIED
+        outlook = DIFFERENT
         with suppress(Exception, SystemExit), repeat() as (sim, run):
             if run.digest == self.digest:
-                blocked.clear()  # what was blocked so far has made no difference
+                guard.blocked.clear()  # what was blocked so far has made no difference
                 _exit_after(self.seconds + self.grace_seconds)
                 outlook = look_ahead(sim, suspects_in(run), run.facts.since)
-                return SIDE_EFFECT if blocked else outlook
-        return SIDE_EFFECT if blocked else DIFFERENT
+        if guard.blocked:
+            return Outlook(failure=f"the model uses `{guard.blocked[0]}`, which a rerun cannot")
+        return outlook
 
 
 def _stopwatch() -> float:

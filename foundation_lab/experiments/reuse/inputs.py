@@ -234,6 +234,20 @@ class Watch:
             self._read(name)
 
 
+@contextmanager
+def unwatched() -> Iterator[None]:
+    """Do not count what this thread reads within the block as an input of its run."""
+    thread = threading.get_ident()
+    watches = [watch for watch in _watching if thread not in watch._ignored_threads]
+    for watch in watches:
+        watch._ignored_threads.add(thread)
+    try:
+        yield
+    finally:
+        for watch in watches:
+            watch._ignored_threads.discard(thread)
+
+
 def _digest(kind: Kind, name: str) -> str:
     match kind:
         case "file":

@@ -5,18 +5,18 @@ from __future__ import annotations
 import importlib
 import io
 import sys
+from contextlib import suppress
 from functools import cached_property, lru_cache
-from types import CodeType, ModuleType
+from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 import cloudpickle
 
+from foundation_lab._user_code.bytecode import with_inner_code
 from foundation_lab._user_code.own_code import is_own_module
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
 from foundation_lab.experiments.reuse.fingerprint import Variable, object_of_the_process
 from foundation_lab.experiments.running import structs
-
-_OF_IMPORTER = ("__builtins__", "__loader__", "__spec__")
 
 
 def pickled(value: object) -> bytes:
@@ -43,8 +43,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if type(value) is ModuleType and (self.copies(value.__name__) or _is_displaced(value)):
             # cloudpickle makes this dict the globals of the module's functions.
             shared = self.globals_ref.setdefault(id(vars(value)), {})
-            state = {name: each for name, each in vars(value).items() if name not in _OF_IMPORTER}
-            return _CopiedModule, (shared,), state
+            state = {name: each for name, each in vars(value).items() if name != "__builtins__"}
+            return _CopiedModule, (shared,), state | {"__loader__": None, "__spec__": None}
         if structs.is_struct_class(value) and not self._is_importable(value):
             return structs.reduced(value)
         if type(value) is cached_property:  # in Python 3.11, it holds a lock
@@ -52,11 +52,25 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if isinstance(value, CodeType):
             _, arguments = self.dispatch_table[CodeType](value)
             return _code_in_file, (value.co_filename, arguments)
-        return super().reducer_override(value)
+        reduced = super().reducer_override(value)
+        if type(value) is FunctionType and reduced is not NotImplemented:
+            create, arguments, *rest = reduced
+            return _after_importing, (_submodules(value), create, arguments), *rest
+        return reduced
 
     def _is_importable(self, definition: Any) -> bool:
         home = Variable(str(definition.__module__), getattr(definition, "__qualname__", ""))
         return not self.copies(home.module) and home.value() is definition
+
+
+def _submodules(function: FunctionType) -> list[str]:
+    """Return the modules such as ``xml.dom`` that a function uses; cloudpickle skips inner code."""
+    names = {name for code in with_inner_code(function.__code__) for name in code.co_names}
+    used = map(function.__globals__.get, names)
+    modules = [each.__name__ for each in used if type(each) is ModuleType]
+    for module in modules:
+        modules += sys.modules.keys() & {f"{module}.{name}" for name in names}
+    return sorted(name for name in modules if "." in name and not is_own_module(name))
 
 
 def _is_displaced(module: ModuleType) -> bool:
@@ -79,6 +93,13 @@ class _CopiedModule:
 
 def _imported(module: str, name: str) -> Any:
     return getattr(importlib.import_module(module), name)
+
+
+def _after_importing(modules: list[str], create: Any, arguments: tuple[Any, ...]) -> Any:
+    for module in modules:
+        with suppress(ImportError):  # the function may never reach that line
+            __import__(module)  # unlike `import_module`, this raises an audit event
+    return create(*arguments)
 
 
 def _code_in_file(file: str, arguments: tuple[Any, ...]) -> CodeType:

@@ -198,7 +198,7 @@ class Pool:
             else:
                 submission.executor.close(kill=True)
         for process in self._idle_workers:
-            if self._key is None or self._workers == 0:
+            if self._key is None:
                 process.close()
             else:
                 warm.keep(process, self._key)
@@ -253,7 +253,8 @@ class Pool:
             job.fingerprint,
             self._package,
             self._values,
-            watches_inputs=self._watch is not None,
+            watches_inputs=self._watch is not None
+            or (job.volume == math.inf and self._executor is None),
         )
         return worker.Parcel(self._experiment, pickle.dumps(shipment))
 
@@ -305,6 +306,8 @@ class Pool:
             return None
         if submission.executor is self._users_executor:
             self._compare_inputs(answer.inputs)
+        elif any(each.kind in {"file", "folder", "unchecked"} for each in answer.inputs):
+            self._key = None  # any library in the worker may have cached what it read
         return answer
 
     def _compare_inputs(self, inputs: list[Input]) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.formatting import first_few
+from foundation_lab.formatting import first_few, printable
 from foundation_lab.recording.schema import Estimate
 from foundation_lab.recording.work.kinds import kind_named
 from foundation_lab.recording.work.later import suspects_in
@@ -39,7 +39,7 @@ def caution_on(estimates: Sequence[Estimate], in_runs: str = "") -> str:
     work = first_few([_in_flight(estimate) for estimate in estimates], 3)
     failed, reason = sum(estimate.overdue for estimate in estimates), estimates[0].reason
     scope = f" {in_runs}: the first" if in_runs else ": the run"
-    return (
+    return printable(
         f"The success rate is an estimate{scope} ended with {work} in flight, "
         f"{failed:,} counted as failed." + (f" No look-ahead: {reason}." if reason else "")
     )

@@ -1,6 +1,7 @@
 """The look-ahead of a function leaves no trace in the caller, or says why it is impossible."""
 
 import contextlib
+import contextvars
 import csv
 import decimal
 import enum
@@ -13,20 +14,24 @@ import random
 import shutil
 import socket
 import sqlite3
+import struct
 import subprocess
 import sys
 import tempfile
+import threading
 import warnings
 from collections import Counter, UserList
 from dataclasses import dataclass, field
 from typing import ClassVar
 from unittest import mock
 
+import cachetools
 import numpy as np
 import polars as pl
 import prometheus_client
 import pydantic
 import pytest
+from starlette.applications import Starlette
 
 import foundation_lab as fl
 from foundation_lab import alerting, lab
@@ -164,7 +169,7 @@ def test_large_model_is_copied_after_its_run():
 
 def test_model_that_reads_a_generator_gives_an_estimate():
     rows = (row for row in range(99))
-    assert failure_of(lambda _: next(rows)) == rerun.DIFFERENT.failure
+    assert "generator" in failure_of(lambda _: next(rows))
     assert next(rows) == 9
 
 
@@ -175,6 +180,36 @@ def test_model_that_cannot_be_loaded_gives_an_estimate():
 
     fragile = Fragile()
     assert failure_of(lambda _: fragile) == rerun.NOT_COPIED.failure
+
+
+def test_connection_that_is_first_read_after_the_end_gives_an_estimate():
+    with contextlib.closing(sqlite3.connect(":memory:")) as db:
+        assert "Connection" in failure_of(lambda sim: sim.now > END and db.execute("select 1"))
+
+
+def test_objects_that_pickle_refuses_behave_as_in_the_caller():
+    bank, app, local, record = mock.MagicMock(), Starlette(), threading.local(), struct.Struct("i")
+    tenant, unset = contextvars.ContextVar("tenant", default=4), contextvars.ContextVar("unset")
+    bank.fee.side_effect, bank.is_open.return_value = abs, False
+    bank.__len__.return_value = app.state.size = local.size = 4
+    bank.log("before")
+    price = cachetools.cached({})(lambda: 4)
+
+    def check(_):
+        bank.log.assert_called_once_with("before")
+        assert (bank.fee(-4), bank.is_open(), len(bank)) == (4, False, 4)
+        assert {app.state.size, local.size, record.size, price(), tenant.get(), unset.get(4)} == {4}
+
+    assert is_continued(check)
+
+
+def test_sweep_with_a_look_ahead_resumes(tmp_path):
+    def model(seed):
+        return with_a_long_job(id, seed)
+
+    for resumed in (0, 1):
+        warm.close_all()
+        assert lab.sweep(model, seeds=1, until=END, workers=0, out=tmp_path).resumed == resumed
 
 
 class Size(enum.Enum):
@@ -214,7 +249,9 @@ def test_module_that_a_function_imports_is_left_alone_and_never_stale(monkeypatc
     assert is_continued(note)
     write(END)
     assert "IndexError" in failure_of(note)
-    assert len(sys.modules.pop("shop_hours").times) == 9
+    sys.modules["shop_hours"].OPEN = range(1000)
+    assert is_continued(note)
+    assert len(sys.modules.pop("shop_hours").times) == 18
 
 
 def test_earlier_model_does_not_spoil_the_rerun():
@@ -286,6 +323,9 @@ EFFECTS = {
     "rmtree": lambda file: shutil.rmtree(file.parent),
     "sqlite": lambda file: sqlite3.connect(file.with_name("shop.db")),
     "program": lambda _: subprocess.call([sys.executable, "-V"]),
+    "parquet": lambda file: __import__("pyarrow.parquet").parquet.write_table(
+        pl.DataFrame({"n": [1]}).to_arrow(), file
+    ),
     "compiled": lambda _: __import__("duckdb"),
 }
 
@@ -298,7 +338,7 @@ def test_side_effect_is_blocked_even_if_the_model_hides_errors(effect, tmp_path)
 
     file = tmp_path / "stock"
     file.write_bytes(b"7")
-    assert failure_of(act) == rerun.SIDE_EFFECT.failure
+    assert failure_of(act) not in (None, rerun.DIED.failure, rerun.DIFFERENT.failure)
     assert [each.read_bytes() for each in tmp_path.iterdir()] == [b"7"]
 
 
@@ -306,11 +346,17 @@ def test_connection_of_the_run_is_not_made_again():
     with socket.create_server(("127.0.0.1", 0)) as server:
         address = server.getsockname()
         reason = failure_of(lambda sim: sim.now == 10 and socket.create_connection(address).close())
-        assert reason == rerun.SIDE_EFFECT.failure
+        assert "socket" in reason
         server.accept()[0].close()
         server.settimeout(0)
         with pytest.raises(BlockingIOError):
             server.accept()
+
+
+def test_model_may_read_parquet_with_pandas(tmp_path):
+    pd = pytest.importorskip("pandas")
+    pl.DataFrame({"n": [1]}).write_parquet(tmp_path / "n.parquet")
+    assert is_continued(lambda _: pd.read_parquet(tmp_path / "n.parquet"))
 
 
 def test_model_may_use_temporary_files_and_existing_folders(tmp_path):

@@ -106,6 +106,14 @@ def test_measure_of_a_scenario_runs_on_a_worker(tmp_path):
     assert values(shop(tmp_path), measure=lambda _: {"value": os.getpid()}) != [os.getpid()]
 
 
+def test_worker_has_the_submodules_that_inner_functions_use():
+    model = in_a_cell("""
+import xml.dom.minidom
+def model(seed): return (lambda: xml.dom.minidom.Node.TEXT_NODE)()
+""")
+    assert values(model) == [3]
+
+
 def test_edited_module_never_runs_stale(imported):
     assert values(imported("def model(seed): return 1").model) == [1]
     module = imported("def model(seed): return 22")
@@ -122,10 +130,11 @@ def test_module_state_gives_a_warning_and_does_not_reach_the_next_sweep(imported
         assert values(module.model, seeds=2) == [1, 2]
 
 
-def test_cached_file_is_read_again_in_the_next_sweep(imported, tmp_path):
-    module = imported("""
-import functools, pathlib
-@functools.cache
+@pytest.mark.parametrize("cache", ["functools.cache", "cachetools.cached({})"])
+def test_cached_file_is_read_again_in_the_next_sweep(imported, tmp_path, cache):
+    module = imported(f"""
+import cachetools, functools, pathlib
+@{cache}
 def rate(): return int(pathlib.Path(__file__).with_name("rate").read_bytes())
 def model(seed): return rate()
 """)

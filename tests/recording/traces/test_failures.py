@@ -23,6 +23,7 @@ from foundation_lab import (
     poisson,
 )
 from tests.analytics import kinds
+from tests.formats.samples import attributes, of_service, parent, span, write_lines
 
 ROOT = ["root_error", "root_service"]
 
@@ -103,6 +104,17 @@ def test_line_of_a_log_is_its_own_root():
     requests = formats.read_calls(lines).requests
 
     assert requests.select(ROOT).rows() == [(None, None), (requests["error"][1], "shop")]
+
+
+def test_failed_call_of_an_untraced_peer_has_its_root_there(tmp_path):
+    failed, peer = {"status": {"code": 2}}, attributes({"peer.service": "bank"})
+    spans = [
+        span(1, 0, 50, kind=2, **failed),
+        span(2, 10, 49, kind=3, attributes=peer, **parent(1), **failed),
+    ]
+    file = write_lines(tmp_path / "t.jsonl", {"resourceSpans": [of_service("shop", spans=spans)]})
+
+    assert formats.read(file).requests["root_service"].to_list() == ["bank"]
 
 
 def test_roots_do_not_explain_a_change_of_the_error_rate():

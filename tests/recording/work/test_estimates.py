@@ -5,7 +5,7 @@ import warnings
 
 import pytest
 
-from foundation_lab import Simulation, Workload, lab, timestamps
+from foundation_lab import Backend, Pause, Simulation, SlowDown, Workload, inject, lab, timestamps
 from foundation_lab.errors import EstimatedSuccess
 from foundation_lab.recording.schema import Estimate
 from foundation_lab.recording.work.estimates import caution_on
@@ -83,3 +83,31 @@ def test_stall_is_an_estimate_unless_the_look_ahead_confirms_the_loss(stall, exp
     run = lab.run(model, until=100)
     assert (counts(run), summarise(run).requests.success) == (expected, 50 / 99)
     assert bool(summarise(run).run.estimate) == bool(expected)
+
+
+def test_stream_that_never_finishes_anything_is_a_confirmed_standstill():
+    def model():
+        sim = Simulation()
+        db = Backend(sim, "db", service_time=0.1)
+        inject(sim, db, Pause(start=1))
+        Workload(sim, "web", timestamps(range(10, 99)), db.request)
+        return sim
+
+    run = lab.run(model, until=100)
+    assert (counts(run), summarise(run).requests.standstill) == ([], 10)
+
+
+def test_single_request_that_waits_beyond_the_timetable_is_not_lost():
+    def model():
+        sim = Simulation()
+        db = Backend(sim, "db", service_time=1)
+        inject(sim, db, SlowDown(start=1, duration=1, factor=2))
+
+        def board():
+            yield 10 if sim.now < 90 else sim.event()
+
+        Workload(sim, "cars", timestamps(range(5, 100, 10)), board)
+        return sim
+
+    run = lab.run(model, until=100)
+    assert (run.facts.has_looked_ahead, summarise(run).requests.success) == (True, 1)
