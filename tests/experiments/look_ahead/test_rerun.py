@@ -285,7 +285,7 @@ def test_exit_after_the_end_does_not_end_the_program():
 
 def test_endless_loop_after_the_end_is_cut_short(monkeypatch):
     def spin(sim):
-        while sim.now > END:
+        while sim.now > END:  # lab: allow-sleep the hang is the subject of this test
             pass
 
     monkeypatch.setattr(rerun, "GRACE_SECONDS", 0.01)
