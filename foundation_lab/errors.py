@@ -338,7 +338,7 @@ class ModelDefect(UserWarning):
 
 
 class EstimatedSuccess(UserWarning):
-    """A warning that a success rate rests on a guess about the work that was still in flight."""
+    """A warning that a success rate is estimated, because work was still in flight."""
 
 
 class RunInterrupted(UserWarning):

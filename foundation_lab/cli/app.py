@@ -451,12 +451,11 @@ def warnings_said() -> Iterator[None]:
     """Print the warnings of the block, such as about a page, without a line of code."""
     import warnings
 
-    from foundation_lab.errors import EstimatedSuccess, RunInterrupted
+    from foundation_lab.errors import RunInterrupted
     from foundation_lab.output.pages import WrittenAsHtml
 
     with warnings.catch_warnings(action="always", category=WrittenAsHtml):
-        for category in (EstimatedSuccess, RunInterrupted):  # the results say that themselves
-            warnings.simplefilter("ignore", category)
+        warnings.simplefilter("ignore", RunInterrupted)  # each command says that in its own words
         warnings.showwarning = lambda message, *_, **__: say(f"warning: {message}")
         yield
 

@@ -246,7 +246,7 @@ def _run_function(given: Runnable, changes: dict[str, Any], keep: Keep, saving: 
     from foundation_lab.errors import SimulationFailed
     from foundation_lab.experiments.failures import own_line_of
     from foundation_lab.experiments.models.source import source_of
-    from foundation_lab.simulation.ending.ending import warn_of_defects
+    from foundation_lab.simulation.ending.ending import warn_of_defects, warn_of_estimates
 
     with warnings_said(), users_code():
         source = cast("FunctionSource", source_of(given, **changes)).checked()
@@ -255,6 +255,7 @@ def _run_function(given: Runnable, changes: dict[str, Any], keep: Keep, saving: 
         with warnings_said(), users_code(source.redacted):
             result = source.run(keep, None, progress=progress)
             warn_of_defects(result.facts.defects)
+            warn_of_estimates(result.facts.estimates)
             return result
 
     if keep == "aggregates":

@@ -136,7 +136,7 @@ class LaterWork(msgspec.Struct, frozen=True):
 
 
 class Estimate(msgspec.Struct, frozen=True):
-    """A stream whose success rate rests on a guess about its work in flight.
+    """A stream whose success rate is estimated, because work was still in flight.
 
     Attributes:
         kind, group: As in `LaterWork`.

@@ -361,7 +361,7 @@ class Run(msgspec.Struct, frozen=True):
         warm_up: The time from which the figures of a SimPy model count, if one was set.
         defects: The bugs and violated rules that were found at its end, as sentences.
         call: The model function with all its arguments, such as ``shop(tills=3)``, if one made it.
-        estimate: A caution, if a success rate rests on a guess about the work in flight.
+        estimate: A caution if a success rate is estimated, because work was still in flight.
     """
 
     name: str

@@ -88,13 +88,12 @@ class _Copier(Pickler):
             reduced = value.__reduce_ex__(self.proto)
         except Exception:  # noqa: BLE001  (the user's objects may raise anything)
             return stand_ins.Placeholder, (kind.__name__,)
+        # Pickle asks the empty object for `__setstate__`, on which `__getattr__` may recurse.
+        may_recurse = hasattr(kind, "__getattr__") and not hasattr(kind, "__setstate__")
         match reduced:
             case str() if hasattr(value, "__wrapped__") and self.copies(value.__module__):
                 return object.__new__, (kind,), vars(value)  # a decorated function of the user
-            # Pickle asks the empty object for `__setstate__`, on which `__getattr__` may recurse.
-            case create, arguments, dict(state), items, pairs if hasattr(
-                kind, "__getattr__"
-            ) and not hasattr(kind, "__setstate__"):
+            case create, arguments, dict(state), items, pairs if may_recurse:
                 return create, arguments, state, items, pairs, _set_attributes
         return reduced
 

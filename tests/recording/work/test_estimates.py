@@ -1,11 +1,13 @@
-"""A success rate that rests on a guess says so, wherever it is shown."""
+"""An estimated success rate is flagged wherever it is shown."""
 
 import html
 import warnings
 
 import pytest
+from typer.testing import CliRunner
 
 from foundation_lab import Backend, Pause, Simulation, SlowDown, Workload, inject, lab, timestamps
+from foundation_lab.cli import app
 from foundation_lab.errors import EstimatedSuccess
 from foundation_lab.recording.schema import Estimate
 from foundation_lab.recording.work.estimates import caution_on
@@ -111,3 +113,13 @@ def test_single_request_that_waits_beyond_the_timetable_is_not_lost():
 
     run = lab.run(model, until=100)
     assert (run.facts.has_looked_ahead, summarise(run).requests.success) == (True, 1)
+
+
+@pytest.mark.filterwarnings("default::foundation_lab.errors.EstimatedSuccess")
+def test_quiet_command_still_warns(tmp_path):
+    with pytest.warns(EstimatedSuccess) as warned:
+        lab.run(shop, until=100, overrides={"breaks": True})
+    options = ["--until=100", "--set=breaks=true", "--quiet", f"--out={tmp_path / 'run'}"]
+    result = CliRunner().invoke(app, ["run", f"{__file__}:shop", *options])
+    assert result.exit_code == 0
+    assert str(warned[0].message) in " ".join(result.stderr.split())

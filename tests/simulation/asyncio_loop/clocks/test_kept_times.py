@@ -323,13 +323,6 @@ allowed = [run(quota.allow, 86_400) for _ in range(14)]
     assert run_script(source, tmp_path)["allowed"] == [True] * 14
 
 
-@pytest.fixture
-def no_automatic_collection():
-    gc.disable()
-    yield
-    gc.enable()
-
-
 CYCLE = "x = Limiter(time.time); x.me = x\n"
 WITH_GARBAGE = {
     "after many runs": (CYCLE + "for _ in range(9): run(x.take)", "not leads()[0]"),
@@ -345,7 +338,7 @@ WITH_GARBAGE = {
 }
 
 
-@pytest.mark.usefixtures("no_automatic_collection")
+@pytest.mark.usefixtures("no_garbage_collection")
 @pytest.mark.parametrize("collection", ["", "import gc; gc.collect()"])
 @pytest.mark.parametrize("name", WITH_GARBAGE)
 def test_start_does_not_depend_on_garbage_collection(name, collection, tmp_path):
