@@ -44,6 +44,9 @@ class Sweep(Protocol):
     def _analysed(self, analysis: Callable[..., object], *arguments: Any, **keywords: Any) -> Any:
         """Return what an analysis finds across the seeds, given its arguments after the first."""
 
+    def _study(self, query: Any, examine: Callable[..., object]) -> Any:
+        """Return the summary of each run; see `explore.dispatch.study_of`."""
+
     def _chart(self, *metrics: str, **options: Any) -> Any:
         """Return the chart that `lab.plot` draws, given the arguments of the method `plot`."""
 
@@ -79,7 +82,7 @@ def for_each_run(
     """
     if isinstance(runs, Sweep):
         return runs._analysed(analysis, *arguments, **keywords)
-    _require_runs(runs)
+    require_runs(runs)
     if "by" in keywords:
         keywords = keywords | {"by": _without_run(keywords["by"])}
     results, warned = {}, {}
@@ -110,7 +113,7 @@ def stacked(results: Mapping[Any, Any]) -> Any:
     """
     abouts = {name: _about_with_sample(result) for name, result in results.items()}
     _require_alike(abouts)
-    keys = _keys(list(results))
+    keys = key_column(list(results))
     rows = _stack(keys, map(dataframes.to_polars, results.values()))
     about = _merged(abouts, keys)
     if all(map(dataframes.is_pandas, results.values())):
@@ -119,7 +122,8 @@ def stacked(results: Mapping[Any, Any]) -> Any:
     return described(rows.lazy() if is_lazy else rows, about)
 
 
-def _require_runs(runs: Mapping[Any, Any]) -> None:
+def require_runs(runs: Mapping[Any, Any]) -> None:
+    """Raise an error unless a dict has recordings or frames as its values."""
     example = "{'before': first, 'after': second}"
     if not runs:
         raise ValueError(f"the dict is empty; give runs by their names, such as {example}")
@@ -160,7 +164,7 @@ def _require_alike(abouts: Mapping[Any, About]) -> None:
             )
 
 
-def _keys(names: Sequence[Any]) -> pl.Series:
+def key_column(names: Sequence[Any]) -> pl.Series:
     """Return the values of the column `run`. Numbers stay numbers, so that they can be sorted."""
     are_numbers = all(isinstance(name, Real) for name in names)
     keys = pl.Series(RUN, names if are_numbers else list(map(str, names)), strict=False)

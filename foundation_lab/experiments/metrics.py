@@ -9,13 +9,13 @@ from datetime import timedelta
 from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab.errors import UnknownName, nearest
-from foundation_lab.experiments import intervals
-from foundation_lab.experiments.intervals import Interval
 from foundation_lab.experiments.outcome import BUILT_IN, LATENCY, RESULT, Outcome
 from foundation_lab.experiments.resources import OF_SERVICES, is_further, too_few_granted
 from foundation_lab.formatting import duration_text, number_text, share_text
 from foundation_lab.instants import equal
 from foundation_lab.quantities import as_seconds
+from foundation_lab.recording.aggregates import intervals
+from foundation_lab.recording.aggregates.intervals import Interval
 from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, only_publish
 from foundation_lab.summary.judge import Judgement, Reading, is_within, judge, objection
 from foundation_lab.summary.objectives import LATENCIES

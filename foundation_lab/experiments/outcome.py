@@ -12,7 +12,7 @@ from dataclasses import asdict
 from datetime import timedelta
 from itertools import product
 from numbers import Integral
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, Self
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 import msgspec
 import numpy as np
@@ -36,7 +36,7 @@ from foundation_lab.experiments.load import (
 from foundation_lab.experiments.resources import resource_figures, service_figures, usage_of
 from foundation_lab.output.reservation import whole_or_interrupted
 from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
-from foundation_lab.recording.aggregates.sketch import Sketch
+from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Defect, Estimate
 from foundation_lab.recording.work.counted import counted_work, successful_requests
@@ -118,37 +118,6 @@ class Model(Protocol):
 
     def run(self, seed: int, *, events: bool = False) -> Any:
         """Return the result of a run; with `events`, a scenario keeps them in any case."""
-
-
-class Sample(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The values of one run: the buckets of their `Sketch`, and their exact extremes.
-
-    Attributes:
-        left_out: The number of further values that were NaN.
-    """
-
-    places: list[int]
-    counts: list[int]
-    low: float
-    high: float
-    left_out: int = 0
-
-    @classmethod
-    def of(cls, values: Floats) -> Self:
-        """Return the sample of an array without NaN."""
-        low = float(values.min(initial=math.inf))
-        high = float(values.max(initial=-math.inf))
-        return cls.of_sketch(Sketch.of(values), low, high)
-
-    @classmethod
-    def of_sketch(cls, sketch: Sketch, low: float, high: float) -> Self:
-        """Return a sketch as a sample."""
-        return cls(
-            places=sketch.places.tolist(),
-            counts=sketch.counts.tolist(),
-            low=float(low),
-            high=float(high),
-        )
 
 
 class Outcome(msgspec.Struct, omit_defaults=True):

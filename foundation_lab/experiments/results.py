@@ -24,7 +24,6 @@ from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.failures import shortfall
 from foundation_lab.experiments.forecasts.ranges import range_of
 from foundation_lab.experiments.forecasts.reliability import Trust, caution_lines, trust_of
-from foundation_lab.experiments.intervals import Interval, holm, wilson
 from foundation_lab.experiments.metrics import (
     MET,
     Metric,
@@ -42,6 +41,7 @@ from foundation_lab.experiments.running.pool import Workers
 from foundation_lab.experiments.settings import as_text, column, labels, printable
 from foundation_lab.formatting import count_text
 from foundation_lab.output.reservation import expanded
+from foundation_lab.recording.aggregates.intervals import Interval, holm, wilson
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import FunctionCall
 
@@ -565,6 +565,12 @@ class Results:
 
         return analysed(self, analysis, arguments, keywords)
 
+    def _study(self, query: Any, examine: Callable[..., object]) -> Any:
+        """Return a summary of each run; see `analytics.runs.Sweep`."""
+        from foundation_lab.experiments.across_seeds import studies  # noqa: PLC0415  (slow)
+
+        return studies.study_of_sweep(self, query, examine)
+
     def _view(
         self,
         metrics: Sequence[str] = (),
@@ -728,14 +734,18 @@ class Results:
         self, places: list[int], rows: Sequence[Any], schema: Mapping[str, Any]
     ) -> pl.DataFrame:
         """Return rows with the values of their settings in front."""
+        own = pl.DataFrame(rows, schema=schema, orient="row")
+        return pl.DataFrame([*self._varied_columns(places, schema), *own])
+
+    def _varied_columns(self, places: list[int], taken: Iterable[str] = ()) -> list[pl.Series]:
+        """Return a column for each varied parameter, named unlike the `taken` ones."""
         settings = [runs.setting for runs in self.runs]
         positions = pl.Series(places, dtype=pl.UInt32)
         varied = []
-        for name, heading in self._headings(schema).items():
+        for name, heading in self._headings(taken).items():
             values = column(heading, [setting.get(name) for setting in settings])
             varied.append(values[positions])
-        own = pl.DataFrame(rows, schema=schema, orient="row")
-        return pl.DataFrame([*varied, *own])
+        return varied
 
     def _headings(self, columns: Iterable[str] = ()) -> dict[str, str]:
         """Return the heading of each varied parameter, in a table with these further columns."""

@@ -27,7 +27,6 @@ from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.failures import shortfall
 from foundation_lab.experiments.forecasts.ranges import FASTER, SLOWER, at_end
 from foundation_lab.experiments.forecasts.reliability import Trust, caution_lines
-from foundation_lab.experiments.intervals import Interval
 from foundation_lab.experiments.metrics import (
     Limit,
     Limits,
@@ -48,6 +47,7 @@ from foundation_lab.experiments.settings import (
     printable,
 )
 from foundation_lab.quantities import whole
+from foundation_lab.recording.aggregates.intervals import Interval
 
 FIRST_RUNS: Final = 5
 """The runs of a value during bisection. The answer needs at least `SEEDS`."""

@@ -10,11 +10,11 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.errors import MissingExtra, SimulationFailed, warn
-from foundation_lab.experiments import intervals
 from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.settings import printable, require_few_enough
 from foundation_lab.quantities import as_seconds, whole
+from foundation_lab.recording.aggregates import intervals
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

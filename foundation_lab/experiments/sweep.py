@@ -11,7 +11,6 @@ from typing import Any, Final
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.experiments.experiment import Experiment, next_seeds
-from foundation_lab.experiments.intervals import Interval
 from foundation_lab.experiments.metrics import Limits, limits_of
 from foundation_lab.experiments.models.source import Runnable
 from foundation_lab.experiments.results import Results, Runs
@@ -28,6 +27,7 @@ from foundation_lab.experiments.settings import (
     require_few_enough,
 )
 from foundation_lab.quantities import whole
+from foundation_lab.recording.aggregates.intervals import Interval
 from foundation_lab.recording.retention import Keep
 
 GROWTH: Final = 1.5

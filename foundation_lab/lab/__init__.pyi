@@ -2,6 +2,10 @@
 
 from foundation_lab.alerting import AlertHistory as AlertHistory, backtest as backtest
 from foundation_lab.analytics import Investigation as Investigation, investigate as investigate
+from foundation_lab.analytics.explore.api import (
+    percentiles as percentiles,
+)
+from foundation_lab.analytics.explore.result import Analysis as Analysis
 from foundation_lab.collecting import Collected as Collected, collect as collect
 from foundation_lab.experiments.forecasts.validation import Checked as Checked
 from foundation_lab.experiments.gating.gate import Verdicts as Verdicts, gate as gate

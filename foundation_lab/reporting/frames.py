@@ -16,7 +16,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.display import About, described
-from foundation_lab.analytics.named_series.streams import streams_of
+from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.recording.dataframes import with_facts_of
 from foundation_lab.recording.excerpt import is_period
 from foundation_lab.recording.recording import Recording

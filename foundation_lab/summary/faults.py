@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.metrics.ledger import Ledger, ledger_of
 from foundation_lab.analytics.replays.comparison import Pair, compare
 from foundation_lab.analytics.replays.episodes import Episode, Occurrence, episode_of, episodes_of
-from foundation_lab.analytics.replays.ledger import Ledger, ledger_of
 from foundation_lab.analytics.replays.periods import episodes_within
 from foundation_lab.analytics.replays.reactions import (
     Reaction,

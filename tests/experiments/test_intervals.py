@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 from scipy import stats
 
-from foundation_lab.experiments import intervals
-from foundation_lab.experiments.intervals import Interval
-from foundation_lab.experiments.outcome import Sample
+from foundation_lab.recording.aggregates import intervals
+from foundation_lab.recording.aggregates.intervals import Interval
+from foundation_lab.recording.aggregates.sketch import Sample
 
 BUCKET = 1 / 64
 """The relative width of a sketch's widest buckets."""

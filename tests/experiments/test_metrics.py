@@ -15,7 +15,8 @@ from foundation_lab.experiments.metrics import (
     usual_metrics,
     why_no_limit_is_met,
 )
-from foundation_lab.experiments.outcome import Outcome, Sample
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.work.kinds import SESSIONS
 from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.requests import client_of

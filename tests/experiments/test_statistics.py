@@ -15,8 +15,8 @@ from scipy import stats
 
 from foundation_lab import lab
 from foundation_lab.errors import MissingExtra, SimulationFailed
-from foundation_lab.experiments import intervals
-from foundation_lab.experiments.outcome import Sample
+from foundation_lab.recording.aggregates import intervals
+from foundation_lab.recording.aggregates.sketch import Sample
 from tests.experiments.failing import with_failing_runs
 from tests.experiments.models import sweep_here, waits
 

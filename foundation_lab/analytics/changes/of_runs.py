@@ -21,9 +21,9 @@ from foundation_lab.analytics.changes.search import LEAST_MOVE
 from foundation_lab.analytics.changes.settings import is_same_model, replay_of
 from foundation_lab.analytics.changes.statements import Wording
 from foundation_lab.analytics.changes.stream_table import Figure, frame_of, rows_of
+from foundation_lab.analytics.metrics.ledger import Pieces, ledger_of
 from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair, compare
 from foundation_lab.analytics.replays.episodes import Occurrence
-from foundation_lab.analytics.replays.ledger import Pieces, ledger_of
 from foundation_lab.analytics.replays.rule import DEVIATIONS
 from foundation_lab.analytics.replays.shifts import Shift, shifts_of
 from foundation_lab.analytics.replays.spans import fault_spans

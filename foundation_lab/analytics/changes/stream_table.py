@@ -10,10 +10,10 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.changes.populations import NAMES
-from foundation_lab.analytics.named_series.streams import streams_of
+from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
+from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.replays.backlog import ends_with_backlog
 from foundation_lab.analytics.replays.comparison import MOST_GROUPS, Pair
-from foundation_lab.analytics.replays.ledger import ROUNDING, Pieces
 from foundation_lab.formatting import duration_text, nice_width, number_text, share_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import words_for

@@ -31,6 +31,7 @@ from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.series.levels import WINDOWS, Levels, find_levels
 from foundation_lab.analytics.subjects import messages_instead, unmixed, with_overdue_as_caution
+from foundation_lab.presentation.values import NUMBER, SECONDS
 
 _TIMES: Final = ("time", "low", "high")
 
@@ -132,7 +133,7 @@ def change_points(
     chosen = unmixed(chosen) if column == "value" else chosen
     timed: Timed[Frame] = Timed.of(chosen, time, column).in_time_order()
     timed = timed.used_by("change_points", "Changes in the level of {}", keeps_series=True)
-    unit = grid.SECONDS if timed.about.is_seconds else grid.NUMBER
+    unit = SECONDS if timed.about.is_seconds else NUMBER
     whole = _Searched.of(timed.rows, timed.column, "", "the mean", unit)
     whole = whole._replace(levels=find_levels(whole.values, least, strictness))
     is_work = timed.column == "duration" and holds_calls(chosen) and not _are_nested(timed.rows)

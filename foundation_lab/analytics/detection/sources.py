@@ -7,8 +7,8 @@ from typing import Any, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.frames import Timed, as_polars
+from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.named_series.of_frames import keys_of
-from foundation_lab.analytics.named_series.streams import streams_of
 from foundation_lab.analytics.named_series.table import holds_series
 from foundation_lab.analytics.series.excursions import MOST_BLOCKS
 from foundation_lab.analytics.subjects import are_samples, lack_of_calls, measures_of

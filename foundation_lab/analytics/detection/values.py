@@ -22,7 +22,7 @@ from foundation_lab.analytics.detection.trailing_spread import spread_before, tr
 from foundation_lab.analytics.detection.words import MOST_SENTENCES, in_unit, when
 from foundation_lab.analytics.floats import tick_count, ticks
 from foundation_lab.analytics.frames import Frame, Rows, Timed, per_group
-from foundation_lab.analytics.named_series.grid import METRIC, NUMBER, SHARE, STREAM
+from foundation_lab.analytics.named_series.grid import METRIC, STREAM
 from foundation_lab.analytics.named_series.of_work import FAILURES
 from foundation_lab.analytics.named_series.table import SeriesTable
 from foundation_lab.analytics.outcomes import (
@@ -42,6 +42,7 @@ from foundation_lab.analytics.series.excursions import (
 from foundation_lab.analytics.series.unusual_periods import NORMAL_MAD
 from foundation_lab.analytics.subjects import messages_instead
 from foundation_lab.formatting import count_text, share_text
+from foundation_lab.presentation.values import NUMBER, SHARE
 from foundation_lab.quantities import seconds
 
 _WINDOW: Final = 300.0

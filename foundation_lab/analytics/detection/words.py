@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any, Final
 
 from foundation_lab.analytics.frames import Timed
-from foundation_lab.analytics.named_series.grid import PER_SECOND, SECONDS, SHARE
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import share_text, value_text
+from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE
 
 MOST_SENTENCES: Final = 4
 """The number of findings that a caption describes."""

@@ -15,12 +15,6 @@ SERVICE: Final = "service"
 METRIC: Final = "metric"
 """The roles of series: what users see, what may explain it, and what only its name describes."""
 
-SECONDS: Final = "s"
-PER_SECOND: Final = "1/s"
-SHARE: Final = "share"
-NUMBER: Final = ""
-"""The units of series. `NUMBER` also stands for a unit that is not known."""
-
 SCHEMA: Final = {
     "time": pl.Float64,
     "series": pl.String,

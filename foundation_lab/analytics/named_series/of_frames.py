@@ -14,11 +14,12 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.floats import tolerance, usual_step
-from foundation_lab.analytics.named_series.grid import METRIC, NUMBER, PER_SECOND, SCHEMA, max_rows
+from foundation_lab.analytics.named_series.grid import METRIC, SCHEMA, max_rows
 from foundation_lab.analytics.named_series.of_services import ERRORS, LOSSES, OWN_ERRORS, OWN_TIME
 from foundation_lab.analytics.named_series.of_work import FAILURES, LATENCY
 from foundation_lab.analytics.series.counters import levels
 from foundation_lab.analytics.series.windows import every_window, numbered, round_window
+from foundation_lab.presentation.values import NUMBER, PER_SECOND
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -11,16 +11,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.named_series.grid import (
-    NUMBER,
-    PER_SECOND,
-    SECONDS,
-    SERVICE,
-    SHARE,
-    Grid,
-    Measured,
-)
+from foundation_lab.analytics.named_series.grid import SERVICE, Grid, Measured
 from foundation_lab.analytics.usage.reading import Usage
+from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
 from foundation_lab.recording.call_roles import has_role, kinds_with_role
 from foundation_lab.recording.calls import incoming_among
 from foundation_lab.recording.traces.failures import fatal_sessions

@@ -6,18 +6,11 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.analytics.named_series.grid import (
-    NUMBER,
-    PER_SECOND,
-    SECONDS,
-    SHARE,
-    STREAM,
-    Grid,
-    Measured,
-)
+from foundation_lab.analytics.named_series.grid import STREAM, Grid, Measured
+from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.replays.ledger import Pieces
+    from foundation_lab.analytics.metrics.ledger import Pieces
 
 RATE: Final = "rate"
 FAILURES: Final = "failures"

@@ -13,9 +13,8 @@ from typing import Any, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.frames import Timed, has_time, holds_seconds, with_time_index
+from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.named_series import of_frames
-from foundation_lab.analytics.named_series.grid import NUMBER, SECONDS
-from foundation_lab.analytics.named_series.streams import streams_of
 from foundation_lab.analytics.named_series.table import holds_series
 from foundation_lab.analytics.subjects import (
     are_named_series,
@@ -23,6 +22,7 @@ from foundation_lab.analytics.subjects import (
     in_model_time,
     measures_of,
 )
+from foundation_lab.presentation.values import NUMBER, SECONDS
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE

@@ -14,12 +14,12 @@ from foundation_lab.analytics.arguments import group_columns, positive_seconds
 from foundation_lab.analytics.display import About, about_of
 from foundation_lab.analytics.floats import usual_step
 from foundation_lab.analytics.frames import Frame, Rows, Timed, holds_seconds
+from foundation_lab.analytics.metrics.ledger import Pieces
+from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.named_series import of_frames
-from foundation_lab.analytics.named_series.grid import NUMBER, PER_SECOND, SECONDS, Grid, max_rows
+from foundation_lab.analytics.named_series.grid import Grid, max_rows
 from foundation_lab.analytics.named_series.of_services import series_of_services
 from foundation_lab.analytics.named_series.of_work import series_of_stream
-from foundation_lab.analytics.named_series.streams import streams_of
-from foundation_lab.analytics.replays.ledger import Pieces
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.selection import Selection, selects_values
 from foundation_lab.analytics.series.windows import round_window
@@ -33,6 +33,7 @@ from foundation_lab.analytics.subjects import (
 )
 from foundation_lab.analytics.usage.reading import period_of
 from foundation_lab.formatting import count_text, nice_width
+from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import requests_among
 from foundation_lab.recording.recording import Recording
@@ -301,21 +302,14 @@ def _of_frame(
     if column is None and {"sequence", "duration", "outcome"} <= set(rows.columns):
         return _of_work(Timed.of(frame, time, "duration"), length, keys)
 
-    basis = rows_text(rows)
+    values, basis = values_in(timed, frame, column, keys), rows_text(rows)
     if are_named_series(rows):
-        values = rows.with_columns(pl.col(of_frames.LABELS).cast(pl.String))
         about = about_of(frame)
         basis = basis if about is None else about.rows.rpartition("; ")[0]
         if length is None:
             length = usual_step(rows["time"])
     elif column is None and keys is None and are_samples(rows):
-        values, basis = of_frames.values_of_samples(rows), count_text(len(rows), "sample")
-    else:
-        names = _measures(timed, frame, column, keys or [])
-        rows = timed.with_numbers(frame, "column", *names).rows
-        units = {name: SECONDS if holds_seconds(rows, frame, name) else NUMBER for name in names}
-        keys = of_frames.keys_of(rows, names) if keys is None else keys
-        values = of_frames.values_of_columns(rows, units, keys)
+        basis = count_text(len(rows), "sample")
 
     if length is None:
         length = of_frames.natural_window(values)
@@ -325,6 +319,22 @@ def _of_frame(
     else:
         start = timed.start_of_windows(length)
     return SeriesTable(of_frames.averaged(values, length, start), length, basis, timed)
+
+
+def values_in(
+    timed: Timed[Any], frame: Any, column: str | Sequence[str] | None, keys: list[str] | None
+) -> pl.DataFrame:
+    """Return the series in a frame of measurements, with a row for each value."""
+    rows = timed.rows
+    if are_named_series(rows):
+        return rows.with_columns(pl.col(of_frames.LABELS).cast(pl.String))
+    if column is None and keys is None and are_samples(rows):
+        return of_frames.values_of_samples(rows)
+    names = _measures(timed, frame, column, keys or [])
+    rows = timed.with_numbers(frame, "column", *names).rows
+    units = {name: SECONDS if holds_seconds(rows, frame, name) else NUMBER for name in names}
+    keys = of_frames.keys_of(rows, names) if keys is None else keys
+    return of_frames.values_of_columns(rows, units, keys)
 
 
 def _measures(

@@ -12,7 +12,6 @@ from foundation_lab.analytics.arguments import group_columns, positive_seconds
 from foundation_lab.analytics.calls.call_trees import TREE
 from foundation_lab.analytics.floats import DURATION_DIGITS, Numbers, usual_step
 from foundation_lab.analytics.frames import Frame, Rows, Timed, holds_seconds
-from foundation_lab.analytics.named_series.grid import NUMBER, PER_SECOND, SECONDS, SHARE
 from foundation_lab.analytics.named_series.of_frames import is_sparse
 from foundation_lab.analytics.series.windows import (
     align,
@@ -23,6 +22,7 @@ from foundation_lab.analytics.series.windows import (
 )
 from foundation_lab.analytics.subjects import are_samples, measures_of, unmixed
 from foundation_lab.errors import warn
+from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.call_roles import has_role

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.named_series.grid import SECONDS, SHARE
 from foundation_lab.analytics.named_series.of_work import FAILURES
 from foundation_lab.analytics.outcomes import Outcome, is_large_correlation, undecided
 from foundation_lab.analytics.relations.best_lags import FEWEST_PAIRS
@@ -15,6 +14,7 @@ from foundation_lab.analytics.relations.correlation_significance import SIGNIFIC
 from foundation_lab.analytics.relations.pairs import IS_SIGNIFICANT, as_stated
 from foundation_lab.analytics.relations.what_users_see import MOST_TARGETS
 from foundation_lab.formatting import count_text, first_few, joined, share_text, value_text
+from foundation_lab.presentation.values import SECONDS, SHARE
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

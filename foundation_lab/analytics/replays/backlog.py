@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.replays.ledger import Pieces
+    from foundation_lab.analytics.metrics.ledger import Pieces
 
 _LONGEST_CHANCE_QUEUE: Final = 10
 """A single server at 50 % utilisation has a longer queue than this in one of 2,000 runs."""

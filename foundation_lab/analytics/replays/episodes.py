@@ -15,8 +15,8 @@ from typing import Any, Final, NamedTuple, Self
 
 import numpy as np
 
+from foundation_lab.analytics.metrics.ledger import Pieces
 from foundation_lab.analytics.replays.comparison import Measure, Pair
-from foundation_lab.analytics.replays.ledger import Pieces
 from foundation_lab.analytics.replays.recovery import (
     MEASURES,
     Period,

@@ -8,6 +8,7 @@ from typing import Final
 
 import numpy as np
 
+from foundation_lab.analytics.metrics.ledger import ROUNDING, Ledger, Pieces
 from foundation_lab.analytics.replays.comparison import Measure, Pair, compare
 from foundation_lab.analytics.replays.episodes import (
     Effect,
@@ -17,7 +18,6 @@ from foundation_lab.analytics.replays.episodes import (
     overlapping,
     period_of,
 )
-from foundation_lab.analytics.replays.ledger import ROUNDING, Ledger, Pieces
 from foundation_lab.analytics.replays.recovery import Period, Recovery
 from foundation_lab.analytics.replays.rule import DEVIATIONS, is_much_slower
 

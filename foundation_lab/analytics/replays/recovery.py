@@ -9,9 +9,9 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
+from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.replays.backlog import is_backlog
 from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair
-from foundation_lab.analytics.replays.ledger import ROUNDING
 from foundation_lab.analytics.replays.rule import FEW, is_harmed, is_worse, leaves_overdue_work
 
 MEASURES: Final[tuple[Measure, ...]] = ("errors", "wait", "rate")

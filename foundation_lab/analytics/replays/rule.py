@@ -12,8 +12,8 @@ from typing import Final
 
 import numpy as np
 
+from foundation_lab.analytics.metrics.ledger import Pieces
 from foundation_lab.analytics.replays.comparison import DELAYS, MUCH_SLOWER, TAIL, Measure, Pair
-from foundation_lab.analytics.replays.ledger import Pieces
 from foundation_lab.analytics.replays.reactions import is_clearly_more
 
 DEVIATIONS: Final = 5.0

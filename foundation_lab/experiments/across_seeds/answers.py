@@ -13,9 +13,9 @@ from foundation_lab.analytics.display import described
 from foundation_lab.analytics.runs import AcrossSeeds
 from foundation_lab.experiments.across_seeds.repeats import Repeats
 from foundation_lab.experiments.cautions.broken import bad_news
-from foundation_lab.experiments.intervals import LEAST_RUNS
 from foundation_lab.experiments.settings import printable
 from foundation_lab.formatting import count_text
+from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
 
 Found = TypeVar("Found")
 Key = TypeVar("Key", bound=Hashable)

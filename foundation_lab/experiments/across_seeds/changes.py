@@ -21,13 +21,12 @@ from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
-from foundation_lab.experiments import intervals
 from foundation_lab.experiments.across_seeds import answers
 from foundation_lab.experiments.across_seeds.courses import Course, band, split
 from foundation_lab.experiments.across_seeds.repeats import Repeats, Run, repeat
 from foundation_lab.experiments.across_seeds.work import Part, Subject, work_in
-from foundation_lab.experiments.outcome import Sample
-from foundation_lab.recording.aggregates.sketch import numbers_at
+from foundation_lab.recording.aggregates import intervals
+from foundation_lab.recording.aggregates.sketch import Sample, numbers_at
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.experiments.intervals import LEAST_RUNS
+from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
 
 PLACES: Final = 40
 """A finding without a length, such as a change, counts for one of this many parts of the run. A

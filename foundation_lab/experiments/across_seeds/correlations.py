@@ -23,10 +23,10 @@ from foundation_lab.analytics.outcomes import Outcome, is_large_correlation
 from foundation_lab.analytics.relations.correlation_significance import SIGNIFICANT
 from foundation_lab.analytics.relations.what_users_see import IS_OF_A_STREAM, OF_A_STREAM
 from foundation_lab.analytics.runs import AcrossSeeds
-from foundation_lab.experiments import intervals
 from foundation_lab.experiments.across_seeds import answers
 from foundation_lab.experiments.across_seeds.repeats import Run, repeat
 from foundation_lab.formatting import window_text
+from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:

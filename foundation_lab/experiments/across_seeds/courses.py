@@ -9,9 +9,9 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.floats import Numbers
-from foundation_lab.analytics.named_series.grid import NUMBER, SECONDS, SHARE
-from foundation_lab.experiments import intervals
 from foundation_lab.experiments.across_seeds.work import Subject
+from foundation_lab.presentation.values import NUMBER, SECONDS, SHARE
+from foundation_lab.recording.aggregates import intervals
 
 WINDOWS: Final = 40
 """The windows of a line. With more, each would hold too few requests of a short run."""

@@ -19,7 +19,6 @@ import polars as pl
 from foundation_lab import analytics
 from foundation_lab.analytics.arguments import require_count, require_positive
 from foundation_lab.analytics.detection.words import in_unit
-from foundation_lab.analytics.named_series.grid import SHARE
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
 from foundation_lab.analytics.runs import AcrossSeeds
 from foundation_lab.analytics.series.excursions import FEWEST_AFFECTED
@@ -30,8 +29,9 @@ from foundation_lab.experiments.across_seeds import answers, courses
 from foundation_lab.experiments.across_seeds.coincidences import PLACES, Span, coinciding
 from foundation_lab.experiments.across_seeds.repeats import Repeats, Run, repeat
 from foundation_lab.experiments.across_seeds.work import Part, Subject, Work, work_in
-from foundation_lab.experiments.intervals import LEAST_RUNS
 from foundation_lab.formatting import share_text
+from foundation_lab.presentation.values import SHARE
+from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results

@@ -14,12 +14,12 @@ from foundation_lab.analytics.display import statistics_of
 from foundation_lab.analytics.outcomes import is_large_change_of_share
 from foundation_lab.analytics.quantiles import as_quantiles, quantile_names
 from foundation_lab.analytics.runs import AcrossSeeds
-from foundation_lab.experiments import intervals
 from foundation_lab.experiments.across_seeds import answers
 from foundation_lab.experiments.across_seeds.repeats import Run, repeat
 from foundation_lab.experiments.across_seeds.work import Subject, work_in
-from foundation_lab.experiments.outcome import Sample
 from foundation_lab.formatting import share_text, value_text
+from foundation_lab.recording.aggregates import intervals
+from foundation_lab.recording.aggregates.sketch import Sample
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results

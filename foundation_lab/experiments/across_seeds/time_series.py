@@ -16,6 +16,7 @@ from foundation_lab.experiments.across_seeds import answers
 from foundation_lab.experiments.across_seeds.courses import mean_of
 from foundation_lab.experiments.across_seeds.repeats import Run, repeat
 from foundation_lab.formatting import window_text
+from foundation_lab.presentation.values import NUMBER, SHARE
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results
@@ -77,7 +78,7 @@ def _combined(tables: list[pl.DataFrame], window: float) -> list[dict[str, Any]]
     rows = windows.to_dicts()
     for row in rows:
         values = np.array(row["value"], dtype=np.float64)
-        found = mean_of(values, answers.CONFIDENCE, is_share=row["unit"] == grid.SHARE)
+        found = mean_of(values, answers.CONFIDENCE, is_share=row["unit"] == SHARE)
         row.update(zip(("value", "low", "high"), found, strict=True))
         row["seeds"] = int(np.isfinite(values).sum())
     return rows
@@ -88,7 +89,7 @@ def _with_zeros(tables: list[pl.DataFrame]) -> list[pl.DataFrame]:
 
     A run without refusals has no such series. Without its zeros, the mean would be too high.
     """
-    is_counted = pl.col("unit").str.starts_with("1/") | (pl.col("unit") == grid.NUMBER)
+    is_counted = pl.col("unit").str.starts_with("1/") | (pl.col("unit") == NUMBER)
     every = pl.concat(table.select(LABELS) for table in tables).unique(maintain_order=True)
     counted = every.filter(is_counted, pl.col("role") != grid.METRIC)
     completed = []

@@ -19,11 +19,11 @@ from foundation_lab import analytics
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.outcomes import Outcome, is_large_change
 from foundation_lab.analytics.runs import AcrossSeeds
-from foundation_lab.experiments import intervals
 from foundation_lab.experiments.across_seeds import answers, courses
 from foundation_lab.experiments.across_seeds.repeats import Run, repeat
 from foundation_lab.experiments.across_seeds.work import Part, Subject, work_in
 from foundation_lab.formatting import value_text
+from foundation_lab.recording.aggregates import intervals
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results

@@ -26,9 +26,9 @@ from foundation_lab.reporting.palette import SERIES_COLOURS, translucent
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from foundation_lab.experiments.intervals import Interval
     from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results
+    from foundation_lab.recording.aggregates.intervals import Interval
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.drawing.marks import Symbol
 

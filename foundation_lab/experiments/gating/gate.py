@@ -13,7 +13,6 @@ from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.experiments.cautions.broken import on_unjudged_work
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
-from foundation_lab.experiments.intervals import wilson
 from foundation_lab.experiments.metrics import (
     MET,
     Limit,
@@ -29,6 +28,7 @@ from foundation_lab.experiments.results import Results
 from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, printable
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.formatting import count_text, first_few
+from foundation_lab.recording.aggregates.intervals import wilson
 from foundation_lab.reporting.text_tables import Table, Tables
 from foundation_lab.summary.judge import TOO_LONG, Reading, objection
 from foundation_lab.summary.objectives import Verdict

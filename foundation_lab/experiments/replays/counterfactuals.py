@@ -6,7 +6,7 @@ import warnings
 from typing import Final
 from weakref import WeakKeyDictionary
 
-from foundation_lab.analytics.replays.ledger import ledger_of
+from foundation_lab.analytics.metrics.ledger import ledger_of
 from foundation_lab.analytics.replays.reactions import reactions_of
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.models.source import repeatable

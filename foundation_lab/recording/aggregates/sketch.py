@@ -15,6 +15,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final, Self
 
+import msgspec
 import numpy as np
 
 if TYPE_CHECKING:
@@ -173,3 +174,34 @@ def _collapsed(places: Ints, counts: Ints) -> tuple[Ints, Ints]:
         return places, counts
     counts[extra] += counts[:extra].sum()
     return places[extra:], counts[extra:]
+
+
+class Sample(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The values of one run: the buckets of their `Sketch`, and their exact extremes.
+
+    Attributes:
+        left_out: The number of further values that were NaN.
+    """
+
+    places: list[int]
+    counts: list[int]
+    low: float
+    high: float
+    left_out: int = 0
+
+    @classmethod
+    def of(cls, values: Floats) -> Self:
+        """Return the sample of an array without NaN."""
+        low = float(values.min(initial=math.inf))
+        high = float(values.max(initial=-math.inf))
+        return cls.of_sketch(Sketch.of(values), low, high)
+
+    @classmethod
+    def of_sketch(cls, sketch: Sketch, low: float, high: float) -> Self:
+        """Return a sketch as a sample."""
+        return cls(
+            places=sketch.places.tolist(),
+            counts=sketch.counts.tolist(),
+            low=float(low),
+            high=float(high),
+        )

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.replays.ledger import ROUNDING
+from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.replays.periods import failing_spans
 from foundation_lab.analytics.series.latency_drift import drift_of
 from foundation_lab.formatting import joined, share_text
@@ -18,7 +18,7 @@ from foundation_lab.reporting.impact import sentences
 from foundation_lab.reporting.impact.faults import capitalised, named, named_with_times
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.replays.ledger import Ledger
+    from foundation_lab.analytics.metrics.ledger import Ledger
     from foundation_lab.clock import Clock
     from foundation_lab.recording.work.kinds import Kind
     from foundation_lab.reporting.impact.account import Faults

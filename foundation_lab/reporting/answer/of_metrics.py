@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab import analytics
-from foundation_lab.analytics.named_series.grid import PER_SECOND
 from foundation_lab.analytics.named_series.table import series_of
 from foundation_lab.analytics.outcomes import is_large_change
 from foundation_lab.formatting import nice_width, number_text
+from foundation_lab.presentation.values import PER_SECOND
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.reporting.answer.wording import LISTED
 

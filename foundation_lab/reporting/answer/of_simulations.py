@@ -47,8 +47,8 @@ if TYPE_CHECKING:
 
     import numpy as np
 
+    from foundation_lab.analytics.metrics.ledger import Pieces
     from foundation_lab.analytics.replays.episodes import Effect
-    from foundation_lab.analytics.replays.ledger import Pieces
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.summary.summary import Summary
 

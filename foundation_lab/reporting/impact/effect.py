@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.metrics.ledger import Pieces
 from foundation_lab.analytics.replays import episodes
-from foundation_lab.analytics.replays.ledger import Pieces
 from foundation_lab.recording.work.kinds import Kind
 from foundation_lab.reporting.impact.faults import InjectedFault
 from foundation_lab.reporting.impact.sentences import reaction_clauses

@@ -21,8 +21,8 @@ from foundation_lab.reporting.of_recordings.comparison import marker_sizes, wind
 from foundation_lab.reporting.palette import BLACK, GREEN, ORANGE, PINK, RED, SKY
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.metrics.ledger import Pieces
     from foundation_lab.analytics.replays.episodes import Effect
-    from foundation_lab.analytics.replays.ledger import Pieces
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.impact.result import Impact
 

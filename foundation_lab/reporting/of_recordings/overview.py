@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.analytics.named_series.streams import streams_of
+from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.formatting import duration_text, window_for
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS, work_named
 from foundation_lab.reporting.drawing.canvas import Canvas

@@ -92,7 +92,7 @@ def percentiles(rows: pl.DataFrame, about: About) -> Chart:
     streams: list[str] = []
     if about.parts and RUN not in about.groups:
         if not all(_about(part).is_seconds for part in about.parts.values()) and _are_series(about):
-            return _percentiles_of_series(about.parts)
+            return percentiles_of_series(about.parts)
         streams = [] if about.groups else list(about.parts)
         rows, about = _by_stream(rows, about)
     rows, about = _with_runs_adjacent(rows, about)
@@ -266,7 +266,7 @@ def _by_stream(rows: pl.DataFrame, about: About) -> tuple[pl.DataFrame, About]:
     return table, replace(about, groups=("stream",))
 
 
-def _percentiles_of_series(parts: Mapping[str, pl.DataFrame]) -> Chart:
+def percentiles_of_series(parts: Mapping[str, pl.DataFrame]) -> Chart:
     """Return a panel with an axis of its own for each series, since their units differ."""
     shown = list(parts.items())[:_MOST_SERIES]
     canvas = Canvas("Percentiles", headings=[""] * len(shown), panel_height=_STRIP, gap=_STRIP // 2)

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.named_series.grid import SECONDS, SHARE
 from foundation_lab.analytics.runs import RUN
 from foundation_lab.formatting import unit_of
+from foundation_lab.presentation.values import SECONDS, SHARE
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.of_results.parts import (

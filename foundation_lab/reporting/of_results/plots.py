@@ -15,6 +15,7 @@ import polars as pl
 from foundation_lab.analytics import Changes, Investigation, QuantileDifference, Trend, tumbling
 from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.display import About, about_of
+from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.frames import (
     as_polars,
     has_time,
@@ -57,6 +58,7 @@ from foundation_lab.reporting.of_results import (
     stream_plots,
     usage_plots,
 )
+from foundation_lab.reporting.of_results.analysis_plots import analysis_chart
 from foundation_lab.reporting.of_results.parts import uncovered
 from foundation_lab.reporting.sequence_diagram import chart_of_request
 from foundation_lab.telemetry import events
@@ -178,6 +180,8 @@ def _of_anything(
 ) -> Chart:
     if isinstance(result, Mapping):
         return _of_runs(result, column, by, time)
+    if isinstance(result, Analysis):
+        return analysis_chart(result)
     if isinstance(result, Investigation):
         return investigation(result)
     if isinstance(result, Impact):

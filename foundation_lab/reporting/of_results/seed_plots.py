@@ -10,7 +10,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.display import About
-from foundation_lab.analytics.named_series.grid import NUMBER, PER_SECOND, SECONDS, SHARE
+from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
 from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import (

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.display import About, about_of
-from foundation_lab.analytics.named_series.grid import SECONDS, SHARE
-from foundation_lab.analytics.named_series.streams import streams_of
+from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.named_series.table import time_series
 from foundation_lab.analytics.subjects import note_on_overdue
 from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import duration_text, number_text, share_text
+from foundation_lab.presentation.values import SECONDS, SHARE
 from foundation_lab.recording.dataframes import backdrop_of
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS
 from foundation_lab.reporting.drawing.texts import shortened

@@ -2,9 +2,9 @@
 
 import numpy as np
 
+from foundation_lab.analytics.metrics.ledger import Ledger, Pieces
 from foundation_lab.analytics.replays.comparison import Pair
 from foundation_lab.analytics.replays.episodes import Effect, Occurrence
-from foundation_lab.analytics.replays.ledger import Ledger, Pieces
 from foundation_lab.analytics.replays.recovery import Recovery
 from foundation_lab.recording.work.kinds import REQUESTS
 

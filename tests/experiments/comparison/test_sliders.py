@@ -9,8 +9,9 @@ import pytest
 
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.comparison.paths import Paths
-from foundation_lab.experiments.outcome import Outcome, Sample
+from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results, Runs
+from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.requests import client_of
 from tests.cli.running import command_line

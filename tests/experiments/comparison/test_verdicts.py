@@ -9,7 +9,8 @@ from foundation_lab.experiments.comparison.verdicts import (
     in_order,
     judge,
 )
-from foundation_lab.experiments.outcome import Outcome, Sample
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.recording.aggregates.sketch import Sample
 from tests.experiments.made_up import results_of, shifted, simulated
 
 

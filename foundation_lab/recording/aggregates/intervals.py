@@ -16,8 +16,7 @@ from foundation_lab.recording.aggregates.sketch import numbers_at
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from foundation_lab.experiments.outcome import Sample
-    from foundation_lab.recording.aggregates.sketch import Floats
+    from foundation_lab.recording.aggregates.sketch import Floats, Sample
 
 LEAST_RUNS: Final = 2
 """The number of runs below which there is no spread, and so no interval."""

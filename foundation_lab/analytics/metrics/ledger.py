@@ -1,9 +1,11 @@
-"""All work of a run, ended or not, in the form in which two runs are compared."""
+"""All work of a run, ended or not, as the arrays from which metrics are computed."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Final, NamedTuple
+from weakref import WeakKeyDictionary
 
 import numpy as np
 import polars as pl
@@ -39,6 +41,7 @@ class Pieces:
         group: The place of its client, queue or protocol in `groups`.
         groups: The names of these.
         outcomes: Its outcome, such as ``timeout``. No comparison needs it, so a selection drops it.
+        is_timed: Whether its duration is known, which a log may omit; ``None`` if all are.
     """
 
     start: np.ndarray
@@ -49,6 +52,7 @@ class Pieces:
     group: np.ndarray
     groups: tuple[str, ...] = ()
     outcomes: pl.Series | None = None
+    is_timed: np.ndarray | None = None
 
     def __len__(self) -> int:
         return len(self.start)
@@ -62,6 +66,7 @@ class Pieces:
             self.is_overdue[chosen],
             self.group[chosen],
             self.groups,
+            is_timed=None if self.is_timed is None else self.is_timed[chosen],
         )
 
     @property
@@ -75,6 +80,16 @@ class Pieces:
         """Whether each piece succeeded."""
         succeeded: np.ndarray = ~(self.is_failed | self.is_open)
         return succeeded
+
+    @property
+    def has_latency(self) -> np.ndarray:
+        """Whether each piece counts for latency: it succeeded, and its duration is known."""
+        return self.is_ok if self.is_timed is None else self.is_ok & self.is_timed
+
+    @cached_property
+    def sorted_ends(self) -> np.ndarray:
+        """The times at which pieces ended, in ascending order."""
+        return np.sort(self.end[~self.is_open])
 
     @property
     def judged(self) -> int:
@@ -130,6 +145,9 @@ class Ledger(NamedTuple):
     horizon: tuple[float, float]
 
 
+_PIECES: Final[WeakKeyDictionary[Recording, dict[str, Pieces]]] = WeakKeyDictionary()
+
+
 def ledger_of(run: Recording, only: str | None = None) -> Ledger:
     """Return every kind of work in a run, the main one first, or `only` the one with that name.
 
@@ -143,12 +161,20 @@ def ledger_of(run: Recording, only: str | None = None) -> Ledger:
         every.pop(AGENT_MESSAGES.name, None)
     return Ledger(
         {name: work.kind for name, work in every.items()},
-        {name: _pieces_of(work) for name, work in every.items()},
+        {name: pieces_of(work) for name, work in every.items()},
         run.horizon,
     )
 
 
-def _pieces_of(work: Work) -> Pieces:
+def pieces_of(work: Work) -> Pieces:
+    """Return one kind of work as arrays, which are cached for each recording."""
+    known = _PIECES.setdefault(work.recording, {})
+    if work.kind.name not in known:
+        known[work.kind.name] = _as_arrays(work)
+    return known[work.kind.name]
+
+
+def _as_arrays(work: Work) -> Pieces:
     duration = pl.col("duration").fill_null(0)
     ended = work.timings.select(
         "group",
@@ -158,6 +184,7 @@ def _pieces_of(work: Work) -> Pieces:
         is_open=False,
         is_overdue=False,
         outcome=pl.col("outcome").cast(pl.String).fill_null("error"),
+        is_timed=pl.col("duration").is_not_null(),
     )
     unfinished, overdue = (
         pl.DataFrame([work.groups_of(each), each["start"]])
@@ -169,6 +196,7 @@ def _pieces_of(work: Work) -> Pieces:
         is_open=True,
         is_overdue=pl.struct(pl.all()).is_in(overdue.to_struct().implode()),
         outcome=None,
+        is_timed=True,
     )
     rows = (
         pl.concat([ended, unfinished], how="vertical_relaxed")

@@ -4,21 +4,18 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final
-from weakref import WeakKeyDictionary
+from typing import TYPE_CHECKING
 
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.replays.ledger import Ledger, Pieces, ledger_of
+from foundation_lab.analytics.metrics.ledger import Pieces, ledger_of
 from foundation_lab.recording.dataframes import with_facts_of
 from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.recording.work.kinds import SESSIONS, Kind, work_named
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
-
-_LEDGERS: Final[WeakKeyDictionary[Recording, Ledger]] = WeakKeyDictionary()
 
 
 @dataclass(frozen=True)
@@ -66,9 +63,7 @@ def streams_of(recording: Recording) -> list[Stream]:
         >>> [stream.words for stream in streams_of(lab.run("cache_stampede", until=5))]
         ['requests of search', 'requests of web']
     """
-    if recording not in _LEDGERS:
-        _LEDGERS[recording] = ledger_of(recording)
-    ledger = _LEDGERS[recording]
+    ledger = ledger_of(recording)
     uses = Counter(group for pieces in ledger.pieces.values() for group in pieces.groups)
     streams = []
     for kind_name, pieces in ledger.pieces.items():

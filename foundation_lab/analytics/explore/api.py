@@ -1,0 +1,71 @@
+"""The four analyses as `lab` offers them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, TypeAlias
+
+from foundation_lab._interface.suggestions import explains_keywords
+from foundation_lab.analytics.explore import percentiles as _percentiles
+from foundation_lab.analytics.explore.dispatch import study_of
+from foundation_lab.analytics.explore.result import Analysis
+from foundation_lab.analytics.explore.source import Query
+from foundation_lab.analytics.frames import Rows
+from foundation_lab.analytics.quantiles import as_quantiles, quantile_names
+from foundation_lab.analytics.runs import Runs, Sweep
+from foundation_lab.clock import Moment
+
+Data: TypeAlias = Rows[Any] | Runs[Any] | Sweep
+Names: TypeAlias = str | Sequence[str] | None
+
+
+@explains_keywords
+def percentiles(
+    data: Data,
+    *,
+    stream: Names = None,
+    by: Names = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
+    column: str | None = None,
+    time: str = "time",
+    q: float | Sequence[float] = (0.5, 0.95, 0.99),
+) -> Analysis:
+    """Return the count, error rate, throughput and latency percentiles of each stream.
+
+    A *stream* is the work of one client, queue, protocol or SimPy resource. Latency and throughput
+    cover successes only, and stuck work counts as failed.
+
+    Args:
+        data: A run, a dict of runs, the results of `lab.sweep`, or a polars or pandas dataframe.
+            A dataframe with a `duration` column holds requests, and its `outcome` is ``ok`` for a
+            success. In any other dataframe, each numeric column is a series.
+        stream: The streams or series to keep. With ``by="service"``, the services.
+        by: Columns that subdivide each stream, such as ``route``. ``service`` selects the calls
+            that each service received instead.
+        start: Keep the work that started at this time or later: ``120``, ``"2m"`` or ``"12:05"``.
+        end: Keep the work that started before this time.
+        column: The column to analyse instead of `duration`, such as ``wait``.
+        time: The time column of a dataframe.
+        q: The quantiles, from 0 to 1.
+
+    Returns:
+        A result with the columns `stream`, `count`, `error_rate`, `throughput`, `p50`, `p95` and
+        `p99`. A sweep pools its seeds, to within 1 %, and adds `p99_low` and `p99_high`.
+
+    Raises:
+        ValueError: A name is unknown, or the selection is empty.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> lab.percentiles(lab.run("first_run", until=10)).frame["stream"].to_list()
+        ['shop']
+    """
+    quantiles = tuple(as_quantiles(q))
+    quantile_names(quantiles)  # rejects invalid ones before a sweep is rerun
+    query = Query(_names(stream), _names(by), start, end, column, time, quantiles)
+    return _percentiles.conclude(study_of(data, query, _percentiles.examine))
+
+
+def _names(names: Names) -> tuple[str, ...]:
+    return (names,) if isinstance(names, str) else tuple(() if names is None else names)

@@ -1,0 +1,51 @@
+"""Runs an analysis on a run, a dict of runs, a sweep or a dataframe."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, Final
+
+import polars as pl
+
+from foundation_lab.analytics.explore import percentiles
+from foundation_lab.analytics.explore.source import Query, Scope, Source
+from foundation_lab.analytics.explore.study import Study, Variant
+from foundation_lab.analytics.runs import RUN, Sweep, key_column, require_runs
+from foundation_lab.presentation.prose import code
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.explore.study import Summary
+
+EXAMINERS: Final[tuple[Callable[[Source], Any], ...]] = (percentiles.examine,)
+"""A sweep keeps no events. It reruns each run once, and computes all these summaries then."""
+
+
+def study_of(data: Any, query: Query, examine: Callable[[Source], Summary]) -> Study[Summary]:
+    """Return the summaries that one of the `EXAMINERS` computes for each run in some data."""
+    if isinstance(data, Sweep):
+        study: Study[Summary] = data._study(query, examine)
+        return study
+    if not isinstance(data, Mapping):
+        source = Source.of(data, query)
+        return Study(query, [Variant(0, "", "", source.scope, [examine(source)])], pl.DataFrame())
+
+    require_runs(data)
+    variants = []
+    for index, (name, run) in enumerate(data.items()):
+        try:
+            source = Source.of(run, query)
+            summary = examine(source)
+        except ValueError as error:
+            error.add_note(f"This concerns the run {name!r}.")
+            raise
+        variants.append(Variant(index, str(name), f"in run {code(name)}", source.scope, [summary]))
+    _require_alike([variant.scope for variant in variants])
+    return Study(query, variants, key_column(list(data)).alias(RUN).to_frame())
+
+
+def _require_alike(scopes: list[Scope]) -> None:
+    kinds = {(scope.keys, scope.write.in_model_time, scope.origin is None) for scope in scopes}
+    if len(kinds) > 1:
+        raise ValueError(
+            "these runs differ in their columns or time units; analyse each separately"
+        )

@@ -1,0 +1,289 @@
+"""One run or dataframe as the input of an analysis, with the user's selection applied."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from typing import Any, Final
+
+import polars as pl
+
+from foundation_lab.analytics.arguments import group_columns, require_numbers
+from foundation_lab.analytics.explore import subjects
+from foundation_lab.analytics.explore.subjects import Label, Subject
+from foundation_lab.analytics.frames import Timed, as_polars, holds_seconds, time_column
+from foundation_lab.analytics.metrics.definitions import LATENCY
+from foundation_lab.analytics.metrics.streams import Stream, streams_of
+from foundation_lab.analytics.named_series.table import holds_series, values_in
+from foundation_lab.analytics.subjects import require_calls, unmixed
+from foundation_lab.analytics.usage.reading import period_of
+from foundation_lab.clock import Clock, Moment
+from foundation_lab.errors import UnknownName
+from foundation_lab.presentation.prose import code
+from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
+from foundation_lab.recording import dataframes
+from foundation_lab.recording.overview import text_of_sample_rate
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.work.estimates import caution_on, estimates_in
+from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
+from foundation_lab.telemetry.events.simpy import is_simpy_model
+
+STREAM: Final = "stream"
+SERIES: Final = "series"
+"""The first key column of a result on work, and of one on other measurements."""
+
+_CALL_COLUMNS: Final = {"service", "kind"}
+"""Grouping by one of these selects the calls to services instead of the streams."""
+
+_DURATIONS: Final = {"duration", "wait", "hold"}
+
+
+@dataclass(frozen=True)
+class Query:
+    """The arguments of an analysis; `api.percentiles` describes them."""
+
+    streams: tuple[str, ...] = ()
+    by: tuple[str, ...] = ()
+    start: Moment | None = None
+    end: Moment | None = None
+    column: str | None = None
+    time: str = "time"
+    quantiles: tuple[float, ...] = (0.5, 0.95, 0.99)
+
+    @property
+    def groups(self) -> list[str]:
+        """The columns that subdivide a stream."""
+        return [name for name in self.by if name not in {STREAM, SERIES}]
+
+
+@dataclass(frozen=True)
+class Scope:
+    """What was examined. Unlike the data, it is small enough to leave a worker.
+
+    Attributes:
+        keys: The names of the values in each `Label.key`.
+        period: The selected interval, in seconds.
+        write: Formats values and times.
+        seed: The seed of a simulated run; ``None`` for an import or a dataframe.
+        rows: The number of selected rows, if the data are a bare dataframe.
+        has_times: Whether the data have times, and not just an order.
+        origin: The date of second 0, if a dataframe has dates.
+        backdrop: The faults that a plot shows.
+        cautions: What applies to every analysis of these data.
+    """
+
+    keys: tuple[str, ...]
+    period: tuple[float, float]
+    write: Formatter
+    seed: int | None = None
+    rows: int | None = None
+    has_times: bool = True
+    origin: datetime | None = None
+    backdrop: dataframes.Backdrop | None = None
+    cautions: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Source:
+    """The selected `subjects` of some `data`, which are a whole recording or dataframe."""
+
+    data: Any = field(repr=False)
+    query: Query
+    scope: Scope
+    subjects: Sequence[Subject]
+
+    @classmethod
+    def of(cls, data: Any, query: Query) -> Source:
+        """Apply a query to a recording or a dataframe.
+
+        Raises:
+            ValueError: There is nothing to analyse, or the query does not fit the data.
+            TypeError: The data are of another type.
+        """
+        is_run = isinstance(data, Recording) and not holds_series(data)
+        source = _selected(_of_run(data, query) if is_run else _of_frame(data, query))
+        scope = replace(source.scope, backdrop=dataframes.backdrop_of(data))
+        if not isinstance(data, Recording):
+            scope = replace(scope, rows=sum(len(subject.work) for subject in source.subjects))
+        if sample := text_of_sample_rate(dataframes.sample_rate_of(data)):
+            scope = replace(scope, cautions=(*scope.cautions, f"counts are based on {sample}"))
+        return replace(source, scope=scope)
+
+    def require_times(self) -> None:
+        """Raise a `ValueError` unless the data have times."""
+        if not self.scope.has_times:
+            time_column(as_polars(self.data)[0], self.query.time, self.data)
+
+
+def _selected(source: Source) -> Source:
+    """Keep the chosen streams, and the work that started in the chosen interval."""
+    query, scope, found = source.query, source.scope, source.subjects
+    if query.streams:
+        names = list(dict.fromkeys(str(subject.label.key[0]) for subject in found))
+        for name in query.streams:
+            if name not in names:
+                raise UnknownName.among(scope.keys[0], name, names)
+        found = [subject for subject in found if str(subject.label.key[0]) in query.streams]
+    if query.start is None and query.end is None:
+        return replace(source, subjects=found)
+
+    source.require_times()
+    (first, last), clock = scope.period, scope.write.clock
+    start = first if query.start is None else max(clock.seconds(query.start, "start"), first)
+    end = last if query.end is None else min(clock.seconds(query.end, "end"), last)
+    if end <= start:
+        raise ValueError(
+            f"start={query.start!r}, end={query.end!r} selects nothing; "
+            f"pass an interval within {scope.write.span(first, last)}"
+        )
+    found = [subject.between(scope.period, start, end) for subject in found]
+    return replace(source, scope=replace(scope, period=(start, end)), subjects=found)
+
+
+# -- Recordings ------------------------------------------------------------------------------------
+
+
+def _of_run(run: Recording, query: Query) -> Source:
+    streams = streams_of(run)
+    if not streams:
+        require_calls(run)
+    cautions = [caution_on(estimates_in(run)), *(defect.text for defect in run.facts.defects)]
+    keys, groups = (STREAM, *query.groups), query.groups
+    whole = [stream for stream in streams if groups in ([], [stream.kind.group_noun])]
+    if _CALL_COLUMNS.intersection(groups):
+        calls = _with_attributes(run, as_polars(unmixed(run, groups))[0], query)
+        label = Label((), "call", has_outcomes=not run.facts.unknown_outcomes)
+        keys, found = tuple(groups), _of_work(calls, query, label)
+        cautions += _stuck_work(streams)
+    elif whole and query.column in {None, "duration"}:
+        keys, found = tuple(groups) or keys, [subjects.of_stream(stream) for stream in whole]
+    else:
+        found = _subdivided(run, streams, query)
+        cautions += _stuck_work(streams)
+
+    first, last = period_of(run)
+    if math.isinf(last):  # a SimPy model ran until an infinite timeout ended
+        last = max(float(stream.pieces.start.max()) for stream in streams)
+    found = [subject.between((run.horizon[0], last), first, math.inf) for subject in found]
+    write = Formatter(run.clock, is_simpy_model(run.counts))
+    seed = None if run.facts.files else run.facts.seed
+    scope = Scope(keys, (first, last), write, seed, cautions=tuple(filter(None, cautions)))
+    return Source(run, query, scope, found)
+
+
+def _subdivided(run: Recording, streams: Sequence[Stream], query: Query) -> list[Subject]:
+    """Return the groups of the streams that have the columns; only some have a `wait`."""
+    tables = [(stream, _with_attributes(run, stream.ended, query)) for stream in streams]
+    fitting = [(stream, rows) for stream, rows in tables if _has_columns(rows, query)]
+    return [
+        subject
+        for stream, rows in fitting or tables
+        for subject in _of_work(rows, query, subjects.of_stream(stream).label)
+    ]
+
+
+def _has_columns(rows: pl.DataFrame, query: Query) -> bool:
+    return {*query.groups, query.column or "duration"} <= set(rows.columns)
+
+
+def _with_attributes(run: Recording, rows: pl.DataFrame, query: Query) -> pl.DataFrame:
+    is_complete = _has_columns(rows, query) or "parent" not in rows.columns
+    return rows if is_complete else run.with_attributes(rows)
+
+
+def _of_work(rows: pl.DataFrame, query: Query, label: Label) -> list[Subject]:
+    column = query.column or "duration"
+    require_numbers(rows, "column", column)
+    label = label._replace(
+        quantity=LATENCY if column == "duration" else column,
+        unit=SECONDS if column in _DURATIONS else NUMBER,
+    )
+    return subjects.of_rows(rows, column, group_columns(rows, query.groups), label)
+
+
+def _stuck_work(streams: Sequence[Stream]) -> list[str]:
+    """Return cautions for a result that is computed from rows, which stuck work lacks."""
+    return [
+        f"{stream.kind.counted(stuck)} got stuck in {code(stream.name)}; they are not counted here"
+        for stream in streams
+        if (stuck := int(stream.pieces.is_overdue.sum()))
+    ]
+
+
+# -- Dataframes ------------------------------------------------------------------------------------
+
+
+def _of_frame(data: Any, query: Query) -> Source:
+    frame = data
+    if isinstance(data, Recording):
+        frame = dataframes.with_facts_of(data, data.frame(SAMPLE))
+    require_calls(frame)
+    rows, _ = as_polars(frame)
+    has_times = query.time != "time" or _has_time_column(rows, frame)
+    if not has_times:
+        frame = rows.with_columns(time=pl.int_range(pl.len()))
+    is_work = "duration" in rows.columns or bool(query.column and "outcome" in rows.columns)
+    has_starts = is_work and query.time == "time" and "start" in rows.columns
+    timed: Timed[Any] = Timed.of(frame, query.time, also=["start"] * has_starts).in_time_order()
+    if timed.rows.is_empty():
+        raise ValueError("the dataframe has no rows")
+    if is_work:
+        keys, found = _work_in(timed, frame, query, has_starts=has_starts)
+    else:
+        keys, found = (SERIES,), _series_in(timed, frame, query)
+
+    times = timed.rows["start" if has_starts else "time"].fill_null(timed.rows["time"]).to_numpy()
+    period = float(times.min()), float(times.max())
+    clock = Clock.of(timed.origin or dataframes.start_of(data), period[1])
+    write = Formatter(clock, timed.about.in_model_time)
+    scope = Scope(keys, period, write, has_times=has_times, origin=timed.origin)
+    return Source(data, query, scope, found)
+
+
+def _has_time_column(rows: pl.DataFrame, frame: Any) -> bool:
+    try:
+        time_column(rows, "time", frame)
+    except ValueError:
+        return False
+    return True
+
+
+def _work_in(
+    timed: Timed[Any], frame: Any, query: Query, *, has_starts: bool
+) -> tuple[tuple[str, ...], list[Subject]]:
+    """Return the key columns and the subjects of rows that are requests or other work."""
+    column = query.column or "duration"
+    rows = timed.with_numbers(frame, "column", column).rows
+    is_seconds = holds_seconds(as_polars(frame)[0], frame, column)
+    kind = kind_of_rows(rows) or REQUESTS
+    label = Label(
+        key=(),
+        noun=kind.noun,
+        quantity=LATENCY if column == "duration" else column,
+        unit=SECONDS if is_seconds else NUMBER,
+        has_outcomes="outcome" in rows.columns,
+    )
+    groups = group_columns(rows, query.groups)
+    # Nested calls share their client, so only their service keeps them apart.
+    are_nested = "parent" in rows.columns and kind == REQUESTS and rows["parent"].count()
+    candidates = [STREAM, "service" if are_nested else kind.group, "service"]
+    naming = next((name for name in candidates if name in rows and rows[name].count()), None)
+    if naming not in groups and (naming or not groups):
+        names = pl.col(naming).cast(pl.String) if naming else pl.lit(None, pl.String)
+        rows, groups = rows.with_columns(stream=names.fill_null(kind.name)), [STREAM, *groups]
+    rows = rows if has_starts else rows.with_columns(start="time")
+    return tuple(groups), subjects.of_rows(rows, column, groups, label)
+
+
+def _series_in(timed: Timed[Any], frame: Any, query: Query) -> list[Subject]:
+    values = values_in(timed, frame, query.column, group_columns(timed.rows, query.groups) or None)
+    return [
+        subject
+        for (name, unit), rows in values.group_by(SERIES, "unit", maintain_order=True)
+        for subject in subjects.of_rows(
+            rows.with_columns(start="time"), "value", (), Label((name,), "", "", str(unit))
+        )
+    ]

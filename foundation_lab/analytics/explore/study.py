@@ -1,0 +1,193 @@
+"""The summaries of all runs that an analysis was given, and the assembly of its result."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, timedelta
+from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
+
+import polars as pl
+
+from foundation_lab.analytics.explore.result import Analysis, Curve, PlotData
+from foundation_lab.analytics.wording.phrases import with_variant
+from foundation_lab.analytics.wording.scope import scope_notes
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.prose import Note, sentence
+from foundation_lab.presentation.table import TextTable
+from foundation_lab.presentation.values import COUNT, MISSING, TEXT, TIME
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.explore.source import Query, Scope
+    from foundation_lab.analytics.explore.subjects import Label
+    from foundation_lab.analytics.outcomes import Outcome
+
+Summary = TypeVar("Summary")
+Part = TypeVar("Part")
+
+ROW_UNIT: Final = "row unit"
+ROW_SLOPE: Final = "row unit per second"
+"""The units of columns whose rows show different metrics; see `Row.unit`."""
+
+_MOST_ROWS: Final = 20
+"""The rows that are displayed; the frame has all of them."""
+
+_DTYPES: Final = {TEXT: pl.String, COUNT: pl.Int64}
+
+
+@dataclass(frozen=True, eq=False)
+class Variant(Generic[Summary]):
+    """One run, one entry of a dict of runs, or one setting of a sweep.
+
+    Attributes:
+        index: Its row in `Study.settings`.
+        name: Its key or setting, such as ``concurrency=4``; empty if it is the only variant.
+        phrase: The same to begin a sentence, such as "with `concurrency=4`".
+        scope: What was examined in its first replicate.
+        replicates: The summary of each seed.
+        is_deterministic: Whether all seeds gave the same run, so that they count as one.
+    """
+
+    index: int
+    name: str
+    phrase: str
+    scope: Scope
+    replicates: Sequence[Summary]
+    is_deterministic: bool = False
+
+
+class Row(NamedTuple):
+    """A row of a result: its subject, its `values` by column, and the `unit` of its metric."""
+
+    variant: Variant[Any]
+    label: Label
+    values: Mapping[str, Any]
+    unit: str
+
+
+@dataclass(frozen=True)
+class Study(Generic[Summary]):
+    """What an analysis found in each run.
+
+    Attributes:
+        query: The arguments of the analysis.
+        variants: The runs, grouped by setting.
+        settings: The columns that tell variants apart, such as `run`; none for a single one.
+        is_sweep: Whether the runs are those of a sweep.
+        cautions: Which runs are missing or broken.
+    """
+
+    query: Query
+    variants: Sequence[Variant[Summary]]
+    settings: pl.DataFrame
+    is_sweep: bool = False
+    cautions: Sequence[str] = ()
+
+    def by_subject(
+        self, parts: Callable[[Summary], Mapping[Label, Part]]
+    ) -> Iterator[tuple[Variant[Summary], Label, list[Part]]]:
+        """Yield each subject of each variant, with its part of each replicate that has it."""
+        for variant in self.variants:
+            found: dict[Label, list[Part]] = {}
+            for replicate in variant.replicates:
+                for label, part in parts(replicate).items():
+                    found.setdefault(label, []).append(part)
+            yield from ((variant, label, own) for label, own in found.items())
+
+    def result(
+        self,
+        analysis: str,
+        headline: str,
+        columns: Mapping[str, str],
+        rows: Sequence[Row],
+        *,
+        outcome: Outcome | None = None,
+        footer: Sequence[str] = (),
+        cautions: Sequence[str] = (),
+        curves: Sequence[Curve] = (),
+    ) -> Analysis:
+        """Return a result with the settings, keys, scope and cautions of the study added.
+
+        `columns` has the unit of each further column. `rows` and `curves` are ordered by
+        importance, and all texts are clauses.
+        """
+        frame = self._frame(columns, rows)
+        footer = [*scope_notes(self), *footer]
+        if len(rows) > _MOST_ROWS:
+            footer.append(Note(f"first {_MOST_ROWS} of {len(rows):,} rows", "`.frame` has all"))
+        cautions = [*self.cautions, *self._cautions_of_variants(), *cautions]
+        table = _table(frame, columns, rows[:_MOST_ROWS])
+        return Analysis(
+            frame,
+            None if outcome is None else outcome.value,
+            _card=Card(sentence(headline), table, footer, tuple(dict.fromkeys(cautions))),
+            _plot=self._plot_data(analysis, rows, curves),
+        )
+
+    def _plot_data(self, analysis: str, rows: Sequence[Row], curves: Sequence[Curve]) -> PlotData:
+        scope = self.variants[0].scope
+        if any(variant.scope.backdrop != scope.backdrop for variant in self.variants):
+            scope = replace(scope, backdrop=None)
+        return PlotData(
+            analysis,
+            scope,
+            curves,
+            variants=[variant.name for variant in self.variants],
+            names=[", ".join(filter(None, [row.label.name, row.variant.name])) for row in rows],
+            units=[row.unit for row in rows],
+            quantity=rows[0].label.quantity if rows else "",
+        )
+
+    def _cautions_of_variants(self) -> Iterator[str]:
+        for variant in self.variants:
+            yield from (with_variant(variant.phrase, text) for text in variant.scope.cautions)
+
+    def _frame(self, columns: Mapping[str, str], rows: Sequence[Row]) -> pl.DataFrame:
+        scope = self.variants[0].scope
+        places = pl.Series([row.variant.index for row in rows], dtype=pl.UInt32)
+        keys = [setting[places] for setting in self.settings]
+        for place, name in enumerate(scope.keys):
+            values = [row.label.key[place] for row in rows]
+            keys.append(pl.Series(name, values, None if rows else pl.String, strict=False))
+        frame = pl.DataFrame([_column(name, unit, rows, scope) for name, unit in columns.items()])
+        for key in reversed(keys):
+            name = key.name
+            while name in frame.columns:  # a parameter may be called `error_rate`, too
+                name += "_"
+            frame.insert_column(0, key.alias(name))
+        return frame
+
+
+def _column(name: str, unit: str, rows: Sequence[Row], scope: Scope) -> pl.Series:
+    """Return a column of the frame, with dates for times if the input had dates."""
+    column = pl.Series(name, [row.values.get(name) for row in rows], _DTYPES.get(unit, pl.Float64))
+    column = column.fill_nan(None) if column.dtype.is_float() else column
+    if unit != TIME or scope.origin is None:
+        return column
+    dates = []
+    for row, seconds in zip(rows, column, strict=True):
+        origin = row.variant.scope.origin or scope.origin
+        origin = origin.astimezone(UTC) if origin.tzinfo else origin
+        dates.append(None if seconds is None else origin + timedelta(seconds=seconds))
+    return pl.Series(name, dates, pl.Series([scope.origin]).dtype)
+
+
+def _table(frame: pl.DataFrame, columns: Mapping[str, str], rows: Sequence[Row]) -> TextTable:
+    keys = frame.drop(list(columns))
+    headings = {name: name.replace("_", " ") for name in columns}
+    cells = [
+        [
+            *(MISSING if value is None else str(value) for value in key),
+            *(_cell(row, name, unit) for name, unit in columns.items()),
+        ]
+        for key, row in zip(keys.iter_rows(), rows, strict=False)
+    ]
+    numeric = {headings[name] for name, unit in columns.items() if unit != TEXT}
+    return TextTable([*keys.columns, *headings.values()], cells, numeric)
+
+
+def _cell(row: Row, name: str, unit: str) -> str:
+    write, value = row.variant.scope.write, row.values.get(name)
+    if unit == ROW_SLOPE and value is not None:
+        return write.slope(value, row.unit)
+    return write.value(value, row.unit if unit == ROW_UNIT else unit)

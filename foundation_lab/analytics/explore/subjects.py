@@ -1,0 +1,134 @@
+"""Divides a run or a dataframe into the streams, groups or series that get a row each."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.metrics.definitions import LATENCY, started_in
+from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
+from foundation_lab.formatting import first_few
+from foundation_lab.presentation.values import SECONDS
+from foundation_lab.recording.work.kinds import work_named
+from foundation_lab.telemetry.call_parts import OUTCOMES
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.metrics.streams import Stream
+
+
+class Label(NamedTuple):
+    """What a subject is. Its label is the same in every run of a model.
+
+    Attributes:
+        key: Its values in the key columns of a result, such as ``("web",)``.
+        noun: One item of its work, such as ``request``; empty for a series.
+        quantity: What its values are: ``latency``, another column, or empty if its name says so.
+        unit: The unit of its values.
+        has_outcomes: Whether failures are recorded, so that it has an error rate.
+    """
+
+    key: tuple[Any, ...]
+    noun: str = ""
+    quantity: str = LATENCY
+    unit: str = SECONDS
+    has_outcomes: bool = False
+
+    @property
+    def name(self) -> str:
+        """The key as one string."""
+        return " ".join(map(str, self.key))
+
+
+@dataclass(frozen=True)
+class Subject:
+    """A stream, a group of its work, or a series.
+
+    Attributes:
+        label: What it is.
+        work: Its work, for `metrics.definitions`. Each sample of a series is one success, with its
+            time as the start and its value as the latency.
+        load_rows: Returns the rows of the work that ended, with `start`, `time`, `duration` and
+            `outcome`, and others such as `operation`. This is slow for a large recording.
+    """
+
+    label: Label
+    work: Pieces = field(repr=False)
+    load_rows: Callable[[], pl.DataFrame] = field(repr=False)
+
+    @property
+    def times(self) -> Numbers:
+        """When each success started, or each sample was taken, in ascending order."""
+        return np.asarray(self.work.start[self.work.has_latency])
+
+    @property
+    def values(self) -> Numbers:
+        """The latency of each success, or the value of each sample."""
+        return np.asarray(self.work.wait[self.work.has_latency])
+
+    def between(self, horizon: tuple[float, float], start: float, end: float) -> Subject:
+        """Return the part that started in an interval."""
+        work = started_in(self.work, horizon, start, end)
+        if len(work) == len(self.work):
+            return self
+        first, last = work.start.min(initial=np.inf), work.start.max(initial=-np.inf)
+        is_inside = pl.col("start").is_between(first - ROUNDING, last + ROUNDING)
+        return replace(self, work=work, load_rows=lambda: self.load_rows().filter(is_inside))
+
+
+def of_stream(stream: Stream) -> Subject:
+    """Return a whole stream of a recording, including its unfinished work."""
+    has_outcomes = work_named(stream.recording, stream.kind.name).has_outcomes
+    label = Label((stream.name,), stream.noun, has_outcomes=has_outcomes)
+    return Subject(label, stream.pieces, lambda: stream.ended)
+
+
+def of_rows(rows: pl.DataFrame, column: str, by: Sequence[str], label: Label) -> list[Subject]:
+    """Return a subject for each group of some rows, whose values extend the key of `label`.
+
+    The rows need a `start` and a `time` in seconds.
+
+    Raises:
+        ValueError: The column `outcome` has unknown values, and no ``ok``.
+    """
+    if label.has_outcomes:
+        _require_known_outcomes(rows["outcome"].cast(pl.String))
+    groups = rows.partition_by(by, as_dict=True, maintain_order=True) if by else {(): rows}
+    return [
+        _of_group(group, column, label._replace(key=(*label.key, *key)))
+        for key, group in groups.items()
+    ]
+
+
+def _of_group(rows: pl.DataFrame, column: str, label: Label) -> Subject:
+    rows = rows.with_columns(
+        pl.col("start").fill_null(pl.col("time")).cast(pl.Float64),
+        duration=pl.col(column).cast(pl.Float64),
+        outcome=pl.col("outcome").cast(pl.String) if label.has_outcomes else pl.lit("ok"),
+    )
+    timings = rows.select("start", "duration", "outcome").sort("start", maintain_order=True)
+    values, outcomes = timings["duration"].to_numpy(), timings["outcome"]
+    is_known = np.isfinite(values)
+    work = Pieces(
+        start=timings["start"].to_numpy(),
+        wait=np.where(is_known, values, 0.0),
+        is_failed=(outcomes != "ok").fill_null(value=False).to_numpy(),
+        is_open=outcomes.is_null().to_numpy(),
+        is_overdue=np.zeros(len(rows), bool),
+        group=np.zeros(len(rows), int),
+        is_timed=is_known,
+    )
+    return Subject(label, work if label.has_outcomes else work[is_known], lambda: rows)
+
+
+def _require_known_outcomes(outcomes: pl.Series) -> None:
+    found = set(outcomes.drop_nulls().unique())
+    if "ok" not in found and (unknown := sorted(found - set(OUTCOMES))):
+        raise ValueError(
+            f"the column 'outcome' has {first_few(map(repr, unknown), 3)}, but no 'ok'; "
+            "mark successes with 'ok', or remove the column"
+        )

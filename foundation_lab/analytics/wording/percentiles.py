@@ -1,0 +1,56 @@
+"""The headline and the cautions of `lab.percentiles`."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING
+
+from foundation_lab.analytics.metrics.definitions import LATENCY
+from foundation_lab.analytics.wording.phrases import with_variant
+from foundation_lab.formatting import count_text, first_few
+from foundation_lab.presentation.prose import code
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.explore.study import Row
+
+
+def headline(rows: Sequence[Row], tail: str, typical: str) -> str:
+    """Restate the first row by its highest and its lowest percentile."""
+    if not rows or not rows[0].values["count"]:
+        return "no work finished in this interval"
+    variant, label, values, unit = rows[0]
+    name = code(label.name)
+    numbers = ", ".join(
+        f"{column.replace('_', '.')} {variant.scope.write.value(values[column], unit)}"
+        for column in dict.fromkeys([tail, typical])
+    )
+    if values["error_rate"] == 1:
+        clause = f"no {name} {label.noun} succeeded"
+    elif math.isnan(values[tail]):
+        clause = f"{name} has no {label.quantity} values"
+    elif len(rows) > 1 and label.quantity:
+        quantity = "tail latency" if label.quantity == LATENCY else code(label.quantity)
+        clause = f"{name} has the highest {quantity}: {numbers}"
+    else:
+        clause = f"{name} {label.quantity}".rstrip() + f": {numbers}"
+    return with_variant(variant.phrase, clause)
+
+
+def on_stuck_work(rows: Sequence[Row]) -> str:
+    """Return the caution for the rows whose error rate includes stuck work."""
+    return f"stuck work counts as failed: {_counted(rows, 'stuck')}"
+
+
+def on_unfinished_work(rows: Sequence[Row]) -> str:
+    """Return the caution for the rows whose slowest work had not finished."""
+    return f"tail latency is understated, as older work is unfinished: {_counted(rows, 'older')}"
+
+
+def _counted(rows: Sequence[Row], field: str) -> str:
+    counts = (
+        f"{count_text(values[field], f'{code(label.name)} {label.noun}')} {variant.phrase}".rstrip()
+        for variant, label, values, _ in rows
+    )
+    return first_few(counts, 3)

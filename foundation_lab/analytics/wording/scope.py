@@ -1,0 +1,34 @@
+"""The part of a footer that says which runs and which period were examined."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from foundation_lab.formatting import count_text
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.explore.study import Study
+
+
+def scope_notes(study: Study[Any]) -> list[str]:
+    """Return clauses such as ``seed 1, 0–360 s``."""
+    scopes = [variant.scope for variant in study.variants]
+    spans = {scope.write.span(*scope.period) for scope in scopes if scope.has_times}
+    notes = [", ".join(filter(None, [_runs(study), *(spans if len(spans) == 1 else ())]))]
+    if not study.is_sweep and any(scope.rows is not None for scope in scopes):
+        unfinished = "" if scopes[0].keys == ("series",) else ", not unfinished requests"
+        notes.append(f"only the dataframe's rows were examined{unfinished}")
+    if scopes[0].write.in_model_time:
+        notes.append("times are in the model's unit")
+    return notes
+
+
+def _runs(study: Study[Any]) -> str:
+    first, *others = study.variants
+    if study.is_sweep:
+        counts = [len(variant.replicates) for variant in study.variants]
+        fewest = "" if min(counts) == max(counts) else f"{min(counts):,} to "
+        return f"{fewest}{count_text(max(counts), 'seed')}{' per setting' if others else ''}"
+    if others:
+        return count_text(len(study.variants), "run")
+    return "" if first.scope.seed is None else f"seed {first.scope.seed}"

@@ -1,0 +1,81 @@
+"""Supplies the four analyses with a summary of each run of a sweep, from a single rerun."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from weakref import WeakKeyDictionary
+
+import polars as pl
+
+from foundation_lab.analytics.explore.dispatch import EXAMINERS
+from foundation_lab.analytics.explore.source import Query, Scope, Source
+from foundation_lab.analytics.explore.study import Study, Variant
+from foundation_lab.experiments.across_seeds import answers
+from foundation_lab.experiments.across_seeds.repeats import Run, repeat
+from foundation_lab.formatting import count_text
+from foundation_lab.presentation.prose import code
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.explore.study import Summary
+    from foundation_lab.experiments.results import Results
+
+
+class _Examined(NamedTuple):
+    """One run: its scope, and the summary or the error of each of the `EXAMINERS`."""
+
+    scope: Scope
+    summaries: list[Any]
+
+
+_STUDIES: Final[WeakKeyDictionary[Results, dict[Query, Study[_Examined]]]] = WeakKeyDictionary()
+
+
+def study_of_sweep(
+    results: Results, query: Query, examine: Callable[[Source], Summary]
+) -> Study[Summary]:
+    """Return the summaries of one analysis. Runs that it rejects are left out, with a caution."""
+    studies = _STUDIES.setdefault(results, {})
+    if query not in studies:
+        studies[query] = _rerun(results, query)
+    whole: Study[Any] = studies[query]
+    variants, errors = [], []
+    for variant in whole.variants:
+        summaries = [run.summaries[EXAMINERS.index(examine)] for run in variant.replicates]
+        errors += [summary for summary in summaries if isinstance(summary, ValueError)]
+        if valid := [summary for summary in summaries if not isinstance(summary, ValueError)]:
+            variants.append(replace(variant, replicates=valid))
+    if not variants:
+        raise errors[0]
+    skipped = [f"{count_text(len(errors), 'run')} could not be analysed: {e}" for e in errors[:1]]
+    return replace(whole, variants=variants, cautions=[*whole.cautions, *skipped])
+
+
+def _rerun(results: Results, query: Query) -> Study[_Examined]:
+    repeats = repeat(results, partial(_examine, query=query))
+    variants = []
+    for index, by_seed in enumerate(repeats.by_setting):
+        if runs := list(by_seed.values()):
+            name = answers.label(repeats, index)
+            scope = replace(runs[0].scope, cautions=())  # the sweep has those of all its runs
+            is_same = results.runs[index].are_all_the_same
+            variants.append(
+                Variant(index, name, name and f"with {code(name)}", scope, runs, is_same)
+            )
+    settings = pl.DataFrame(results._varied_columns(list(range(len(results.runs)))))
+    return Study(
+        query, variants, settings, is_sweep=True, cautions=answers.cautions_on_runs(repeats)
+    )
+
+
+def _examine(run: Run, query: Query) -> _Examined:
+    source = Source.of(run, query)
+    summaries = []
+    for examine in EXAMINERS:
+        try:
+            summaries.append(examine(source))
+        except ValueError as error:  # lists without times have percentiles, but no trend
+            summaries.append(ValueError(str(error)))
+    return _Examined(source.scope, summaries)

@@ -1,0 +1,42 @@
+"""HTML fragments without scripts or colours, so that they follow any notebook's theme."""
+
+from __future__ import annotations
+
+import html
+from typing import Final
+
+from foundation_lab.formatting import printable
+from foundation_lab.presentation.prose import CODE
+
+_SOFT: Final = "opacity:0.75;font-size:90%"
+
+
+def escaped(text: str) -> str:
+    """Return any text as HTML."""
+    return html.escape(printable(text))
+
+
+def inline(sentence: str) -> str:
+    """Return a sentence as HTML, with the names in backticks set as code."""
+    return CODE.sub(r"<code>\1</code>", escaped(sentence))
+
+
+def paragraph(sentence: str) -> str:
+    """Return a paragraph; nothing for an empty text."""
+    return sentence and f'<div style="max-width:60em">{inline(sentence)}</div>'
+
+
+def small_print(sentence: str) -> str:
+    """Return a footer or a remark; nothing for an empty text."""
+    return sentence and f'<div style="{_SOFT}">{inline(sentence)}</div>'
+
+
+def folded(heading: str, content: str) -> str:
+    """Return HTML that unfolds when the user clicks on its heading, which is a sentence."""
+    style = f"{_SOFT};cursor:pointer;margin-top:6px"
+    return f'<details><summary style="{style}">{inline(heading)}</summary>{content}</details>'
+
+
+def cell(*parts: str) -> str:
+    """Return the output of a notebook cell, in which text between dollar signs is not TeX."""
+    return f'<div class="tex2jax_ignore mathjax_ignore">{"".join(parts)}</div>'

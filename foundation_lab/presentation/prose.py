@@ -1,0 +1,53 @@
+"""Conventions for sentences: the user's names are set apart, and advice is separate from facts."""
+
+from __future__ import annotations
+
+import re
+from typing import Final, Self
+
+from foundation_lab.formatting import printable
+
+CODE: Final = re.compile(r"`([^`]+)`")
+"""The only markup in sentences: a name or a call in backticks."""
+
+
+class Note(str):
+    """A statement about a result, followed by advice that only a programmer can act on.
+
+    Notebooks and scripts get both parts. Plots and reports show only the statement.
+
+    >>> note = Note("3 runs failed", "see `results.errors`")
+    >>> str(note), statement_of(note)
+    ('3 runs failed; see `results.errors`', '3 runs failed')
+    """
+
+    __slots__ = ("advice", "statement")
+
+    statement: str
+    advice: str
+
+    def __new__(cls, statement: str, advice: str = "") -> Self:
+        """Join the two parts, either of which may be empty."""
+        note = super().__new__(cls, "; ".join(filter(None, [statement, advice])))
+        note.statement, note.advice = statement, advice
+        return note
+
+
+def statement_of(text: str) -> str:
+    """Return a `Note` without its advice, or any other text unchanged."""
+    return text.statement if isinstance(text, Note) else text
+
+
+def code(name: object) -> str:
+    """Return one of the user's names in backticks."""
+    return f"`{printable(str(name)).replace('`', chr(39))}`"
+
+
+def plain(text: str) -> str:
+    """Return a sentence without markup, for a plot or a workbook."""
+    return CODE.sub(r"\1", text)
+
+
+def sentence(clause: str) -> str:
+    """Capitalise a clause and add a full stop, unless it is empty or has one."""
+    return clause and f"{clause[0].upper()}{clause[1:].removesuffix('.')}."

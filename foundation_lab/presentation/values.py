@@ -1,0 +1,79 @@
+"""Units, and how the values and times of one run are written."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from foundation_lab.clock import Clock
+from foundation_lab.formatting import duration_text, number_text, share_text
+
+SECONDS: Final = "s"
+PER_SECOND: Final = "1/s"
+SHARE: Final = "share"
+NUMBER: Final = ""
+"""The units of metrics. `NUMBER` also stands for an unknown unit."""
+
+COUNT: Final = "count"
+TIME: Final = "time"
+TEXT: Final = "text"
+"""The units of other columns: an integer, a point in time, and a name or label."""
+
+MISSING: Final = "—"
+
+_PERIODS: Final = {"day": 86_400, "h": 3_600, "min": 60}
+
+
+@dataclass(frozen=True)
+class Formatter:
+    """Formats the values of one run.
+
+    Attributes:
+        clock: The run's length, and its wall-clock time if it has one.
+        in_model_time: Whether it is a SimPy model, whose times have no unit.
+
+    >>> write = Formatter(Clock(None, 300))
+    >>> write.change(0.06, 5.07, SECONDS), write.span(120, 160), write.slope(1e-4, SECONDS)
+    ('60 ms → 5.07 s', '120–160 s', '+6 ms/min')
+    """
+
+    clock: Clock = field(default_factory=Clock)
+    in_model_time: bool = False
+
+    def value(self, value: Any, unit: str) -> str:
+        """Return a value with its unit; a dash for ``None`` or NaN."""
+        if value is None or (isinstance(value, float) and math.isnan(value)):
+            return MISSING
+        if unit == TEXT:
+            return str(value)
+        if unit == TIME:
+            return self.time(value)
+        if unit == SHARE:
+            return share_text(value)
+        if unit == SECONDS and not self.in_model_time:
+            return duration_text(value)
+        per = ("/unit" if self.in_model_time else "/s") if unit == PER_SECOND else ""
+        return number_text(value) + per
+
+    def change(self, before: float | None, after: float | None, unit: str) -> str:
+        """Return ``before → after``, or one value if both read the same."""
+        return " → ".join(dict.fromkeys([self.value(before, unit), self.value(after, unit)]))
+
+    def slope(self, per_second: float, unit: str) -> str:
+        """Return a slope per second, minute, hour or day, whichever suits the run's length."""
+        fitting = (period for period in _PERIODS.items() if period[1] <= self.clock.length)
+        name, seconds = ("unit", 1) if self.in_model_time else next(fitting, ("s", 1))
+        size = self.value(abs(per_second) * seconds, unit)
+        return f"{'-' if per_second < 0 else '+'}{size}/{name}"
+
+    def time(self, seconds: float) -> str:
+        """Return a point in time: ``120 s``, ``12:02:00``, or ``t=120`` in a SimPy model."""
+        return f"t={number_text(seconds)}" if self.in_model_time else self.clock.text(seconds)
+
+    def span(self, start: float, end: float) -> str:
+        """Return a time interval, such as ``120–160 s``."""
+        if self.in_model_time:
+            return f"{self.time(start)}–{number_text(end)}"
+        first = self.time(start).removesuffix(" s")
+        return f"{first}–{self.time(end)} {self.clock.zone}".rstrip()
