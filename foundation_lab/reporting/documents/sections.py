@@ -10,7 +10,7 @@ import re
 import sys
 from base64 import b64encode
 from collections.abc import Iterator, Mapping, ValuesView
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
@@ -19,7 +19,10 @@ import polars as pl
 from foundation_lab.analytics import kept_units
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.errors import warn
+from foundation_lab.presentation.prose import plain
+from foundation_lab.presentation.table import TextTable
 from foundation_lab.recording import dataframes
 from foundation_lab.reporting.cells import frame_cell, without_advice
 from foundation_lab.reporting.documents.comparison import comparison
@@ -109,6 +112,8 @@ class Sections:
     def _shown(self, item: Any, scope: str) -> str:
         if isinstance(item, _Text):  # the text's own definitions take precedence
             return _from_markdown(item.source, self._references | item.references)
+        if isinstance(item, Analysis):
+            return item._card.without_advice().html()
         if isinstance(item, Changes):
             item = comparison(item)
         if isinstance(item, View):
@@ -226,6 +231,9 @@ def _table(frame: Any, scope: str) -> str:
 
 def _in_cells(item: Any, title: str) -> tuple[str, list[Table]]:
     """Return what a workbook has of an item: a text, and tables."""
+    if isinstance(item, Analysis):
+        words = replace(item._card.without_advice(), table=TextTable())
+        return plain(words.text()), [table_of(item.frame, item._plot.analysis.capitalize())]
     if isinstance(item, Changes):
         item = comparison(item)
     if isinstance(item, View) and item.opening is not None:
