@@ -19,6 +19,7 @@ nav:
       - start/simpy_clinic.md
   - Analysis:
       - analytics.md
+      - analyses/metrics.md
       - analyses/run_tables.md
       - analyses/series.md
       - analyses/percentiles.md

@@ -118,12 +118,8 @@ def test_the_caption_of_nested_calls_begins_with_the_figures_of_the_requests(run
     with pytest.warns(UserWarning, match="nested calls"):
         found = analytics.percentiles(run, q=0.25)
     assert_frame_equal(found, analytics.percentiles(run.calls, q=0.25))
-    whole, good = (
-        (len(rows), duration_text(rows["duration"].quantile(0.25, "linear")))
-        for rows in (run.requests, run.requests.filter(outcome="ok"))
-    )
-    expected = "The {} requests of web took p25 {}; the {} that succeeded took p25 {}."
-    assert about_of(found).caption.startswith(expected.format(*whole, *good))
+    p25 = duration_text(run.requests.filter(outcome="ok")["duration"].quantile(0.25, "linear"))
+    assert about_of(found).lead == (f"`web` latency excluding failures: p25 {p25}",)
     assert about_of(analytics.percentiles(run, by="service")).caption.startswith("Percentiles")
 
 
@@ -132,7 +128,7 @@ def test_nested_calls_give_one_warning_whose_remedy_works(runs):
         found = analytics.percentiles(runs)
     (warning,) = caught
     assert warning.filename == __file__
-    assert about_of(found).caption.startswith(f"Run 'late': the {len(runs['late'].requests)} req")
+    assert "late" in about_of(found).lead[0]
     remedy = eval(str(warning.message).partition("; give ")[2], {"runs": runs})
     assert analytics.percentiles(remedy)["min"].min() >= 1
 

@@ -44,7 +44,7 @@ def test_percentiles_give_those_of_each_stream_in_caption_and_plot(run, rows):
     (points,) = plot(found).marks
     for name in ("orders", "menus"):
         durations = run.requests.filter(service=name)["duration"]
-        said = f"{len(durations):,} requests of {name} took p50 {duration_text(durations.median())}"
+        said = f"`{name}` latency: p50 {duration_text(durations.median())}"
         assert said in conclusion(found).caption
         assert points.x[list(points.y).index(name)] == pytest.approx(durations.median())
 

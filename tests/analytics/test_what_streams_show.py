@@ -89,7 +89,7 @@ def test_a_report_names_the_collapse_of_a_small_stream(tmp_path):
 
 def test_a_single_stream_is_named():
     run = lab.run(with_clients(riders=0.01)[0], until=10)
-    assert "requests of riders took p50" in conclusion(analytics.percentiles(run)).caption
+    assert "`riders` latency" in conclusion(analytics.percentiles(run)).caption
     assert conclusion(analytics.trend(run)).caption.startswith("Duration of riders ")
 
 
@@ -99,7 +99,7 @@ def test_a_caption_across_seeds_does_not_leave_out_the_slowest_row():
 
     results = lab.sweep(model, {"mean": [0.02, 0.5]}, seeds=2, until=5, workers=0)
     caption = conclusion(analytics.percentiles(results)).caption
-    assert caption.startswith("With mean=0.5, the p99 of the requests of writers")
+    assert caption.index("mean=0.5") < caption.index("`writers`") < caption.index("p99")
 
 
 def test_one_rise_of_a_series_has_one_row():

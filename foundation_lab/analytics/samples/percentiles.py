@@ -22,10 +22,10 @@ from foundation_lab.analytics.frames import (
     sorted_by_time,
     values_of,
 )
+from foundation_lab.analytics.metrics.definitions import LATENCY, percentiles_of
 from foundation_lab.analytics.named_series.parts import (
     MOST_NAMED,
     Part,
-    largest,
     parts_of,
     series_instead,
 )
@@ -36,7 +36,6 @@ from foundation_lab.analytics.quantiles import (
     as_quantiles,
     measured,
     quantile_names,
-    quantiles,
 )
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.samples.intervals import clustered_interval
@@ -47,7 +46,10 @@ from foundation_lab.analytics.subjects import (
     mixes_requests,
     with_overdue_as_caution,
 )
-from foundation_lab.formatting import count_text, duration_text, number_text
+from foundation_lab.analytics.wording.percentiles import listed
+from foundation_lab.formatting import count_text
+from foundation_lab.presentation.prose import code
+from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
 
@@ -70,7 +72,7 @@ def percentiles(
 
     A recording stands for all its calls. If they are nested, or if the rows are of several streams,
     the caption and the plot give the percentiles of each stream. To have those of the requests in
-    the frame, give `recording.requests`.
+    the frame, pass `recording.requests`. `lab.percentiles` returns a row for each stream.
 
     A wide frame without a column `duration`, a recording of metrics and the table of `time_series`
     give a row for each series, with its name in a first column `series`.
@@ -129,12 +131,12 @@ def percentiles(
     tables = [whole]
     if len(pooled) > 1 or (pooled and is_mixed):
         tables += [_table(part.rows, part.column, (), q, confidence) for part in pooled]
-        about = _with_parts(about, pooled, tables[1:], q)
+        about = replace(about, lead=_lead(pooled, q), parts=_results(pooled, tables[1:]))
     elif is_mixed and len(requests := cast("Recording", given).requests):
         part = Part("requests", requests, column, is_seconds=True, noun="request")
-        about = replace(about, lead=(_clause(part, q, is_named=False),))
+        about = replace(about, lead=_lead([part], q))
     elif pooled and pooled[0].is_named_stream and len(pooled[0].rows) == len(rows):
-        about = replace(about, lead=(_clause(pooled[0], q, is_named=True),))
+        about = replace(about, lead=_lead(pooled, q))
     if any(table.is_correlated for table in tables):
         about = replace(about, cautions=(*about.cautions, rests_on_one_run(frame)))
     return back(whole.rows, with_overdue_as_caution(about))
@@ -218,19 +220,6 @@ def _of_series(
     return described(dataframes.like(source, found), about)
 
 
-def _with_parts(
-    about: About, pooled: Sequence[Part], tables: Sequence[_Table], q: Sequence[float]
-) -> About:
-    """Return an `About` that begins with the percentiles of each stream or series."""
-    lead = [
-        _clause(part, q, is_named=len(pooled) > 1 or part.is_named_stream)
-        for part in largest(pooled, MOST_NAMED)
-    ]
-    if unnamed := len(pooled) - len(lead):
-        lead.append(f"the plot shows {unnamed:,} more")
-    return replace(about, lead=tuple(lead), parts=_results(pooled, tables))
-
-
 def _results(parts: Sequence[Part], tables: Sequence[_Table]) -> dict[str, pl.DataFrame]:
     """Return the row of each part as a result of its own, which knows its unit."""
     return {
@@ -242,26 +231,19 @@ def _results(parts: Sequence[Part], tables: Sequence[_Table]) -> dict[str, pl.Da
     }
 
 
-def _clause(part: Part, q: Sequence[float], *, is_named: bool) -> str:
-    """Return the percentiles of a part in words, then those that a run's summary shows."""
-
-    def figures(rows: pl.DataFrame) -> str:
-        values = measured(rows, part.column)
-        found = values.to_frame().select(quantiles(values, q)).row(0, named=True)
-        text = duration_text if part.is_seconds else number_text
-        return ", ".join(f"{name} {text(value)}" for name, value in found.items())
-
-    if not part.noun:
-        return f"the series {part.name} has {figures(part.rows)}"
-    verb = "took" if part.column == "duration" else f"have a {part.column} of"
-    work = count_text(len(part.rows), part.noun) + f" of {part.name}" * is_named
-    text = f"the {work} {verb} {figures(part.rows)}"
-    if failures(part.rows) == len(part.rows):
-        return f"{text}, and none succeeded"
-    if failures(part.rows):
-        successful = part.rows.filter(outcome="ok")
-        text += f"; the {len(successful):,} that succeeded {verb} {figures(successful)}"
-    return text
+def _lead(parts: Sequence[Part], q: Sequence[float]) -> tuple[str, ...]:
+    """Return the percentiles of the slowest streams, which the pooled table does not show."""
+    ranked = []
+    for part in parts:
+        has_failures = bool(failures(part.rows))
+        successes = part.rows.filter(outcome="ok") if has_failures else part.rows
+        found = percentiles_of(measured(successes, part.column).drop_nulls().to_numpy(), q)
+        named = dict(zip(quantile_names(q), found, strict=True))
+        numbers = listed(named, SECONDS if part.is_seconds else NUMBER, Formatter())
+        quantity = LATENCY if part.column == "duration" else part.column
+        clause = f"{code(part.name)} {quantity}{' excluding failures' * has_failures}: {numbers}"
+        ranked.append((np.nan_to_num(max(found), nan=np.inf), clause))
+    return tuple(clause for _, clause in sorted(ranked, reverse=True)[:MOST_NAMED])
 
 
 # -- Intervals -------------------------------------------------------------------------------------

@@ -11,9 +11,10 @@ from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.prose import code
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from foundation_lab.analytics.explore.study import Row
+    from foundation_lab.presentation.values import Formatter
 
 
 def headline(rows: Sequence[Row], tail: str, typical: str) -> str:
@@ -22,10 +23,7 @@ def headline(rows: Sequence[Row], tail: str, typical: str) -> str:
         return "no work finished in this interval"
     variant, label, values, unit = rows[0]
     name = code(label.name)
-    numbers = ", ".join(
-        f"{column.replace('_', '.')} {variant.scope.write.value(values[column], unit)}"
-        for column in dict.fromkeys([tail, typical])
-    )
+    numbers = listed({key: values[key] for key in (tail, typical)}, unit, variant.scope.write)
     if values["error_rate"] == 1:
         clause = f"no {name} {label.noun} succeeded"
     elif math.isnan(values[tail]):
@@ -36,6 +34,14 @@ def headline(rows: Sequence[Row], tail: str, typical: str) -> str:
     else:
         clause = f"{name} {label.quantity}".rstrip() + f": {numbers}"
     return with_variant(variant.phrase, clause)
+
+
+def listed(percentiles: Mapping[str, float | None], unit: str, write: Formatter) -> str:
+    """Return percentiles such as ``p99 8.75 s, p50 511 ms``."""
+    return ", ".join(
+        f"{name.replace('_', '.')} {write.value(value, unit)}"
+        for name, value in percentiles.items()
+    )
 
 
 def on_stuck_work(rows: Sequence[Row]) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -14,10 +13,13 @@ from foundation_lab.analytics.display import statistics_of
 from foundation_lab.analytics.outcomes import is_large_change_of_share
 from foundation_lab.analytics.quantiles import as_quantiles, quantile_names
 from foundation_lab.analytics.runs import AcrossSeeds
+from foundation_lab.analytics.wording.percentiles import listed
 from foundation_lab.experiments.across_seeds import answers
 from foundation_lab.experiments.across_seeds.repeats import Run, repeat
 from foundation_lab.experiments.across_seeds.work import Subject, work_in
-from foundation_lab.formatting import share_text, value_text
+from foundation_lab.formatting import share_text
+from foundation_lab.presentation.prose import Note, code
+from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.sketch import Sample
 
@@ -28,7 +30,6 @@ if TYPE_CHECKING:
 class _Values(NamedTuple):
     """The values of one stream in one run, with their sum and the number of failures."""
 
-    words: str
     sample: Sample
     total: float
     failed: int
@@ -54,6 +55,7 @@ def percentiles(
     subject = repeats.every[0].subject
     places, keys, rows, clauses, failing = [], [], [], [], []
     lacks_interval = False
+    unit, write = SECONDS if subject.is_seconds else NUMBER, Formatter()
     for place, key, runs in answers.gathered(repeats, lambda found: found.parts):
         samples = [run.sample for run in runs]
         count = sum(sum(sample.counts) for sample in samples)
@@ -74,16 +76,17 @@ def percentiles(
                 sum(bool(sample.counts) for sample in samples),
             )
         )
+        name = code(" ".join(map(str, key)))
         if count:
-            text = f"{names[-1]} of the {runs[0].words} is {_text(found[-1], subject)}"
-            clause = answers.with_setting(repeats, place, f"the {text}")
+            text = (
+                f"{name} {subject.column}: {listed({names[-1]: found[-1].estimate}, unit, write)}"
+            )
+            clause = answers.with_setting(repeats, place, text)
             clauses.append((found[-1].estimate or 0.0, clause))
         if (failed := sum(run.failed for run in runs)) and "outcome" not in subject.groups:
-            text = f"{share_text(failed / count)} of the {runs[0].words} failed"
+            text = f"{name} percentiles include {share_text(failed / count)} failed work"
             failing.append((failed / count, answers.with_setting(repeats, place, text)))
 
-    if len(clauses) > answers.MOST_NAMED:  # the slowest rows must not be those that are left out
-        clauses.sort(key=lambda entry: -entry[0])
     ends = [f"{name}_{end}" for name in names for end in ("low", "high")]
     schema = answers.key_schema(subject.groups, keys) | {"count": pl.Int64}
     schema |= dict.fromkeys(["mean", "min", "max", *names, *ends], pl.Float64) | {"seeds": pl.Int64}
@@ -96,7 +99,7 @@ def percentiles(
     cautions = answers.as_clauses(results.cautions)
     if failing:
         share, text = max(failing)
-        remark = f"{text}, and failed work counts, too; to keep it apart, give by='outcome'"
+        remark = Note(text, "`lab.percentiles` excludes it")
         (cautions if is_large_change_of_share(0.0, share) else notes).append(remark)
     about = AcrossSeeds(
         "percentiles",
@@ -106,7 +109,7 @@ def percentiles(
         seconds=statistics_of(pl.DataFrame(schema=schema)) if subject.is_seconds else (),
         groups=subject.groups,
         in_model_time=subject.in_model_time,
-        lead=answers.first_of([clause for _, clause in clauses], "row"),
+        lead=tuple(clause for _, clause in sorted(clauses)[-1:]),
         notes=tuple(notes),
         cautions=tuple(cautions),
     )
@@ -117,16 +120,8 @@ def _of_run(run: Run, column: str, by: str | Sequence[str]) -> _OfRun:
     work = work_in(run, column, by)
     parts = {
         part.key: _Values(
-            part.words, Sample.of(part.values), float(part.values.sum()), int((~part.is_ok).sum())
+            Sample.of(part.values), float(part.values.sum()), int((~part.is_ok).sum())
         )
         for part in work.parts
     }
     return _OfRun(work.subject, parts)
-
-
-def _text(interval: intervals.Interval, subject: Subject) -> str:
-    estimate, low, high = (
-        value_text(math.nan if value is None else value, is_seconds=subject.is_seconds)
-        for value in interval[:3]
-    )
-    return estimate if interval.low is None else f"{estimate} ({low} to {high})"

@@ -41,7 +41,7 @@ def test_percentiles_are_those_of_all_runs_for_each_setting_and_stream(runs):
     assert [row["mean"], row["max"]] == pytest.approx([durations.mean(), durations.max()])
     assert row["p90"] == pytest.approx(durations.quantile(0.9), rel=0.016)
     assert row["p90_low"] < row["p90"] < row["p90_high"]
-    assert "of the requests of orders failed, and failed work counts, too" in str(found)
+    assert "`orders` percentiles include" in str(found)
 
 
 def test_percentiles_take_further_groups_or_services(runs):

@@ -1,0 +1,70 @@
+import pickle
+
+import pytest
+
+from foundation_lab.clock import Clock
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.prose import Note, code, plain
+from foundation_lab.presentation.table import Strong, TextTable
+from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE, TIME, Formatter
+
+CARD = Card(
+    "`web` is slow.",
+    TextTable(["stream", "p99"], [["web", Strong("12 s")]], {"p99"}),
+    footer=["seed 1", Note("", "try more")],
+    cautions=[Note("2 runs failed", "see `errors`")],
+)
+
+
+def test_layout_as_text():
+    assert CARD.text().splitlines() == [
+        "`web` is slow.",
+        "",
+        "stream   p99",
+        "web     12 s",
+        "",
+        "Caution: 2 runs failed; see `errors`.",
+        "Seed 1. Try more.",
+    ]
+
+
+def test_html_has_every_part():
+    for part in ("<code>web</code> is slow", "<b>12 s</b>", "2 runs failed", "Seed 1."):
+        assert part in CARD.html()
+
+
+def test_advice_is_dropped_for_reports_even_after_pickling():
+    card = pickle.loads(pickle.dumps(CARD)).without_advice()
+    assert (card.footer, card.cautions) == (("seed 1",), ("2 runs failed",))
+
+
+def test_names_stay_text():
+    name = "<i>`\x1b[31m"
+    card = Card(code(name), TextTable([name], [[name], [Strong(name)]]), [name], [name])
+    assert "<i>" not in card.html()
+    assert "\x1b" not in card.text() + card.html()
+    assert plain(f"{code('a`b')} and {code('c')}") == "a'b and c"
+
+
+@pytest.mark.parametrize(
+    ("unit", "in_seconds", "in_model_time"),
+    [
+        (SECONDS, "250 ms", "0.25"),
+        (SHARE, "25 %", "25 %"),
+        (PER_SECOND, "0.25/s", "0.25/unit"),
+        (TIME, "0.25 s", "t=0.25"),
+    ],
+)
+def test_values_get_their_unit(unit, in_seconds, in_model_time):
+    assert Formatter().value(0.25, unit) == in_seconds
+    assert Formatter(in_model_time=True).value(0.25, unit) == in_model_time
+    assert Formatter().value(float("nan"), unit) == Formatter().value(None, unit) == "—"
+
+
+@pytest.mark.parametrize(
+    ("length", "text"),
+    [(59, "-1 ms/s"), (60, "-60 ms/min"), (3600, "-3.6 s/h"), (86_400, "-86.4 s/day")],
+)
+def test_a_slope_suits_the_length_of_the_run(length, text):
+    assert Formatter(Clock(None, length)).slope(-0.001, SECONDS) == text
+    assert Formatter(Clock(None, length), in_model_time=True).slope(2, SECONDS) == "+2/unit"
