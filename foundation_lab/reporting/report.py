@@ -24,6 +24,8 @@ from foundation_lab.output.memory import free_bytes
 from foundation_lab.output.ownership import REPORT
 from foundation_lab.output.pages import write_page
 from foundation_lab.output.reservation import expanded, reserved
+from foundation_lab.presentation import markup
+from foundation_lab.presentation.prose import sentence
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording, opened_result
@@ -53,6 +55,7 @@ if TYPE_CHECKING:
     import polars as pl
 
     from foundation_lab.analytics import Changes
+    from foundation_lab.analytics.explore.result import Analysis
     from foundation_lab.recording.work.kinds import Kind as Work
     from foundation_lab.reporting.answer.wording import Line
     from foundation_lab.reporting.documents.sections import Sections
@@ -100,7 +103,7 @@ class Sweep(Protocol):
 
 @explains_keywords
 def write_report(
-    recording: Recording | Sweep | Changes | View | str | Path,
+    recording: Recording | Sweep | Changes | Analysis | View | str | Path,
     path: str | Path,
     *,
     sections: object = (),
@@ -111,7 +114,7 @@ def write_report(
     summary: Summary | None = None,
     evidence: Evidence | None = None,
 ) -> Path:
-    """Write a report on a recording, a sweep or a comparison, as HTML, as PDF or for Excel.
+    """Write a report on a recording, a sweep or an analysis, as HTML, as PDF or for Excel.
 
     The report of a sweep, or of the result of `analytics.what_changed`, begins with a verdict in
     plain words. That of a simulation, which may be partial or empty, opens with its defects and
@@ -154,8 +157,8 @@ def write_report(
     significant and at least 0.5, unless one of the two services calls the other.
 
     Args:
-        recording: The subject: a recording, the results of a sweep, a comparison or a view; or
-            the folder of a recording or a sweep.
+        recording: The subject: a recording, the results of a sweep, a comparison, the result of
+            an analysis such as `lab.trends`, or a view; or the folder of a recording or a sweep.
         path: The file to write, such as ``report.html``; ``~`` is the home folder.
         sections: Your own content, which follows the first screen and the findings: a list of
             whatever a notebook shows, or a dict of such content by heading. Text is Markdown, in
@@ -227,6 +230,7 @@ def render(
     """Return the HTML page that `write_report` writes; see there for arguments and errors."""
     from jinja2 import Environment, PackageLoader, StrictUndefined
 
+    from foundation_lab.reporting.documents.patterns import patterns
     from foundation_lab.reporting.svg.elements import theme_rules
     from foundation_lab.reporting.template_cache import template_cache
     from foundation_lab.reporting.views.view import in_script, page
@@ -254,6 +258,8 @@ def render(
     environment.filters |= {
         "cell": cell,
         "unbroken": lambda text: re.sub(r"(?<=\d) (?=[mµ]?s\b|%)", "\u00a0", text),
+        "inline": markup.inline,
+        "sentence": sentence,
         "number": number_text,
         "event": event_text,
     }
@@ -269,6 +275,7 @@ def render(
         cards=_cards(evidence, summary),
         picture=picture,
         reasons=findings,
+        patterns=[(heading, card.without_advice()) for heading, card in patterns(evidence)],
         incidents=_incidents(evidence, clock),
         own="" if sections is None else sections.html(),
         tables=main_tables,
@@ -303,6 +310,7 @@ def _workbook(
     evidence: Evidence | None,
 ) -> bytes:
     """Return the report for Excel: the answer, the user's own tables, and those of the summary."""
+    from foundation_lab.reporting.documents.cards import sheet_of, text_without_table
     from foundation_lab.reporting.documents.patterns import patterns
 
     summary, evidence = _basis(recording, summary, evidence)
@@ -312,12 +320,13 @@ def _workbook(
     cautions += filter(None, [summary.run.estimate])
     if summary.run.status != "complete":
         cautions.append("This recording is partial.")
+    analyses = [(heading, card.without_advice()) for heading, card in patterns(evidence)]
     rows = [
         ("What went wrong" if found.is_trouble else "What happened", found.text),
         *(("Caution", text) for text in cautions),
         *reasons(evidence, summary),
         *((each.name, f"{each.value} ({each.detail})") for each in _cards(evidence, summary)),
-        *patterns(evidence),
+        *((heading, text_without_table(card)) for heading, card in analyses),
         *texts,
         (
             "Report",
@@ -326,22 +335,27 @@ def _workbook(
     ]
     main_tables, appendix = _tables(recording, summary)
     lists = {"answer": rows, "run": list(msgspec.to_builtins(summary.run).items())}
-    return workbook(lists, [*own_tables, *main_tables, *appendix], is_report=True)
+    of_analyses = [sheet_of(heading, card) for heading, card in analyses if card.table.rows]
+    return workbook(lists, [*own_tables, *main_tables, *of_analyses, *appendix], is_report=True)
 
 
 def _view_of(subject: object, title: str | None) -> View:
     """Return the view that is the report on a subject other than a recording."""
     from foundation_lab.analytics import Changes
+    from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.reporting.documents.cards import analysis_view
     from foundation_lab.reporting.documents.comparison import comparison
     from foundation_lab.reporting.views.view import View
 
     view = comparison(subject) if isinstance(subject, Changes) else subject
-    if hasattr(subject, "runs") and hasattr(subject, "_view"):
+    if isinstance(subject, Analysis):
+        view = analysis_view(subject)
+    elif hasattr(subject, "runs") and hasattr(subject, "_view"):
         view = subject._view(is_report=True)
     if not isinstance(view, View):
         hint = "; give its .recording" if hasattr(subject, "recording") else ""
         raise TypeError(
-            "a report is about a recording, a sweep or the result of what_changed, not about "
+            "a report is about a recording, a sweep, a lab analysis or what_changed, not about "
             f"this {type(subject).__name__}{hint or '; other results go into sections=[...]'}"
         )
     return view if title is None else replace(view, title=title)
@@ -447,8 +461,6 @@ def _within_memory(recording: Recording) -> Recording:
 
 def _findings(evidence: Evidence, summary: Summary) -> tuple[list[Line], list[Line]]:
     """Return what was found beside the answer, and the notes on the method."""
-    from foundation_lab.reporting.documents.patterns import patterns
-
     findings: list[Line] = []
     method: list[Line] = []
     for heading, text in reasons(evidence, summary):
@@ -456,7 +468,7 @@ def _findings(evidence: Evidence, summary: Summary) -> tuple[list[Line], list[Li
             method.append(("Basis", text))
         else:
             findings.append((heading, text))
-    return [*findings, *patterns(evidence)], method
+    return findings, method
 
 
 def _incidents(evidence: Evidence, clock: Clock) -> list[Section]:

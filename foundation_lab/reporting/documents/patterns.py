@@ -20,6 +20,7 @@ from foundation_lab.analytics.series.excursions import FEWEST_VALUES
 from foundation_lab.analytics.series.latency_drift import Drift, drift_of
 from foundation_lab.analytics.series.unusual_periods import search_outermost
 from foundation_lab.formatting import duration_text
+from foundation_lab.presentation.card import Card
 from foundation_lab.recording.work.kinds import REQUESTS, Kind, work_named
 from foundation_lab.reporting.answer.wording import as_sentence, drift_text, listed
 
@@ -43,7 +44,7 @@ class Pattern(NamedTuple):
     sentence: str
 
 
-def patterns(evidence: Evidence) -> list[Pattern]:
+def patterns(evidence: Evidence) -> list[tuple[str, Card]]:
     """Return the results for the main work; none if that has no durations in seconds."""
     if evidence.work is None:
         return []
@@ -53,12 +54,13 @@ def patterns(evidence: Evidence) -> list[Pattern]:
     else:
         drift = drift_of(evidence.at_usual_times(rows), _SLIGHTEST)
         trend = _trend(drift, f"the duration of {kind.plural}", kind.plural, _left_out(evidence))
-    return [
+    found = [
         _percentiles(evidence, kind, rows),
         trend,
         _correlations(evidence.sample),
         _anomalies(evidence, kind, rows),
     ]
+    return [(heading, Card(headline)) for heading, headline in found]
 
 
 def _percentiles(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> Pattern:

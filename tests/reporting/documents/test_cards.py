@@ -1,0 +1,38 @@
+"""The results of analyses in reports."""
+
+from bs4 import BeautifulSoup
+
+from foundation_lab import lab
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.prose import Note, plain
+from foundation_lab.presentation.table import TextTable
+from foundation_lab.reporting.documents import patterns
+from tests.reporting.documents.test_subjects_and_files import sheets
+
+
+def page_of(subject, folder):
+    text = lab.report(subject, folder / "r.html").read_text(encoding="utf-8")
+    return BeautifulSoup(text, "html.parser")
+
+
+def test_an_analysis_has_a_report_of_its_own(tmp_path):
+    result = lab.percentiles(lab.run("shop", until=5))
+    page, book = page_of(result, tmp_path), sheets(lab.report(result, tmp_path / "r.xlsx"))
+    assert plain(result.headline) in page.main.text
+    assert page.select(".figure svg")
+    assert [row.td.text for row in page.select("tbody tr")] == result.frame["stream"].to_list()
+    assert book["answer"][0][1].startswith(plain(result.headline))
+    assert [row[1] for row in book["percentiles"][1:]] == result.frame["count"].to_list()
+
+
+def test_findings_show_cards_without_advice(tmp_path, monkeypatch):
+    table = TextTable(["stream"], [["<web>"]])
+    card = Card("`<web>` is slow.", table, ["seed 1"], [Note("few rows", "pass more")])
+    monkeypatch.setattr(patterns, "patterns", lambda _: [("Trends", card)])
+    run = lab.run("first_run", until=1)
+    finding = page_of(run, tmp_path).select("#evidence dd")[-1]
+    assert (finding.code.text, finding.td.text) == ("<web>", "<web>")
+    assert finding.span.text == "⚠ Few rows."
+    book = sheets(lab.report(run, tmp_path / "r.xlsx"))
+    assert dict(book["answer"])["Trends"] == "<web> is slow.\nFew rows.\nSeed 1."
+    assert book["trends"] == [["stream"], ["<web>"]]
