@@ -23,6 +23,9 @@ _STILL_WORSE: Final = 2.0
 """The standard deviations from which harm that is already known counts as going on. This is one
 test of the rest of the run, so it needs no allowance for many periods."""
 
+_OUTLASTS: Final = 3.0
+"""The standard deviations from which a delay of the work after a fault counts as known harm."""
+
 _ARRIVALS: Final = 4 * FEW, 8 * FEW
 """Among so many random arrivals of both runs, a halved rate differs by about 2 and 3 deviations."""
 
@@ -77,6 +80,8 @@ def harmed_measures(pair: Pair, period: Period) -> tuple[Measure, ...]:
     # The mean can miss a delay of the typical work, or of the slowest, which show only late.
     if any(is_harmed(pair, delay, starts[-1:], ends[-1:]) for delay in DELAYS):
         found.add("wait")
+    if period.start < period.last_change and is_harmed(pair, "tail", starts[:1], ends[-2:-1]):
+        found.add("wait")  # the rest of a long run would dilute these outliers
     if leaves_overdue_work(pair):
         found.add("unfinished")
     return tuple(measure for measure in _IN_ORDER if measure in found)
@@ -142,10 +147,7 @@ def _end_of_harm(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> flo
         goes_on |= is_worse(pair, measure, times, last, deviations=_STILL_WORSE)
     if "wait" in harmed:
         for delay in DELAYS:
-            is_clear = is_worse(pair, delay, times, last)
-            # Under a fault that is still on, a clear delay fades only because the run ends.
-            is_known = period.is_open and is_clear[0]
-            goes_on |= is_worse(pair, delay, times, last, _STILL_WORSE) if is_known else is_clear
+            goes_on |= _delay_persists(pair, delay, times, last)
     # A backlog, or a pause in which no work begins, sinks into the noise long before it has gone.
     soon = times[np.minimum(places + FEW, len(times) - 1)]
     if "wait" in harmed:
@@ -164,6 +166,16 @@ def _end_of_harm(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> flo
     if first == 1 and len(times) > first + 1 and "rate" not in harmed:
         first = int(any(map(len, pair.begun_in(times[0] - ROUNDING, times[1]).runs)))
     return float(times[first])
+
+
+def _delay_persists(pair: Pair, delay: Measure, times: np.ndarray, ends: np.ndarray) -> np.ndarray:
+    """Return for each time whether the remaining work is still delayed."""
+    if not is_worse(pair, delay, times[:1], ends[:1], _OUTLASTS):
+        return is_worse(pair, delay, times, ends)
+    # A lasting delay loses its significance as the remaining work dwindles, but not its size.
+    found = pair.within(delay, times, ends)
+    rise = found.after - found.before
+    return is_worse(pair, delay, times, ends, np.where(rise > rise[0] / 2, 0, _STILL_WORSE))
 
 
 def _times(pair: Pair, start: float, end: float) -> np.ndarray:

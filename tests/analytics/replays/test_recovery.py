@@ -161,3 +161,20 @@ def test_lasting_delay_of_typical_work_is_no_recovery_although_the_mean_is_as_us
     usual = np.random.default_rng(1).exponential(0.5, 200)
     pair = pair_of(pieces_of(usual), steady(200), 200)
     assert recovery_of(pair, period(0, 200, is_open=True), ("wait",)) == LASTING
+
+
+@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("end", [30, 200])
+def test_typical_latency_that_stays_high_after_a_fault_is_no_recovery(end, seed):
+    random = np.random.default_rng(seed)
+    usual, waits = random.exponential(0.5, 400), random.gamma(8, 0.5 / 8, 400)
+    pair = pair_of(pieces_of(usual), pieces_of(waits), 400)
+    assert recovery_of(pair, period(end, 400), ("wait",)).time is None
+
+
+def test_a_longer_tail_during_a_short_fault_is_harm():
+    usual = np.random.default_rng(1).uniform(0.4, 0.6, 4000)
+    waits = usual.copy()
+    waits[20:400:30] *= 3
+    pair = pair_of(pieces_of(usual), pieces_of(waits), 4000)
+    assert harmed_measures(pair, period(400, 4000)) == ("wait",)
