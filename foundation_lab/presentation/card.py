@@ -20,12 +20,14 @@ class Card:
         table: The answer.
         footer: The clauses of one line on the scope, such as the seed and the period.
         cautions: Clauses that say why this particular result may mislead.
+        findings: Clauses on further facts that the table has no column for.
     """
 
     headline: str
     table: TextTable = field(default_factory=TextTable)
     footer: Sequence[str] = ()
     cautions: Sequence[str] = ()
+    findings: Sequence[str] = ()
 
     @property
     def footer_line(self) -> str:
@@ -41,7 +43,11 @@ class Card:
 
     def text(self) -> str:
         """Return the card for a terminal."""
-        notes = [*(f"Caution: {sentence(text)}" for text in self.cautions), self.footer_line]
+        notes = [
+            *map(sentence, self.findings),
+            *(f"Caution: {sentence(text)}" for text in self.cautions),
+            self.footer_line,
+        ]
         ending = "\n".join(map(printable, filter(None, notes)))
         return "\n\n".join(filter(None, [printable(self.headline), self.table.text(), ending]))
 
@@ -50,6 +56,7 @@ class Card:
         return markup.cell(
             f'<div style="font-weight:600">{markup.paragraph(self.headline)}</div>',
             self.table.html(),
+            *(markup.paragraph(sentence(text)) for text in self.findings),
             *(markup.paragraph(f"⚠ {sentence(text)}") for text in self.cautions),
             markup.small_print(self.footer_line),
         )

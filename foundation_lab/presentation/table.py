@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from foundation_lab.formatting import printable
 from foundation_lab.presentation.markup import escaped
@@ -19,6 +19,9 @@ class Strong(str):
 class TextTable:
     """Headings and rows of text. The columns named in `numeric` are aligned to the right.
 
+    If it `is_grouped`, the first cell names a group of rows, and is empty in the group's further
+    rows. A terminal shows that name on a line of its own, to save width.
+
     >>> print(TextTable(["stream", "p99"], [["web", "95 ms"]], {"p99"}).text())
     stream    p99
     web     95 ms
@@ -27,11 +30,14 @@ class TextTable:
     headings: Sequence[str] = ()
     rows: Sequence[Sequence[str]] = ()
     numeric: Collection[str] = ()
+    is_grouped: bool = False
 
     def text(self) -> str:
         """Return the table for a terminal; nothing if it has no rows."""
         if not self.rows:
             return ""
+        if self.is_grouped:
+            return self._grouped_text()
         columns = []
         for column in zip(self.headings, *self.rows, strict=True):
             cells = [printable(cell) for cell in column]
@@ -48,6 +54,15 @@ class TextTable:
         return (
             '<div style="overflow-x:auto"><table style="margin:8px 0 4px;table-layout:auto">'
             f"<thead>{self._row('th', self.headings)}</thead><tbody>{body}</tbody></table></div>"
+        )
+
+    def _grouped_text(self) -> str:
+        cells = [row[1:] for row in self.rows]
+        inner = replace(self, headings=self.headings[1:], rows=cells, is_grouped=False)
+        groups = ["", *(printable(row[0]) for row in self.rows)]
+        return "\n".join(
+            f"{group}\n  {line}" if group else f"  {line}"
+            for group, line in zip(groups, inner.text().split("\n"), strict=True)
         )
 
     def _row(self, tag: str, texts: Sequence[str]) -> str:

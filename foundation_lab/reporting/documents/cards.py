@@ -29,8 +29,8 @@ def analysis_view(result: Analysis) -> View:
 
 
 def text_without_table(card: Card) -> str:
-    """Return the headline, cautions and footer of a card as lines of plain text."""
-    lines = [card.headline, *map(sentence, card.cautions), card.footer_line]
+    """Return all sentences of a card as lines of plain text."""
+    lines = [card.headline, *map(sentence, [*card.findings, *card.cautions]), card.footer_line]
     return "\n".join(map(plain, filter(None, lines)))
 
 

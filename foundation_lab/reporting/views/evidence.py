@@ -6,7 +6,7 @@ from a sample of its requests. Counts, latencies and the slowest requests are ex
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import cached_property
 
@@ -14,6 +14,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab import analytics
+from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.investigation.result import Requests
 from foundation_lab.analytics.investigation.survey import is_large
 from foundation_lab.analytics.series.latency_drift import Drift, drift_of
@@ -84,6 +85,7 @@ class Evidence:
         self.recording = recording
         self.may_call_function = may_call_function
         self._most_repeated_events = most_repeated_events
+        self._analyses: dict[Callable[[Recording], Analysis], Analysis] = {}
         self.weight = 1
         self._is_large_import = is_large(recording)
         if self._is_large_import:
@@ -99,6 +101,12 @@ class Evidence:
             self.requests = (
                 recording._requests if has_clients else analytics.requests(recording.calls)
             )
+
+    def analysis(self, analyse: Callable[[Recording], Analysis]) -> Analysis:
+        """Return the result of a function such as `lab.trends`, which is computed only once."""
+        if analyse not in self._analyses:
+            self._analyses[analyse] = analyse(self.recording)
+        return self._analyses[analyse]
 
     @property
     def is_searched(self) -> bool:
