@@ -12,6 +12,8 @@ from foundation_lab.alerting.notifying.notifiers import Receiver
 from foundation_lab.alerting.notifying.routing import Delivery
 from foundation_lab.clock import Clock
 from foundation_lab.instants import passed, reached
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.cells import with_frame
 from foundation_lab.quantities import seconds
 from foundation_lab.telemetry.events.fault import Cleared, Injected
 
@@ -112,10 +114,8 @@ class Assessment:
     by_rule: pl.DataFrame = field(default_factory=lambda: _frame([], _BY_RULE))
 
     def _repr_html_(self) -> str:
-        from foundation_lab.recording.overview import cells  # noqa: PLC0415  (imports polars)
-
         caption = "The incidents that each set of rules found, and how many alerts were useful."
-        return str(cells().frame_cell(self.summary, _UNITS, caption=caption))
+        return with_frame(Card(caption), self.summary, _UNITS).html()
 
 
 def assess(
@@ -325,7 +325,7 @@ _ALERTS = ("rules", *_Alert._fields)
 def _frame(rows: Sequence[tuple[Any, ...]], columns: Sequence[str]) -> pl.DataFrame:
     import polars as pl  # noqa: PLC0415  (slow to import, and a running simulation has no need)
 
-    from foundation_lab.analytics.kept_units import with_units  # noqa: PLC0415  (the same)
+    from foundation_lab.analytics.result_frame import with_units  # noqa: PLC0415  (the same)
 
     kinds: dict[str, Any] = dict.fromkeys(
         ("rules", "incident", "rule", "alert_id", "severity"), pl.String

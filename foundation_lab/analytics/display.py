@@ -1,24 +1,28 @@
 """What a result knows about itself, so that a notebook, `plot` and a report need nothing else.
 
-A result stays a plain frame of numbers, with an `About` attached. Only the result itself has it: a
-frame that is derived from it, or changed in place, may hold other rows, and has no caption.
-`kept_units` says which units a derived frame keeps.
+A result is a frame of numbers with an `About` attached. Only the result itself has it: a frame that
+is derived from it, or changed in place, may hold other rows. A polars result is a `ResultFrame`.
+A pandas result is a plain dataframe, because `assert_frame_equal` and `compare` reject subclasses.
 """
 
 from __future__ import annotations
 
-import functools
 import re
 import weakref
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import KW_ONLY, dataclass, field, replace
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
 
 import polars as pl
 
 from foundation_lab._interface.suggestions import explains_keywords, unknown_attribute
-from foundation_lab.analytics.kept_units import Units, hand_on
+from foundation_lab.analytics.kept_units import Units
 from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.result_frame import result_frame
+from foundation_lab.formatting import printable
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.cells import MOST_ROWS, sentence_cell, with_frame
+from foundation_lab.presentation.prose import sentence, sentences, statement_of, statements_of
 from foundation_lab.recording import dataframes, overview
 
 Result = TypeVar("Result")
@@ -79,12 +83,13 @@ class About:
         backdrop: The period and the faults of the run that the rows are of, if that is known.
         span: The seconds from the first analysed row to the last.
         in_model_time: Whether its times are those of a SimPy model, which states no unit.
-        lead: What a reader most likely wants to know, if the result itself shows something else.
+        lead: The findings. The first is the headline, and the title of the plot.
         notes: What else a reader must know, such as where the data are if the result is empty.
         parts: The result for each stream or series on its own, by name, which a plot draws.
         outcome: Whether the analysis found what it looks for; ``None`` if it tests nothing.
         cautions: Why the figures alone would mislead. Unlike notes, they are also printed and
-            drawn. A plot has room only for the words before a semicolon, so advice follows one.
+            drawn. Plots and reports omit the advice of each `Note`.
+        scope: What the analysis could not see. It is shown wherever a finding is.
     """
 
     analysis: str = ""
@@ -110,6 +115,7 @@ class About:
     parts: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
     outcome: Outcome | None = None
     cautions: tuple[str, ...] = ()
+    scope: str = ""
 
     @property
     def period(self) -> Period:
@@ -125,14 +131,64 @@ class About:
         >>> About("cdf", "Distribution of duration", "5 requests", notes=("one is late",)).caption
         'Distribution of duration: 5 requests. One is late.'
         """
-        heading = ": ".join(filter(None, [self.title, self.rows]))
-        parts = [*self.lead, heading, *self.cautions, *self.notes]
-        parts += ["times are in the model's own unit"] * self.in_model_time
-        return " ".join(_sentence(part) for part in parts if part)
+        return sentences([*self.lead, self._heading, *self.cautions, *self._footnotes])
 
+    @property
+    def headline(self) -> str:
+        """The main finding as a sentence; empty if there is none."""
+        return sentence(statement_of(self.lead[0])) if self.lead else ""
 
-def _sentence(clause: str) -> str:
-    return f"{clause[0].upper()}{clause[1:]}."
+    @property
+    def card(self) -> Card:
+        """The caption without a table. A result without a finding is headed by its title."""
+        footer = (self._heading if self.lead else "", *self._footnotes)
+        headline = sentence(self.lead[0] if self.lead else self._heading)
+        return Card(headline, footer=footer, cautions=self.cautions, details=self.lead[1:])
+
+    @property
+    def kinds(self) -> dict[str, str]:
+        """The kind of each column that has a unit."""
+        kinds = dict.fromkeys((*_SHARES, *self.shares), "share")
+        return kinds | dict.fromkeys(self.seconds, "seconds") | dict.fromkeys(self.moments, "time")
+
+    def without_advice(self) -> About:
+        """Return the description for the reader of a plot or a report."""
+        return replace(
+            self,
+            lead=statements_of(self.lead),
+            notes=statements_of(self.notes),
+            cautions=statements_of(self.cautions),
+            scope=statement_of(self.scope),
+        )
+
+    def card_of(self, frame: Any, most_rows: int = MOST_ROWS) -> Card:
+        """Return the caption with the main rows and columns of the result."""
+        rows, card = dataframes.to_polars(frame), self.card
+        sample = overview.text_of_sample_rate(dataframes.sample_rate_of(frame))
+        footer = [*card.footer, f"based on {sample}" if sample else ""]
+        is_wide = self.main_columns and rows.width > _MOST_COLUMNS
+        hidden = set(rows.columns) - set(self.main_columns) if is_wide else ()
+        main = rows if self.main_rows is None else rows.filter(self.main_rows)
+        if 0 < len(main) < len(rows):
+            footer.append(f"the table shows {len(main):,} of the {len(rows):,} rows")
+            rows = main
+        card = replace(card, footer=footer)
+        return with_frame(card, rows, self.kinds, most_rows=most_rows, hidden=hidden)
+
+    def around(self, table: str) -> str:
+        """Return the text of a result between its headline and its cautions."""
+        concludes = self.lead or self.outcome is not None
+        ending = Card("", footer=[self.scope] if concludes else [], cautions=self.cautions).text()
+        return "\n".join(filter(None, [printable(self.headline), table, ending]))
+
+    @property
+    def _heading(self) -> str:
+        return ": ".join(filter(None, [self.title, self.rows]))
+
+    @property
+    def _footnotes(self) -> tuple[str, ...]:
+        unit = "times are in the model's own unit" if self.in_model_time else ""
+        return (*(note for note in self.notes if note not in self.cautions), self.scope, unit)
 
 
 class Conclusion(NamedTuple):
@@ -170,7 +226,7 @@ def conclusion(result: object) -> Conclusion:
             "as analytics.anomalies, before it is filtered, changed or saved"
         )
     outcome = None if about.outcome is None else about.outcome.value
-    return Conclusion(outcome, tuple(map(_sentence, about.cautions)), about.caption)
+    return Conclusion(outcome, tuple(map(sentence, about.cautions)), about.caption)
 
 
 class Redirecting:
@@ -192,78 +248,43 @@ class Described(Redirecting):
     __slots__ = ("_about",)
 
     def __str__(self) -> str:
-        return with_cautions(repr(self), self)
+        return (about_of(self) or About()).around(repr(self))
 
 
 def described(result: Result, about: About) -> Result:
-    """Return the result itself, which from now on has an `About`, and shows a caption and units."""
+    """Return a result that has an `About`, and displays its caption and units."""
     if about.in_model_time:
         about = replace(about, is_seconds=False, seconds=(), moments=())
-    if isinstance(result, (Described, pl.LazyFrame)):
+    if isinstance(result, pl.DataFrame):
+        return cast("Result", result_frame(result, Units(result.clone(), about.kinds), about))
+    if dataframes.is_pandas(result):
+        _attach(result, about)
+    else:
         object.__setattr__(result, "_about", lambda: about)
-        return result
-    frame: Any = result
-    computed = frame.copy() if dataframes.is_pandas(frame) else frame.clone()
-    shown = weakref.ref(frame)  # a cycle would keep large results in memory
-    kinds = dict.fromkeys((*_SHARES, *about.shares), "share")
-    kinds |= dict.fromkeys(about.seconds, "seconds") | dict.fromkeys(about.moments, "time")
-    sample = overview.text_of_sample_rate(dataframes.sample_rate_of(frame))
-
-    def if_unchanged() -> About | None:
-        now = shown()
-        return about if now is None or now.equals(computed) else None
-
-    def as_html(**options: int) -> str | None:
-        if if_unchanged() is None:
-            plain: str | None = type(computed)._repr_html_(shown())
-            return plain
-        rows = dataframes.to_polars(computed)
-        is_wide = about.main_columns and rows.width > _MOST_COLUMNS
-        hidden = set(rows.columns) - set(about.main_columns) if is_wide else ()
-        main = rows if about.main_rows is None else rows.filter(about.main_rows)
-        caption = about.caption
-        if 0 < len(main) < len(rows):
-            caption += f" The table shows {len(main):,} of the {len(rows):,} rows."
-            rows = main
-        cell = overview.cells().frame_cell
-        return str(cell(rows, kinds, sample, caption, hidden=hidden, **options))
-
-    # Unlike a subclass, an attribute changes neither the type nor what is pickled or derived.
-    object.__setattr__(frame, "_about", if_unchanged)
-    object.__setattr__(frame, "_repr_html_", as_html)
-    if isinstance(frame, pl.DataFrame):
-        hand_on(frame, Units(computed, kinds))
-    if about.cautions:
-        _print_cautions_of(frame.__class__)
     return result
 
 
-def with_cautions(text: str, result: object) -> str:
-    """Return the text of a result, followed by a line for each of its cautions."""
-    about = about_of(result)
-    return text if about is None else "\n".join([text, *map(_sentence, about.cautions)])
+def _attach(frame: Any, about: About) -> None:
+    """Add an `About` to a pandas frame, with a Jupyter display hook that pandas does not define."""
+    computed = frame.copy()
+    current = weakref.ref(frame)  # a cycle would keep large results in memory
+
+    def if_unchanged() -> About | None:
+        now = current()
+        return about if now is None or now.equals(computed) else None
+
+    def for_notebook(**_: object) -> dict[str, str]:
+        if if_unchanged() is None:
+            return {}
+        text, page = about.around(repr(computed)), about.card_of(computed).html()
+        return {"text/plain": text, "text/html": page}
+
+    vars(frame).update(_about=if_unchanged, _repr_mimebundle_=for_notebook)
 
 
-@functools.cache
-def _print_cautions_of(frame_class: Any) -> None:
-    """Make `print` show the cautions of the results of a class; other frames print as before.
-
-    Python looks for `__str__` only in the class. A column cannot carry the caution of a result
-    without rows, and a subclass would fail comparisons with plain frames.
-    """
-    plain: Callable[[Any], str] = frame_class.__str__
-
-    @functools.wraps(plain)
-    def as_text(frame: object) -> str:
-        return with_cautions(plain(frame), frame)
-
-    frame_class.__str__ = as_text
-
-
-def as_sentence(sentence: str, about: About | None = None) -> str:
-    """Return the HTML of a result that one sentence says, with what it rests on."""
-    basis = "" if about is None else replace(about, title="").caption
-    return str(overview.cells().sentence_cell(sentence, basis))
+def as_sentence(text: str, about: About | None = None) -> str:
+    """Return the HTML of a result that is one sentence, with the rest of its caption below."""
+    return sentence_cell(text, "" if about is None else replace(about, title="").caption)
 
 
 def as_table(figures: Any, caption: str) -> str:
@@ -271,7 +292,7 @@ def as_table(figures: Any, caption: str) -> str:
     row = figures._asdict()
     kinds = {name: "seconds" for name in row if _TIME.fullmatch(name)}
     kinds |= {name: "share" for name in row if name.endswith(("probability", "utilisation"))}
-    return str(overview.cells().frame_cell(pl.DataFrame([row]), kinds, caption=caption))
+    return with_frame(Card(caption), pl.DataFrame([row]), kinds).html()
 
 
 def about_of(result: object) -> About | None:

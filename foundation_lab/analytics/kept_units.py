@@ -1,41 +1,28 @@
 """Units that stay with a result when its rows or columns are selected.
 
-polars knows no units, and each of its methods returns a plain frame. So a result gets its own
-versions of the methods that select, which hand on what the result held. A column of the derived
-frame is shown with a unit only if it still has its name, and only values that the result had under
-that name. A column that was scaled or summed is thus shown as plain numbers, never with a wrong
-unit.
+A column of a derived frame is shown with a unit only if it still has its name, and only values that
+the result had under that name. A column that was scaled or summed is thus shown as plain numbers,
+never with a wrong unit.
 """
 
 from __future__ import annotations
 
-import functools
 import os
-from types import MethodType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.formatting import duration_text, number_text, share_text
-from foundation_lab.recording import overview
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.cells import FORMATS, MOST_ROWS, with_frame
+from foundation_lab.presentation.prose import Note
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-_METHODS: Final = (
-    *("select", "drop", "with_columns", "rename", "hstack", "join"),
-    *("filter", "sort", "head", "tail", "top_k", "bottom_k", "unique", "drop_nulls"),
-)
+    from collections.abc import Mapping, Sequence
 
 _MOST_CELLS: Final = 100_000
-"""A frame with methods of its own refers to itself, and stays in memory until Python looks for
-cycles. Larger frames therefore get none; this many cells take about a megabyte."""
+"""Values are compared in Python, which takes a tenth of a second for this many."""
 
-_TEXTS: Final[Mapping[str, Callable[[Any], str]]] = {
-    "seconds": duration_text,
-    "share": share_text,
-    "number": number_text,
-}
+_STORED_AS: Final = Note("", "the frame itself holds durations in seconds and shares from 0 to 1")
 
 
 class Units(NamedTuple):
@@ -52,65 +39,24 @@ class Units(NamedTuple):
     kinds: Mapping[str, str | Sequence[str]]
     key: str | None = None
 
-
-def with_units(
-    frame: pl.DataFrame, kinds: Mapping[str, str | Sequence[str]], key: str | None = None
-) -> pl.DataFrame:
-    """Return the frame itself, which a notebook now shows with units; see `Units`."""
-    return _shown_with(frame, Units(frame.clone(), kinds, key))
-
-
-def hand_on(frame: pl.DataFrame, units: Units) -> None:
-    """Let the frames that are selected from a frame keep its units."""
-    if frame.height * frame.width <= _MOST_CELLS:
-        vars(frame).update({name: MethodType(_keeping(name), frame) for name in _METHODS})
-        vars(frame)["_units"] = units
-
-
-def has_units(frame: object) -> bool:
-    """Return whether a frame has the units of a result."""
-    return isinstance(frame, pl.DataFrame) and "_units" in vars(frame)
-
-
-def as_html(frame: pl.DataFrame, **options: Any) -> str:
-    """Return a frame that `has_units` as a table; the options are those of `frame_cell`."""
-    units: Units = vars(frame)["_units"]
-    found = {name: _kinds_of_cells(frame, name, units) for name in frame.columns}
-    known = {name: kinds for name, kinds in found.items() if kinds}
-    if not known and not options:
-        return type(frame)._repr_html_(frame)
-    uniform = {name: kinds[0] for name, kinds in known.items() if len(set(kinds)) == 1}
-    mixed = [
-        pl.Series(name, map(_text, frame[name], kinds))
-        for name, kinds in known.items()
-        if name not in uniform
-    ]
-    caption = "The frame itself holds durations in seconds, and shares from 0 to 1."
-    wanted_rows = int(os.environ.get("POLARS_FMT_MAX_ROWS") or 0)  # set by `pl.Config`
-    if wanted_rows:
-        options.setdefault("most_rows", frame.height if wanted_rows < 0 else wanted_rows)
-    shown = pl.DataFrame.with_columns(frame, mixed)
-    caption = caption if mixed and not options.get("is_in_report") else ""
-    return str(overview.cells().frame_cell(shown, uniform, caption=caption, **options))
-
-
-def _shown_with(frame: pl.DataFrame, units: Units) -> pl.DataFrame:
-    hand_on(frame, units)
-    if has_units(frame):
-        vars(frame)["_repr_html_"] = MethodType(as_html, frame)
-    return frame
-
-
-@functools.cache
-def _keeping(name: str) -> Callable[..., Any]:
-    """Return a method of frames whose result has the units of the frame."""
-
-    @functools.wraps(getattr(pl.DataFrame, name))
-    def method(frame: pl.DataFrame, /, *arguments: Any, **keywords: Any) -> Any:
-        derived = getattr(type(frame), name)(frame, *arguments, **keywords)
-        return derived if derived is frame else _shown_with(derived, vars(frame)["_units"])
-
-    return method
+    def card_of(self, frame: pl.DataFrame, most_rows: int | None = None) -> Card | None:
+        """Return a frame derived from the result, with its units; ``None`` if none is certain."""
+        if max(rows.height * rows.width for rows in (frame, self.rows)) > _MOST_CELLS:
+            return None
+        found = {name: _kinds_of_cells(frame, name, self) for name in frame.columns}
+        known = {name: kinds for name, kinds in found.items() if kinds}
+        if not known:
+            return None
+        uniform = {name: kinds[0] for name, kinds in known.items() if len(set(kinds)) == 1}
+        mixed = [
+            pl.Series(name, map(_text, frame[name], kinds))
+            for name, kinds in known.items()
+            if name not in uniform
+        ]
+        configured = int(os.environ.get("POLARS_FMT_MAX_ROWS") or 0)  # set by `pl.Config`
+        most_rows = most_rows or (frame.height if configured < 0 else configured) or MOST_ROWS
+        card = Card("", footer=[_STORED_AS] if mixed else [])
+        return with_frame(card, frame.with_columns(mixed), uniform, most_rows=most_rows)
 
 
 def _kinds_of_cells(frame: pl.DataFrame, name: str, units: Units) -> list[str] | None:
@@ -141,4 +87,4 @@ def _kinds_of_cells(frame: pl.DataFrame, name: str, units: Units) -> list[str] |
 
 
 def _text(value: float | None, kind: str) -> str | None:
-    return None if value is None else _TEXTS[kind](value)
+    return None if value is None else FORMATS[kind](value)

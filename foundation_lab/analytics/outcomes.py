@@ -11,6 +11,8 @@ from collections.abc import Iterable
 from enum import StrEnum
 from typing import Final
 
+from foundation_lab.presentation.prose import Note
+
 _LARGE_FACTOR: Final = 2.0
 """A level that doubles or halves matters to the users of any system."""
 
@@ -20,8 +22,8 @@ _LARGE_SHARE: Final = 0.05
 _LARGE_CORRELATION: Final = 0.7
 """From here on, one series accounts for about half of the variance of the other."""
 
-_SWEEP: Final = "the results of lab.sweep(model, seeds=10)"
-_MORE_DATA: Final = "data of a longer period"
+_SWEEP: Final = "use `lab.sweep(model, seeds=10)`"
+_MORE_DATA: Final = "analyse a longer period"
 
 
 class Outcome(StrEnum):
@@ -69,35 +71,32 @@ def is_large_correlation(coefficient: float) -> bool:
     return abs(coefficient) >= _LARGE_CORRELATION
 
 
-def undecided(effect: str, source: object) -> str:
+def undecided(effect: str, source: object) -> Note:
     """Return the caution for a large effect that is not significant.
 
     Args:
         effect: A clause that names the series and gives the size of the effect.
         source: What the analysis was given.
 
-    >>> undecided("the median rose from 22 ms to 4 s", None).partition(";")[0]
-    'undecided: the median rose from 22 ms to 4 s, but that may be chance'
+    >>> undecided("p50 rose from 22 ms to 4 s", None).statement
+    'inconclusive: p50 rose from 22 ms to 4 s (not statistically significant)'
     """
-    return f"undecided: {effect}, but that may be chance; to decide, {next_step(source)}"
+    return Note(f"inconclusive: {effect} (not statistically significant)", next_step(source))
 
 
-def rests_on_one_run(source: object) -> str:
+def rests_on_one_run(source: object) -> Note:
     """Return the caution for intervals that come from one run of correlated values.
 
     Every such interval gets it. A run cannot show whether it is typical: the one that happened to
     have no long queue looks best, and its interval misses.
     """
-    return (
-        "intervals rest on one run; its values are correlated, so another run may lie outside "
-        f"them. For the system, {next_step(source)}"
-    )
+    return Note("single run, so the intervals may be too narrow", next_step(source))
 
 
 def next_step(source: object) -> str:
     """Return what gives an analysis more evidence than a recording or a frame has, as a command."""
     files = getattr(getattr(source, "facts", None), "files", None)
     if not isinstance(files, tuple):  # a frame does not say whether it was simulated
-        return f"give {_MORE_DATA}, or for a simulation {_SWEEP}"
+        return f"{_MORE_DATA}, or {_SWEEP}"
     # Real telemetry has no other seeds.
-    return f"give {_MORE_DATA}" if files else f"give {_SWEEP}"
+    return _MORE_DATA if files else _SWEEP

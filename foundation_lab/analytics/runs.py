@@ -23,6 +23,7 @@ from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.subjects import for_several_runs
 from foundation_lab.errors import warn
 from foundation_lab.formatting import count_text, first_few
+from foundation_lab.presentation.prose import prefixed
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
@@ -219,9 +220,8 @@ def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
         first,
         title=f"{' / '.join(titles)} in {count_text(len(every), 'run')}",
         rows=rows,
-        lead=tuple(
-            _attributed({name: about.lead for name, about in abouts.items()}, _MOST_DESCRIBED)
-        ),
+        lead=_findings(abouts),
+        scope=next((about.scope for about in every if about.scope), ""),
         notes=tuple(notes),
         outcome=Outcome.of_all(about.outcome for about in every),
         cautions=tuple(_attributed({name: about.cautions for name, about in abouts.items()})),
@@ -234,6 +234,15 @@ def _merged(abouts: Mapping[Any, About], keys: pl.Series) -> About:
         backdrop=first.backdrop if len({about.backdrop for about in every}) == 1 else None,
         span=max(each.span for each in every),
     )
+
+
+def _findings(abouts: Mapping[Any, About]) -> tuple[str, ...]:
+    """Return the headlines of the runs, those with a finding first, and then their details."""
+    order = [*Outcome, None]
+    ranked = sorted(abouts, key=lambda name: order.index(abouts[name].outcome))
+    headlines = _attributed({name: abouts[name].lead[:1] for name in ranked}, _MOST_DESCRIBED)
+    details = _attributed({name: abouts[name].lead[1:] for name in ranked}, _MOST_DESCRIBED)
+    return (*headlines, *details)
 
 
 def _attributed(texts: Mapping[Any, Sequence[str]], most: int | None = None) -> list[str]:
@@ -251,7 +260,7 @@ def _attributed(texts: Mapping[Any, Sequence[str]], most: int | None = None) -> 
     common = [text for text, names in owners.items() if len(names) == len(texts)]
     first_runs = list(texts)[:most]
     particular = [
-        f"{'runs' if len(names) > 1 else 'run'} {', '.join(map(_quoted, names))}: {text}"
+        prefixed(f"{'runs' if len(names) > 1 else 'run'} {', '.join(map(_quoted, names))}: ", text)
         for text, names in owners.items()
         if text not in common and names[0] in first_runs
     ]

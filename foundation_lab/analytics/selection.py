@@ -25,7 +25,7 @@ from foundation_lab._interface.suggestions import explains_keywords, refuse_unkn
 from foundation_lab.analytics.display import about_of, described
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.runs import Sweep
-from foundation_lab.analytics.subjects import unmixed
+from foundation_lab.analytics.subjects import unmixed, with_scope
 from foundation_lab.clock import Moment
 from foundation_lab.errors import UnknownName
 from foundation_lab.instants import latest
@@ -114,17 +114,18 @@ def _selecting(
         if not keywords.keys() <= known:
             refuse_unknown_keywords(selecting, keywords)
         only = {name: value for name in added if (value := keywords.pop(name, None)) is not None}
+        rows = own[0].name
+        source = arguments[0] if arguments else keywords.get(rows)
         if not only:
-            return analysis(*arguments, **keywords)
+            return with_scope(analysis(*arguments, **keywords), source)
         call = definition.bind(*arguments, **keywords)
         given = call.arguments
-        rows = own[0].name
         time = given.get("time", "time")
         period = {name: only[name] for name in of_result if name in only}
         _refuse_sweep(given[rows], only)
         if of_rows := {name: value for name, value in only.items() if name not in period}:
             given[rows] = _selected(given[rows], of_rows, given.get("by") or (), time)
-        result = analysis(*call.args, **call.kwargs)
+        result = with_scope(analysis(*call.args, **call.kwargs), source)
         return _noted(_cut(result, period, time) if period else result, only)
 
     selecting.__doc__ = _documented(analysis.__doc__ or "", {name: texts[name] for name in added})

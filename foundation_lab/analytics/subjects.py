@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 import polars as pl
 
-from foundation_lab.analytics.display import About, about_of
+from foundation_lab.analytics.display import About, Result, about_of, described
 from foundation_lab.errors import warn
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.calls import has_consumers, incoming_among, requests_among
@@ -24,6 +24,7 @@ from foundation_lab.recording.dataframes import (
     events_instead,
     leaves_out_consumers,
     like,
+    may_hide_unfinished_work,
     overdue_beside,
     to_polars,
 )
@@ -54,6 +55,8 @@ TAKE_SWEEPS: Final = (
 _NOT_OF_REQUESTS: Final = "so the figures are not those of the requests"
 
 _OVERDUE: Final = "this leaves out overdue work"
+
+_ONLY_THESE_ROWS: Final = "only the dataframe's rows were examined, not unfinished requests"
 
 _LEVELS: Final = frozenset({"kind", "operation"})
 """Groups by these columns separate the calls that a service received from those that it made."""
@@ -245,6 +248,13 @@ def with_overdue_as_caution(about: About) -> About:
     overdue = [note for note in about.notes if note.startswith(_OVERDUE)]
     notes = tuple(note for note in about.notes if note not in overdue)
     return replace(about, cautions=(*overdue, *about.cautions), notes=notes)
+
+
+def with_scope(result: Result, source: object) -> Result:
+    """Return a result that says so if its source, a dataframe, cannot show stuck work."""
+    if not may_hide_unfinished_work(source) or (about := about_of(result)) is None:
+        return result
+    return described(result, replace(about, scope=_ONLY_THESE_ROWS))
 
 
 def note_on_other_work(source: object) -> list[str]:

@@ -30,6 +30,7 @@ from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import Output, placed, reserved
 from foundation_lab.output.scratch import unused
+from foundation_lab.presentation.cells import sentence_cell
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.overview import cells
 from foundation_lab.recording.recording import Recording
@@ -66,7 +67,7 @@ class Collected(NamedTuple):
 
     def _repr_html_(self) -> str:
         if self.recording is None:
-            return str(cells().sentence_cell("No telemetry arrived."))
+            return sentence_cell("No telemetry arrived.")
         return str(cells().recording_cell(self.recording))
 
 

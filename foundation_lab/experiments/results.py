@@ -14,7 +14,7 @@ import polars as pl
 
 from foundation_lab._interface.suggestions import refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
-from foundation_lab.analytics.kept_units import with_units
+from foundation_lab.analytics.result_frame import with_units
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
 from foundation_lab.experiments import saved
 from foundation_lab.experiments.cautions import cautions_of

@@ -25,6 +25,7 @@ from foundation_lab.experiments.models.source import (
 )
 from foundation_lab.experiments.models.stored import source_of_run
 from foundation_lab.formatting import count_text
+from foundation_lab.presentation.cells import sentence_cell
 from foundation_lab.recording.difference import Difference, first_difference, note_on
 from foundation_lab.recording.overview import cells
 from foundation_lab.recording.recording import Recording, opened
@@ -54,9 +55,7 @@ class Replayed(msgspec.Struct, frozen=True):
     alerts: AlertHistory
 
     def _repr_html_(self) -> str:
-        delivered = cells().sentence_cell(
-            f"{count_text(self.delivered, 'event')} reached the handlers."
-        )
+        delivered = sentence_cell(f"{count_text(self.delivered, 'event')} reached the handlers.")
         return str(delivered + cells().alerts_cell(self.alerts))
 
 
@@ -84,7 +83,7 @@ class Reproduction(msgspec.Struct, frozen=True):
         sentence = f"The run is reproduced: all {len(self.recording):,} events are the same."
         if self.difference is not None:
             sentence = f"The run is not reproduced: {' '.join(str(self.difference).split())}"
-        return str(cells().sentence_cell(sentence, self.note or ""))
+        return sentence_cell(sentence, self.note or "")
 
 
 @explains_keywords

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 
 from foundation_lab.formatting import printable
 from foundation_lab.presentation import markup
-from foundation_lab.presentation.prose import sentence, statement_of
+from foundation_lab.presentation.prose import sentence, sentences, statements_of
 from foundation_lab.presentation.table import TextTable
 
 
@@ -20,6 +20,7 @@ class Card:
         table: The answer.
         footer: The clauses of one line on the scope, such as the seed and the period.
         cautions: Clauses that say why this particular result may mislead.
+        details: Further findings that the table does not hold, as clauses.
         findings: Clauses on further facts that the table has no column for.
     """
 
@@ -27,19 +28,22 @@ class Card:
     table: TextTable = field(default_factory=TextTable)
     footer: Sequence[str] = ()
     cautions: Sequence[str] = ()
+    details: Sequence[str] = ()
     findings: Sequence[str] = ()
 
     @property
     def footer_line(self) -> str:
         """The footer as one line."""
-        return " ".join(map(sentence, filter(None, self.footer)))
+        return sentences(self.footer)
 
     def without_advice(self) -> Card:
         """Return the card for the reader of a report, who cannot call functions."""
-        footer, cautions = (
-            tuple(filter(None, map(statement_of, notes))) for notes in (self.footer, self.cautions)
+        return replace(
+            self,
+            footer=statements_of(self.footer),
+            cautions=statements_of(self.cautions),
+            details=statements_of(self.details),
         )
-        return replace(self, footer=footer, cautions=cautions)
 
     def text(self) -> str:
         """Return the card for a terminal."""
@@ -49,12 +53,14 @@ class Card:
             self.footer_line,
         ]
         ending = "\n".join(map(printable, filter(None, notes)))
-        return "\n\n".join(filter(None, [printable(self.headline), self.table.text(), ending]))
+        opening = "\n".join(map(printable, filter(None, [self.headline, sentences(self.details)])))
+        return "\n\n".join(filter(None, [opening, self.table.text(), ending]))
 
     def html(self) -> str:
         """Return the card for a notebook or a report."""
         return markup.cell(
             f'<div style="font-weight:600">{markup.paragraph(self.headline)}</div>',
+            markup.paragraph(sentences(self.details)),
             self.table.html(),
             *(markup.paragraph(sentence(text)) for text in self.findings),
             *(markup.paragraph(f"⚠ {sentence(text)}") for text in self.cautions),

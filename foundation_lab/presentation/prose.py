@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from typing import Final, Self
 
 from foundation_lab.formatting import printable
@@ -38,6 +39,19 @@ def statement_of(text: str) -> str:
     return text.statement if isinstance(text, Note) else text
 
 
+def statements_of(texts: Iterable[str]) -> tuple[str, ...]:
+    """Return some notes without their advice, dropping those that are only advice."""
+    return tuple(filter(None, map(statement_of, texts)))
+
+
+def prefixed(prefix: str, text: str) -> Note:
+    """Return a text with a prefix, keeping the advice of a `Note` separate."""
+    note = text if isinstance(text, Note) else Note(text)
+    if note.statement:
+        return Note(prefix + note.statement, note.advice)
+    return Note("", prefix + note.advice)
+
+
 def code(name: object) -> str:
     """Return one of the user's names in backticks."""
     return f"`{printable(str(name)).replace('`', chr(39))}`"
@@ -51,3 +65,8 @@ def plain(text: str) -> str:
 def sentence(clause: str) -> str:
     """Capitalise a clause and add a full stop, unless it is empty or has one."""
     return clause and f"{clause[0].upper()}{clause[1:].removesuffix('.')}."
+
+
+def sentences(clauses: Iterable[str]) -> str:
+    """Return some clauses as a paragraph."""
+    return " ".join(map(sentence, filter(None, clauses)))

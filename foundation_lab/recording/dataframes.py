@@ -227,6 +227,16 @@ def overdue_beside(source: Any) -> str | None:
     return getattr(source, _OVERDUE, None) if isinstance(source, pl.DataFrame) else None
 
 
+def may_hide_unfinished_work(source: Any) -> bool:
+    """Return whether a frame has durations, but no count of the work that never ended."""
+    if not is_frame(source) or _OVERDUE in getattr(source, "__dict__", ()):
+        return False
+    if isinstance(source, pl.LazyFrame):
+        return "duration" in source.collect_schema()
+    name = series_name(source)
+    return "duration" in (source.columns if name is None else [name])
+
+
 def beside_consumers(requests: pl.DataFrame) -> pl.DataFrame:
     """Return a frame of requests that knows that its recording has consumers, too."""
     setattr(requests, _CONSUMERS, True)

@@ -26,6 +26,8 @@ from foundation_lab.formatting import (
     printable,
     share_text,
 )
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.cells import sentence_cell, with_frame
 from foundation_lab.recording import overview
 from foundation_lab.reporting.answer import Answer, answer
 from foundation_lab.reporting.frames import (
@@ -48,21 +50,18 @@ from foundation_lab.summary.summary import lazy_summary, service_kinds
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping, Sequence
+    from collections.abc import Collection, Iterable, Sequence
 
     from foundation_lab.alerting.history import AlertHistory
     from foundation_lab.clock import Clock
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.summary.description import Kind
     from foundation_lab.summary.summary import Summary
 
 __all__ = [
     "alerts_cell",
-    "frame_cell",
     "frame_named",
     "frames_by_guess",
     "recording_cell",
-    "sentence_cell",
     "summary_cell",
     "table_names",
     "without_advice",
@@ -141,47 +140,6 @@ def recording_cell(recording: Recording) -> str:
     return _SHOWN[recording]
 
 
-def frame_cell(
-    frame: pl.DataFrame,
-    kinds: Mapping[str, Kind],
-    sample: str | None = None,
-    caption: str = "",
-    *,
-    most_rows: int = _MOST_ROWS,
-    hidden: Collection[str] = (),
-    is_in_report: bool = False,
-) -> str:
-    """Return a frame as an HTML table; `kinds` has the columns with seconds, times and shares.
-
-    `sample` says which share of the traces the frame rests on. `hidden` columns are only counted.
-    The reader of a report has no frame, so there the texts say nothing of one.
-    """
-    size = f"{len(frame):,} × {frame.width} (rows × columns)"
-    size += f"; {len(hidden)} columns are not shown" if hidden else ""
-    frame = frame.drop(hidden)
-    columns = [Column(name, _kind_of(name, dtype, kinds)) for name, dtype in frame.schema.items()]
-    numeric = {name for name, dtype in frame.schema.items() if dtype.is_numeric()}
-    moments = [column.name for column in columns if column.kind == "time"]
-    columns = [Column(name, "text" if name in moments else kind) for name, kind in columns]
-    is_cut = _rows_shown(len(frame), most_rows) < len(frame)
-    rows: list[Sequence[Any] | None] = [*frame.head(most_rows + 1).rows()]
-    if is_cut:
-        half = most_rows // 2
-        rows = [*rows[:half], None, *frame.tail(half).rows()]
-    places = {frame.columns.index(name) for name in moments}
-    rows = [row and _with_seconds(row, places) for row in rows]
-    held = {"seconds": "durations in seconds", "share": "shares from 0 to 1"}
-    units = [text for kind, text in held.items() if any(each.kind == kind for each in columns)]
-    note = f"{size}; the frame itself holds {' and '.join(units)}" if units else size
-    if is_in_report:
-        caption = without_advice(caption)
-        note = size if hidden or is_cut or sample else ""
-    note += f"; of {sample}" if sample else ""
-    table = [_grid(columns, rows, numeric), _note(note)] if rows else [_note("no rows")]
-    parts = [_paragraph(caption), *table]
-    return f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
-
-
 def without_advice(text: str) -> str:
     """Return the notes of a result without the clauses that tell a programmer what to call.
 
@@ -189,11 +147,6 @@ def without_advice(text: str) -> str:
     '5 calls. Failures count.'
     """
     return _ADVICE.sub(lambda found: "." if found[1] == ";" else "", text).strip()
-
-
-def sentence_cell(sentence: str, basis: str = "") -> str:
-    """Return a result that one sentence says as HTML, with a note on what it rests on."""
-    return f'<div class="{_NO_FORMULAS}">{_paragraph(sentence)}{_note(basis)}</div>'
 
 
 def comparison_cell(
@@ -225,7 +178,7 @@ def alerts_cell(history: AlertHistory) -> str:
     alerts = fired.select("rule", "key", "severity", "state").with_columns(
         began=pl.Series(map(history.clock.text, fired["firing_at"])), duration=fired["duration"]
     )
-    return frame_cell(alerts, {"duration": "seconds"}, caption=caption) + notes
+    return with_frame(Card(caption), alerts, {"duration": "seconds"}).html() + notes
 
 
 def summary_cell(summary: Summary) -> str:
@@ -459,25 +412,6 @@ def _grid(
 def _rows_shown(count: int, most: int) -> int:
     """Return how many rows of a table are shown. A note on one hidden row would take its room."""
     return count if count <= most + 1 else most
-
-
-def _with_seconds(row: Sequence[Any], places: Collection[int]) -> list[Any]:
-    """Return a row in which the times at some places are texts with their unit."""
-    return [
-        f"{value:,.3f} s" if place in places and value is not None else value
-        for place, value in enumerate(row)
-    ]
-
-
-def _kind_of(name: str, dtype: pl.DataType, kinds: Mapping[str, Kind]) -> Kind:
-    if not _is_measure(name, dtype):
-        return "text"
-    return kinds.get(name, "text" if name in _MOMENTS else "number")
-
-
-def _is_measure(name: str, dtype: pl.DataType) -> bool:
-    """Return whether a column is rounded and grouped; other integers may be ids or statuses."""
-    return dtype.is_float() or (dtype.is_integer() and name == "count")
 
 
 def _text(value: Any, column: Column, longest: int | None) -> str:

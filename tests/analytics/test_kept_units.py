@@ -10,7 +10,7 @@ import pytest
 from polars.testing import assert_frame_equal
 
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.kept_units import with_units
+from foundation_lab.analytics.result_frame import with_units
 
 CALLS = pl.DataFrame(
     {"service": ["db", "web"], "start": 0.0, "duration": [0.25, 1.5], "outcome": "ok"}
@@ -54,9 +54,9 @@ def test_selection_reads_a_result_that_was_changed_in_place_as_it_is_now():
     assert shown(result.select("p50", "max")) == ["7", "250 ms", "8", "1.5 s"]
 
 
-def test_selection_is_a_plain_frame_without_the_caption_of_the_result():
+def test_selection_pickles_as_a_plain_frame_without_the_caption_of_the_result():
     selected = latencies().select("p50")
-    assert type(selected) is pl.DataFrame
+    assert type(pickle.loads(pickle.dumps(selected))) is pl.DataFrame
     assert_frame_equal(pickle.loads(pickle.dumps(selected)), pl.DataFrame({"p50": [0.25, 1.5]}))
     assert "Percentiles" not in selected._repr_html_()
 

@@ -8,7 +8,8 @@ from typing import Final
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.changes.verdict import verdict
-from foundation_lab.reporting.cells import comparison_cell, sentence_cell, without_advice
+from foundation_lab.presentation.cells import sentence_cell
+from foundation_lab.reporting.cells import comparison_cell, without_advice
 from foundation_lab.reporting.of_results.change_plots import changes
 from foundation_lab.reporting.svg.page import picture
 from foundation_lab.reporting.tables import table_of

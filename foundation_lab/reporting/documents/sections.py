@@ -16,15 +16,16 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics import kept_units
 from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.explore.result import Analysis
+from foundation_lab.analytics.result_frame import units_of
 from foundation_lab.errors import warn
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.cells import with_frame
 from foundation_lab.presentation.prose import plain
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.recording import dataframes
-from foundation_lab.reporting.cells import frame_cell, without_advice
 from foundation_lab.reporting.documents.comparison import comparison
 from foundation_lab.reporting.documents.foreign_html import inert
 from foundation_lab.reporting.documents.plotly_figures import obstacle, without_webgl
@@ -220,12 +221,12 @@ def _is_styler(item: object) -> bool:
 
 
 def _table(frame: Any, scope: str) -> str:
-    if about_of(frame) is not None:  # a result has a caption and units
-        return str(frame._repr_html_(most_rows=MAX_ROWS, is_in_report=True))
-    if kept_units.has_units(frame):
-        return kept_units.as_html(frame, most_rows=MAX_ROWS, is_in_report=True)
+    if (about := about_of(frame)) is not None:
+        return about.without_advice().card_of(frame, MAX_ROWS).without_advice().html()
     if isinstance(frame, pl.DataFrame):
-        return frame_cell(frame, {}, most_rows=MAX_ROWS, is_in_report=True)
+        units = units_of(frame)
+        card = None if units is None else units.card_of(frame, MAX_ROWS)
+        return (card or with_frame(Card(""), frame, {}, most_rows=MAX_ROWS)).without_advice().html()
     return inert(frame.to_html(max_rows=MAX_ROWS, border=0, show_dimensions="truncate"), scope)
 
 
@@ -242,7 +243,7 @@ def _in_cells(item: Any, title: str) -> tuple[str, list[Table]]:
         about = about_of(frame)
         if about is None or not about.title:
             return "", [table_of(frame, title)]
-        return without_advice(about.caption), [table_of(frame, about.title)]
+        return plain(about.without_advice().caption), [table_of(frame, about.title)]
     is_figure = isinstance(item, View) or _is_plotly(item) or _matplotlib_figure(item) is not None
     return _in_one_cell("<img>" if is_figure else Sections(item).html()), []
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import KW_ONLY, dataclass
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 
+from foundation_lab.presentation.prose import plain, statement_of, statements_of
 from foundation_lab.reporting.palette import GRID
 
 if TYPE_CHECKING:
@@ -145,6 +146,11 @@ class Chart:
     height: int
     width: int | None = None
     margins: Margins = USUAL_MARGINS
+
+    def __post_init__(self) -> None:
+        """Drop the markup and the advice of sentences, since a picture shows neither."""
+        object.__setattr__(self, "finding", plain(statement_of(self.finding)))
+        object.__setattr__(self, "notes", tuple(map(plain, statements_of(self.notes))))
 
     @property
     def subtitle(self) -> str:

@@ -28,6 +28,7 @@ from foundation_lab.analytics.runs import RUN, AcrossSeeds, stacked
 from foundation_lab.analytics.subjects import TAKE_RUNS, in_model_time, refuse_several, unmixed
 from foundation_lab.clock import Clock
 from foundation_lab.errors import warn
+from foundation_lab.presentation.prose import plain, sentences, statements_of
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.dates import dated
 from foundation_lab.recording.overview import text_of_sample_rate
@@ -46,7 +47,6 @@ from foundation_lab.reporting.of_recordings.waterfall import waterfall
 from foundation_lab.reporting.of_results import (
     change_plots,
     distribution_plots,
-    findings,
     inference,
     last_window,
     named_series_plots,
@@ -206,9 +206,21 @@ def _of_anything(
         refuse_several(result)
         remedy = "call its method plot()" if hasattr(result, "plot") else "show it as it is"
         raise TypeError(f"{type(result).__name__} is not a frame, and has no figure; {remedy}")
-    cautions = [caution.partition(";")[0] for caution in about.cautions]
-    notes = (*cautions, *filter(None, [sample, about.rows]), *chart.notes)
-    return findings.with_finding(replace(chart, notes=notes), about)
+    notes = (*about.cautions, sample or "", about.rows, about.scope, *chart.notes)
+    chart = _with_headline(replace(chart, notes=notes), about)
+    return replace(chart, title=plain(chart.title))
+
+
+def _with_headline(chart: Chart, about: About) -> Chart:
+    """Return a chart with the headline of its result, unless it shows another column.
+
+    Where nothing was tested, no run of a dict is more important than the others.
+    """
+    is_unranked = RUN in about.groups and about.outcome is None
+    if not about.lead or chart.title != about.title or is_unranked:
+        return chart
+    notes = [note for note in chart.notes if note != plain(about.lead[0])]
+    return replace(chart, finding=about.headline.removesuffix("."), notes=notes)
 
 
 def _of_run(run: Recording, series: Any, *, is_whole: bool) -> tuple[Any, About]:
@@ -308,9 +320,9 @@ def _is_blank(chart: Chart) -> bool:
 
 
 def _without_values(about: About, otherwise: str) -> Chart:
-    """Return a chart that has only the first clause of each note."""
-    reasons = About(notes=tuple(note.partition(";")[0] for note in about.notes))
-    return empty_chart(about.title or "Result", reasons.caption or otherwise)
+    """Return an empty chart with the notes that explain it."""
+    reasons = plain(sentences(statements_of(about.notes)))
+    return empty_chart(about.title or "Result", reasons or otherwise)
 
 
 def _over_time(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
@@ -23,7 +22,7 @@ from foundation_lab.reporting.drawing.marks import (
     period,
     vertical_rule,
 )
-from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, as_title, shortened
+from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
 from foundation_lab.reporting.of_results import distribution_plots
 from foundation_lab.reporting.of_results.parts import (
     MOST_LINES,
@@ -49,9 +48,6 @@ _MOST_PANELS: Final = 8
 _LEAST_HEIGHT: Final = 130
 _OPACITY: Final = 0.2
 BANDS: Final = "lines are means across seeds, and bands their intervals"
-
-_DETAILS: Final = re.compile(r" \((?=slope|-?\d)|, on average|; ")
-"""Where the intervals and the examples of a finding begin."""
 
 _OF_SERIES: Final = {"time", "series", "unit", "value", "low", "high", "seeds"}
 """The columns of `time_series` for a sweep."""
@@ -130,7 +126,7 @@ def _lines(lines: pl.DataFrame, about: About, findings: pl.DataFrame | None = No
                 if " ".join(str(row[name]) for name in about.groups) == own["group"][0]:
                     colour = colours.get(row[SETTING], GREY) if row[SETTING] else UNUSUAL_COLOUR
                     canvas.annotate(_shade(row, time, colour, panel))
-    return _with_finding(canvas.finish(), about)
+    return canvas.finish()
 
 
 def _shade(finding: dict[str, Any], time: TimeColumn, colour: str, panel: int) -> Box:
@@ -167,13 +163,6 @@ def _axis_title(unit: str, drawn_unit: str) -> str:
     return f"{quantity} ({drawn_unit})" if quantity else drawn_unit
 
 
-def _with_finding(chart: Chart, about: About) -> Chart:
-    """Return a chart with the main finding as its title."""
-    if not about.lead:
-        return chart
-    return replace(chart, title=as_title(_DETAILS.split(about.lead[0])[0]))
-
-
 def _correlations(rows: pl.DataFrame, about: About) -> Chart:
     """Return the mean correlation of the leading pairs of each setting, with its interval."""
     pairs = rows.drop_nulls("correlation").with_columns(
@@ -200,4 +189,4 @@ def _correlations(rows: pl.DataFrame, about: About) -> Chart:
             canvas.add(replace(points, x_intervals=ends))
     if len(shown) < len(pairs):
         canvas.notes.append(f"the first {len(shown)} of {len(pairs)} pairs")
-    return _with_finding(canvas.finish(), about)
+    return canvas.finish()

@@ -1,0 +1,97 @@
+"""The notebook cells of a dataframe and of a single sentence."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.formatting import duration_text, number_text, share_text
+from foundation_lab.presentation import markup
+from foundation_lab.presentation.prose import Note
+from foundation_lab.presentation.table import TextTable
+from foundation_lab.presentation.values import MISSING
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Mapping
+
+    import polars as pl
+
+    from foundation_lab.presentation.card import Card
+
+MOST_ROWS: Final = 24
+"""The rows that fill about one screen."""
+
+FORMATS: Final[Mapping[str, Callable[[Any], str]]] = {
+    "text": str,
+    "count": number_text,
+    "number": number_text,
+    "seconds": duration_text,
+    "share": share_text,
+    "time": "{:,.3f} s".format,
+    "timestamp": "{:,.3f}".format,
+}
+"""How each kind of column is written. A timestamp is a time whose unit is unknown."""
+
+_TIMESTAMPS: Final = frozenset(
+    {"time", "start", "end", "sent", "arrived", "handled", "first_at", "last_at", "peak_at"}
+)
+"""Three significant digits would make neighbouring times look the same."""
+
+_STORED_AS: Final = {"seconds": "durations in seconds", "share": "shares from 0 to 1"}
+_LONGEST_TEXT: Final = 120
+
+
+def sentence_cell(sentence: str, footer: str = "") -> str:
+    """Return the HTML of a result that is a single sentence."""
+    return markup.cell(markup.paragraph(sentence), markup.small_print(footer))
+
+
+def with_frame(
+    card: Card,
+    frame: pl.DataFrame,
+    kinds: Mapping[str, str],
+    *,
+    most_rows: int = MOST_ROWS,
+    hidden: Collection[str] = (),
+) -> Card:
+    """Return a card with a dataframe as its table, and the frame's size and units in its footer.
+
+    Args:
+        card: The text around the table.
+        frame: The rows.
+        kinds: A key of `FORMATS` for each column whose unit is known.
+        most_rows: A longer frame is shown by its first and last rows.
+        hidden: Columns that are only counted.
+    """
+    if frame.is_empty():
+        return replace(card, footer=(*card.footer, "no rows"))
+    shown = frame.drop(hidden)
+    formats = [_kind_of(name, dtype, kinds) for name, dtype in shown.schema.items()]
+
+    def texts(part: pl.DataFrame) -> list[list[str]]:
+        return [list(map(_text, row, formats)) for row in part.iter_rows()]
+
+    is_cut = len(shown) > most_rows + 1  # the ellipsis takes a row, too
+    if is_cut:
+        half = most_rows // 2
+        rows = [*texts(shown.head(half)), ["…"] * shown.width, *texts(shown.tail(half))]
+    else:
+        rows = texts(shown)
+    numeric = {name for name, dtype in shown.schema.items() if dtype.is_numeric()}
+    size = f"{len(frame):,} × {frame.width} (rows × columns)" if is_cut or hidden else ""
+    size += f"; {len(hidden)} columns are not shown" if hidden else ""
+    units = " and ".join(text for kind, text in _STORED_AS.items() if kind in formats)
+    note = Note(size, units and f"the frame itself holds {units}")
+    return replace(card, table=TextTable(shown.columns, rows, numeric), footer=(*card.footer, note))
+
+
+def _kind_of(name: str, dtype: pl.DataType, kinds: Mapping[str, str]) -> str:
+    # Other integers may be ids or status codes, which are neither rounded nor grouped.
+    if dtype.is_float() or (dtype.is_integer() and name == "count"):
+        return kinds.get(name, "timestamp" if name in _TIMESTAMPS else "number")
+    return "text"
+
+
+def _text(value: object, kind: str) -> str:
+    text = MISSING if value is None else FORMATS[kind](value)
+    return text if len(text) <= _LONGEST_TEXT else f"{text[: _LONGEST_TEXT - 1]}…"
