@@ -1,0 +1,72 @@
+"""The names of faults: in text for people, and as values in frames."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.formatting import first_few, joined
+from foundation_lab.presentation.prose import code
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+_NOUNS: Final = {
+    "latency": "added latency",
+    "error_rate": "errors",
+    "slow_down": "slowdown",
+    "connection_reset": "connection resets",
+    "lost_request": "lost requests",
+    "lost_response": "lost responses",
+    "duplication": "duplicated messages",
+    "cpu_stress": "CPU stress",
+    "cache_flush": "flush",
+    "queue_redrive": "redrive",
+}
+"""The kinds of fault whose identifier does not read well as a noun."""
+
+_PREPOSITIONS: Final = {"lost_request": "to", "duplication": "to", "cpu_stress": "on"}
+
+_MOST_TARGETS: Final = 4
+
+
+def name_faults(faults: Iterable[tuple[str, str]]) -> str:
+    """Name faults, given as pairs of kind and target. Each kind is named once.
+
+    Targets are in backticks; use `prose.plain` for a plot or a table cell.
+
+    >>> name_faults([("error_rate", "payments")])
+    '`payments` errors'
+    >>> name_faults([("crash", "ann"), ("outage", "db"), ("crash", "cy"), ("crash", "ann")])
+    '`ann` and `cy` crash, `db` outage'
+    """
+    return ", ".join(
+        f"{_listed([code(target) for target in targets])} {_noun(kind)}"
+        for kind, targets in _targets_by_kind(faults).items()
+    )
+
+
+def fault_labels(faults: Iterable[tuple[str, str]]) -> list[str]:
+    """Return the value that frames have for each kind of fault. Programs filter by these.
+
+    >>> fault_labels([("error_rate", "payments"), ("cpu_stress", "a"), ("cpu_stress", "b")])
+    ['errors of payments', 'CPU stress on a and b']
+    """
+    return [
+        f"{_noun(kind)} {_PREPOSITIONS.get(kind, 'of')} {_listed(targets)}"
+        for kind, targets in _targets_by_kind(faults).items()
+    ]
+
+
+def _targets_by_kind(faults: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
+    targets: dict[str, list[str]] = {}
+    for kind, target in dict.fromkeys(faults):
+        targets.setdefault(kind, []).append(target)
+    return targets
+
+
+def _noun(kind: str) -> str:
+    return _NOUNS.get(kind, kind.replace("_", " "))
+
+
+def _listed(names: Sequence[str]) -> str:
+    return joined(names) if len(names) <= _MOST_TARGETS else first_few(names, _MOST_TARGETS - 1)
