@@ -3,6 +3,7 @@
 from foundation_lab.alerting import AlertHistory as AlertHistory, backtest as backtest
 from foundation_lab.analytics import Investigation as Investigation, investigate as investigate
 from foundation_lab.analytics.explore.api import (
+    correlations as correlations,
     percentiles as percentiles,
 )
 from foundation_lab.analytics.explore.result import Analysis as Analysis

@@ -16,9 +16,10 @@ NUMBER: Final = ""
 """The units of metrics. `NUMBER` also stands for an unknown unit."""
 
 COUNT: Final = "count"
+COEFFICIENT: Final = "coefficient"
 TIME: Final = "time"
 TEXT: Final = "text"
-"""The units of other columns: an integer, a point in time, and a name or label."""
+"""The units of other columns: an integer, a correlation, a point in time, and a name or label."""
 
 MISSING: Final = "—"
 
@@ -45,8 +46,8 @@ class Formatter:
         """Return a value with its unit; a dash for ``None`` or NaN."""
         if value is None or (isinstance(value, float) and math.isnan(value)):
             return MISSING
-        if unit == TEXT:
-            return str(value)
+        if unit in {TEXT, COEFFICIENT}:
+            return str(value) if unit == TEXT else f"{value:.2f}"
         if unit == TIME:
             return self.time(value)
         if unit == SHARE:

@@ -105,6 +105,18 @@ def calls_of(recording: Recording) -> pl.DataFrame:
     return calls.with_columns(asked["client"], parent=parents).select(*SCHEMA)
 
 
+def calls_without_clients(recording: Recording) -> pl.DataFrame:
+    """Return the simulated calls of services; only a `parent` that is among them is reliable.
+
+    If no service can contain a call of another, this skips the costly search for parents.
+    """
+    parts = {name: part for name, part in call_parts(recording).items() if name not in _OF_CLIENTS}
+    if not recording.facts.exact_parents or any(part.place != "whole" for part in parts.values()):
+        return recording.calls.filter(~has_role("client", recording))
+    frames = (rows for name, part in parts.items() for rows in _completed_by(recording, name, part))
+    return pl.concat([pl.DataFrame(schema=SCHEMA), *frames])
+
+
 def lazy_calls_of(recording: Recording) -> pl.LazyFrame:
     """Return the calls of a recording; see `Recording.lazy_calls`."""
     frames = []

@@ -6,7 +6,10 @@ from collections.abc import Sequence
 from typing import Any, TypeAlias
 
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.analytics.explore import percentiles as _percentiles
+from foundation_lab.analytics.explore import (
+    correlations as _correlations,
+    percentiles as _percentiles,
+)
 from foundation_lab.analytics.explore.dispatch import study_of
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.explore.source import Query
@@ -65,6 +68,53 @@ def percentiles(
     quantile_names(quantiles)  # rejects invalid ones before a sweep is rerun
     query = Query(_names(stream), _names(by), start, end, column, time, quantiles)
     return _percentiles.conclude(study_of(data, query, _percentiles.examine))
+
+
+@explains_keywords
+def correlations(
+    data: Data,
+    *,
+    stream: Names = None,
+    by: Names = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
+    column: str | None = None,
+    time: str = "time",
+) -> Analysis:
+    """Return what explains each stream's error rate and latency, the most degraded stream first.
+
+    Failures are counted by the service in which they began, if the data show it. Otherwise the
+    error rate and the p50, mean and p99 latency are correlated with the self time, queue length,
+    errors and load of each service. A correlation alone does not prove a cause.
+
+    Args:
+        data: A run, a dict of runs, the results of `lab.sweep`, or a polars or pandas dataframe.
+            A dataframe with a `duration` column holds requests. In any other, each numeric column
+            is a series, and all pairs are compared.
+        stream: The streams or series to explain. They are still compared with all others.
+        by: Columns that subdivide each stream, such as ``route``. ``service`` selects the calls
+            that each service received instead.
+        start: Keep the work that started at this time or later: ``120``, ``"2m"`` or ``"12:05"``.
+        end: Keep the work that started before this time.
+        column: The column to analyse instead of `duration`, such as ``wait``.
+        time: The time column of a dataframe.
+
+    Returns:
+        A result with the columns `stream`, `metric`, `related`, `related_metric`, `r` (Pearson's
+        coefficient), `failures` (those that began in `related`) and `outcome`. For series, it has
+        up to 20 pairs, with `series`, `related`, `r`, `lag` (by which `related` leads) and
+        `outcome`. The result's own outcome is that of its first row.
+
+    Raises:
+        ValueError: A name is unknown, the selection is empty, or requests have no times.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> lab.correlations(lab.run("slow_payments")).frame["related"][0]
+        'payments'
+    """
+    query = Query(_names(stream), _names(by), start, end, column, time)
+    return _correlations.conclude(study_of(data, query, _correlations.examine))
 
 
 def _names(names: Names) -> tuple[str, ...]:

@@ -14,8 +14,8 @@ import polars as pl
 from foundation_lab.analytics.named_series.grid import SERVICE, Grid, Measured
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
-from foundation_lab.recording.call_roles import has_role, kinds_with_role
-from foundation_lab.recording.calls import incoming_among
+from foundation_lab.recording.call_roles import kinds_with_role
+from foundation_lab.recording.calls import calls_without_clients, incoming_among
 from foundation_lab.recording.traces.failures import fatal_sessions
 from foundation_lab.recording.traces.placed import working_calls
 from foundation_lab.recording.traces.times import measure_own_times
@@ -48,7 +48,7 @@ _ONE_REQUEST_FOR_EACH_CALL: Final = frozenset({"backend", "server", "consumers"}
 _ROUNDING: Final = 1e-8
 """The seconds below which an own time is only the rounding error of a difference of times."""
 
-_OF_CALLS: Final = ("service", "start", "time", "is_ok", "is_excused")
+_OF_CALLS: Final = ("service", "start", "is_ok", "is_excused")
 
 
 class Services(NamedTuple):
@@ -58,32 +58,39 @@ class Services(NamedTuple):
     left_out: int
 
 
-def series_of_services(recording: Recording, grid: Grid, most: int) -> Services:
-    """Return the series of at `most` so many services, those of one subject together."""
+def series_of_services(
+    recording: Recording, grid: Grid, most: int, *, by_start: bool = False
+) -> Services:
+    """Return the series of at `most` so many services, those of one subject together.
+
+    A call counts in the window in which it ended, or with `by_start` in which it started.
+    """
+    at = pl.coalesce("start", "time") if by_start else pl.col("time")
     if recording.facts.files:
-        return _of_traces(recording, grid, most)
+        return _of_traces(recording, grid, most, at)
     usage = Usage.of(recording)
     resources = usage.history.resources
     uses = np.bincount(usage.history.spans.resource, minlength=len(resources))
     busiest = np.argsort(-uses, kind="stable")
-    names = _busiest_first(recording.calls["service"])
-    of_calls = _of_simulated_calls(recording, usage.history, grid, names[:most]) if names else ()
+    calls = _simulated_calls(recording, usage.history).with_columns(time=at)
+    names = _busiest_first(calls["service"])
+    of_calls = _of_simulated_calls(calls, usage.history, grid, names[:most])
     of_resources = _of_resources(usage, grid, np.sort(busiest[:most])) if resources else ()
     # A resource also knows the requests that never ended, so its load replaces that of the calls.
     found = {(one.subject, one.measure): one for one in (*of_calls, *of_resources)}
     series = sorted(found.values(), key=lambda one: one.subject)
     left_out = {*names[most:], *(resources[number].name for number in busiest[most:])}
-    return Services([*series, *_of_network(recording, grid)], len(left_out))
+    return Services([*series, *_of_network(recording, grid, at)], len(left_out))
 
 
-def _of_network(recording: Recording, grid: Grid) -> Iterator[Measured]:
+def _of_network(recording: Recording, grid: Grid, at: pl.Expr) -> Iterator[Measured]:
     """Yield the series of the messages of agents, if they serve sessions and are no streams."""
     work = {work.kind.name: work for work in work_of(recording)}
     if not {SESSIONS.name, AGENT_MESSAGES.name} <= work.keys():
         return
     messages, name = work[AGENT_MESSAGES.name].ended, AGENT_MESSAGES.plural
     sent = messages["start"].to_numpy()
-    handled = messages.select("time", own_time="duration", is_ok=pl.col("outcome") == "ok")
+    handled = messages.select(time=at, own_time="duration", is_ok=pl.col("outcome") == "ok")
     is_lost = (messages["outcome"] == "error").cast(pl.Float64).to_numpy()
     yield _own_time(name, handled, handled, grid)
     yield Measured(name, LOSSES, SERVICE, SHARE, *grid.means(sent, is_lost))
@@ -105,27 +112,31 @@ def _of_resources(usage: Usage, grid: Grid, chosen: Numbers) -> Iterator[Measure
             yield Measured(name, QUEUE, SERVICE, NUMBER, queue[number].round(9), counts)
 
 
-def _of_simulated_calls(
-    recording: Recording, history: History, grid: Grid, names: Sequence[str]
-) -> Iterator[Measured]:
-    calls = recording.calls
+def _simulated_calls(recording: Recording, history: History) -> pl.DataFrame:
+    """Return the calls of services, with their own time and how they ended."""
+    calls = calls_without_clients(recording)
     parents = find_parents(calls)
-    own_times = measure_own_times(calls, parents) - _waits_for_slots(recording, history)
+    own_times = measure_own_times(calls, parents) - _waits_for_slots(recording, calls, history)
     is_unanswered = pl.col("outcome").is_in(["rejected", "timeout"])
     is_lost = (pl.col("kind") == backend.TRANSITS.name) & (pl.col("outcome") == "timeout")
     failed_by_agents = pl.col("sequence").is_in(
         fatal_sessions(recording, calls)["parent"].implode()
     )
     rows = _with_outcomes(calls, parents).with_columns(pl.col("is_excused") | failed_by_agents)
-    rows = rows.select(
+    return rows.select(
         *_OF_CALLS,
+        "time",
         own_time=own_times.clip(lower_bound=0),
         works=pl.col("kind").is_in(kinds_with_role(recording, "server", "consumer", "task")),
         is_transit=pl.col("kind") == backend.TRANSITS.name,
         is_refusal=is_unanswered & ~is_lost & ~_have_children(parents, len(calls)),
         is_lost=is_lost,
     )
-    rows = rows.filter(~calls.select(has_role("client", recording)).to_series())
+
+
+def _of_simulated_calls(
+    rows: pl.DataFrame, history: History, grid: Grid, names: Sequence[str]
+) -> Iterator[Measured]:
     with_queues = {resource.service for resource in history.resources}
     for name, own in _by_service(rows, names).items():
         working, passing = own.filter("works"), own.filter(~pl.col("works"))
@@ -142,9 +153,9 @@ def _of_simulated_calls(
                 yield Measured(name, measure, SERVICE, PER_SECOND, *grid.rates(times.to_numpy()))
 
 
-def _waits_for_slots(recording: Recording, history: History) -> pl.Series:
+def _waits_for_slots(recording: Recording, calls: pl.DataFrame, history: History) -> pl.Series:
     """Return for each call the time in which it waited for its slot; 0 if it needed none."""
-    calls, spans = recording.calls, history.spans
+    spans = history.spans
     sequences, durations = calls["sequence"].to_numpy(), calls["duration"].to_numpy()
     is_hold = (spans.phase == HOLDING) & np.isfinite(spans.length)
     rows, holds = rows_of(spans.event[is_hold], sequences), spans.length[is_hold]
@@ -157,7 +168,7 @@ def _waits_for_slots(recording: Recording, history: History) -> pl.Series:
     return pl.Series(waits, nan_to_null=True)
 
 
-def _of_traces(recording: Recording, grid: Grid, most: int) -> Services:
+def _of_traces(recording: Recording, grid: Grid, most: int, at: pl.Expr) -> Services:
     """Return the series of traced services. No span sets a wait for a worker apart."""
     if not recording.calls["parent"].count():
         return Services([], 0)  # in a log, the only calls are the requests
@@ -165,7 +176,7 @@ def _of_traces(recording: Recording, grid: Grid, most: int) -> Services:
     calls = _with_outcomes(calls, find_parents(calls))
     names = _busiest_first(calls["service"])
     spans, received = (
-        _by_service(rows.select(*_OF_CALLS, "own_time"), names[:most])
+        _by_service(rows.select(*_OF_CALLS, "own_time", time=at), names[:most])
         for rows in (calls, incoming_among(calls))
     )
     series = [

@@ -57,7 +57,7 @@ _PARTS: Final = (1, 2, 5, 10)
 _MOST_SUBJECTS: Final = 1_000
 """The streams, and likewise the services, of a recording; they give up to a million rows."""
 
-_MOST_FOR_PAIRS: Final = 100
+MOST_FOR_PAIRS: Final = 100
 """So many services have about the 500 series that `correlations` compares."""
 
 _MOST_NAMED: Final = 3
@@ -247,18 +247,14 @@ def _of_recording(
         last = max(stream.pieces.start.max() for stream in streams)
     if length is None:
         main = [stream.pieces for stream in streams if stream.kind.name == streams[0].kind.name]
-        length = _window_for(main, first, last, is_fine=for_pairs)
-    most = _MOST_FOR_PAIRS if for_pairs else _MOST_SUBJECTS
+        length = window_for(main, first, last, is_fine=for_pairs)
+    most = MOST_FOR_PAIRS if for_pairs else _MOST_SUBJECTS
     busiest = {its.name for its in heapq.nlargest(most, streams, key=lambda its: len(its.pieces))}
     chosen = [stream for stream in streams if stream.name in busiest]
     grid = Grid.over(first, last, length, len(chosen))
     series = [one for its in chosen for one in series_of_stream(its.name, its.pieces, grid)]
     services = series_of_services(recording, grid, most)
-    rows = grid.rows([*series, *services.series])
-    if SAMPLE in recording.counts:
-        values = of_frames.values_of_samples(recording.frame(SAMPLE))
-        within = values.filter(pl.col("time").is_between(first, last))
-        rows = pl.concat([rows, of_frames.averaged(within, length, first, len(grid))])
+    rows = with_imported_metrics(grid.rows([*series, *services.series]), recording, grid)
 
     counted = [f"{len(stream.pieces):,} {stream.words}" for stream in streams[:_MOST_NAMED]]
     if others := len(streams) - len(counted):
@@ -270,7 +266,17 @@ def _of_recording(
     return SeriesTable(rows, length, ", ".join(counted), replace(timed, about=about))
 
 
-def _window_for(
+def with_imported_metrics(rows: pl.DataFrame, recording: Recording, grid: Grid) -> pl.DataFrame:
+    """Append the metrics that a recording has beside its work to a table of series."""
+    if SAMPLE not in recording.counts:
+        return rows
+    first, last = map(float, grid.edges[[0, -1]])
+    values = of_frames.values_of_samples(recording.frame(SAMPLE))
+    within = values.filter(pl.col("time").is_between(first, last))
+    return pl.concat([rows, of_frames.averaged(within, grid.length, first, len(grid))])
+
+
+def window_for(
     streams: Sequence[Pieces], first: float, last: float, *, is_fine: bool = False
 ) -> float:
     """Return the `round_window` for a period, as if a typical stream were spread over it.
@@ -374,7 +380,7 @@ def _of_work(
     first = min((float(pieces.start.min()) for pieces in streams.values()), default=0.0)
     last = max((float(pieces.end.max()) for pieces in streams.values()), default=0.0)
     if length is None:
-        length = _window_for(list(streams.values()), first, last) if streams else 1.0
+        length = window_for(list(streams.values()), first, last) if streams else 1.0
     origin = timed.start_of_windows(length) or 0.0
     start = origin + (max(first, origin) - origin) // length * length
     grid = Grid.over(start, last, length, len(streams))

@@ -10,9 +10,10 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import group_columns, positive_seconds
 from foundation_lab.analytics.calls.call_trees import TREE
-from foundation_lab.analytics.floats import DURATION_DIGITS, Numbers, usual_step
+from foundation_lab.analytics.floats import Numbers, usual_step
 from foundation_lab.analytics.frames import Frame, Rows, Timed, holds_seconds
 from foundation_lab.analytics.named_series.of_frames import is_sparse
+from foundation_lab.analytics.relations.evidence import level_constant
 from foundation_lab.analytics.series.windows import (
     align,
     every_window,
@@ -22,7 +23,7 @@ from foundation_lab.analytics.series.windows import (
 )
 from foundation_lab.analytics.subjects import are_samples, measures_of, unmixed
 from foundation_lab.errors import warn
-from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
+from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.call_roles import has_role
@@ -76,23 +77,6 @@ class Compared(Generic[Frame]):
         if not self.timed.about.is_seconds:
             return values
         return np.array([level_constant(row) for row in values]).reshape(values.shape)
-
-    def rows_of(self, names: Sequence[str]) -> pl.DataFrame:
-        """Return some series with the columns `time`, `series`, `unit` and `value`."""
-        return pl.concat(
-            pl.DataFrame([self.times.alias("time").cast(pl.Float64)]).with_columns(
-                series=pl.lit(name),
-                unit=pl.lit(self.units.get(name, NUMBER)),
-                value=self.series[name].cast(pl.Float64),
-            )
-            for name in names
-        )
-
-
-def level_constant(durations: Numbers) -> Numbers:
-    """Return the durations, rounded if they differ by nothing else than rounding."""
-    rounded = durations.round(DURATION_DIGITS)
-    return rounded if len(set(rounded[np.isfinite(rounded)])) == 1 else durations
 
 
 def of_table(table: SeriesTable[Frame]) -> Compared[Frame]:

@@ -5,19 +5,31 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Final, Unpack, cast
+from typing import Any, Final, NamedTuple, Unpack, cast
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.arguments import require_not_negative
+from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import Frame, Rows, Timed
-from foundation_lab.analytics.named_series.table import SeriesTable, series_of
-from foundation_lab.analytics.relations import compared_series, findings, what_users_see
+from foundation_lab.analytics.named_series.grid import METRIC
+from foundation_lab.analytics.named_series.table import series_of
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.relations import compared_series
 from foundation_lab.analytics.relations.best_lags import best_lags
 from foundation_lab.analytics.relations.compared_series import Compared
 from foundation_lab.analytics.relations.correlation_significance import clear_lags, p_values
+from foundation_lab.analytics.relations.evidence import Evidence, Series
+from foundation_lab.analytics.relations.origins import origins_of_streams
 from foundation_lab.analytics.relations.pairs import PAIRS, table_of_pairs
+from foundation_lab.analytics.relations.pooling import pooled
+from foundation_lab.analytics.relations.ranking import Finding, findings_of, in_order
+from foundation_lab.analytics.relations.stream_pairs import (
+    IS_OF_A_STREAM,
+    compare_streams,
+    has_streams,
+)
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.subjects import (
@@ -27,9 +39,14 @@ from foundation_lab.analytics.subjects import (
     require_calls,
     unmixed,
 )
+from foundation_lab.analytics.wording import correlations as wording
+from foundation_lab.presentation.values import NUMBER
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
+
+_MOST_TARGETS: Final = 24
+"""The series of streams that get rows."""
 
 _MOST_LAGS: Final = 60
 """The lags that are tried in each direction by default. Each one makes the test stricter."""
@@ -53,7 +70,7 @@ def correlations(
     time: str = "time",
     **_: Unpack[Selection],
 ) -> Frame:
-    """Return what goes together with what users see, or how all pairs of some series correlate.
+    """Return the correlation of every pair of series; `lab.correlations` gives a short summary.
 
     Of a recording, the latency and the failures of each stream are compared with the other series
     of `time_series`, such as the own time and the queue of each service. The caption and the plot
@@ -116,21 +133,76 @@ def correlations(
     if isinstance(frame, Mapping | Sweep):
         of_runs = for_each_run(correlations, frame, column, by, window, max_lag=max_lag, time=time)
         return cast("Frame", of_runs)
-    if max_lag is not None:
-        max_lag = require_not_negative("max_lag", seconds(max_lag, "max_lag"))
-    if by is not None or column is not None:
-        return _result(_as_named(frame, column, by, window, time), max_lag, frame)
-    if not _has_rows_to_pair(frame):
-        return _of_named_series(series_of(frame, window, time=time), max_lag, frame)
+    comparison = compare(frame, column, by, window, max_lag=max_lag, time=time)
+    evidence, timed = comparison.evidence, comparison.timed
+    findings = findings_of([evidence], *pooled([[evidence]]))
+    about = _about(comparison, findings[0])
+    pairs = evidence.pairs
+    if evidence.degradations:
+        pairs = in_order(pairs, findings)
+        # Stuck work is in none of these series, so all may seem well.
+        cautions = (*note_on_overdue(frame), *about.cautions)
+        about = replace(about, cautions=cautions, main_rows=IS_OF_A_STREAM)
+        if isinstance(frame, Recording) and _has_rows_to_pair(frame):
+            services = compared_series.without_groups(frame, None, window, time)
+            pairs = pl.concat([_all_pairs(services, max_lag), pairs])
+    return cast("Frame", replace(timed, about=about).converted(pairs, seconds=["lag"]))
 
-    if isinstance(frame, Recording):
-        table: SeriesTable[Frame] = series_of(cast("Frame", frame), window, for_pairs=True)
-        earlier = _all_pairs(compared_series.without_groups(frame, None, window, time), max_lag)
-        return _of_named_series(table, max_lag, frame, earlier)
-    compared = compared_series.without_groups(frame, None, window, time)
-    if compared.series.columns == ["value"]:  # a long frame
-        return _of_named_series(series_of(frame, window, time=time), max_lag, frame)
-    return _result(compared, max_lag, frame)
+
+class Comparison(NamedTuple):
+    """The `evidence` in one input, that input, and the start of each window."""
+
+    evidence: Evidence
+    timed: Timed[Any]
+    times: pl.Series
+
+
+def compare(
+    frame: Any,
+    column: str | Sequence[str] | None,
+    by: str | Sequence[str] | None,
+    window: float | str | None,
+    *,
+    max_lag: float | str | None,
+    time: str,
+    is_replicate: bool = False,
+) -> Comparison:
+    """Compare the series that the arguments of `correlations` select.
+
+    A run that `is_replicate` in a sweep has the default windows of `time_series`.
+    """
+    if by is not None or column is not None:
+        return _of_all(_as_named(frame, column, by, window, time), max_lag)
+    has_rows = _has_rows_to_pair(frame)
+    if has_rows and not isinstance(frame, Recording):
+        compared = compared_series.without_groups(frame, None, window, time)
+        if compared.series.columns != ["value"]:  # which a long frame has
+            return _of_all(compared, max_lag)
+    table = series_of(frame, window, time=time, for_pairs=has_rows and not is_replicate)
+    if not has_streams(table.rows):
+        return _of_all(compared_series.of_table(table), max_lag)
+
+    table = table.aligned()
+    times = table.rows["time"].unique().sort()
+    steps = _steps(max_lag, table.window, len(times))
+    evidence = compare_streams(table.rows, table.window, most=_MOST_TARGETS, steps=steps)
+    streams = {evidence.series[name].subject for name in evidence.degradations}
+    evidence = replace(evidence, origins=origins_of_streams(frame, streams, times[0]))
+    return Comparison(evidence, table.used_by("correlations", "Correlations of streams"), times)
+
+
+def compare_all(compared: Compared[Any], max_lag: float | str | None) -> Evidence:
+    """Return the correlations of all pairs of some series."""
+    series = {}
+    for column in compared.series:
+        name, values = column.name, column.cast(pl.Float64).to_numpy()
+        unit = compared.units.get(name, NUMBER)
+        series[name] = Series(name, name, "value", METRIC, unit, values, np.isfinite(values))
+    return Evidence(series, _all_pairs(compared, max_lag), relays=compared.relays)
+
+
+def _of_all(compared: Compared[Any], max_lag: float | str | None) -> Comparison:
+    return Comparison(compare_all(compared, max_lag), compared.timed, compared.times)
 
 
 def _as_named(
@@ -158,61 +230,46 @@ def _has_rows_to_pair(source: Rows[Frame]) -> bool:
     return not dataframes.is_frame(source) or not are_named_series(source)
 
 
-def _result(compared: Compared[Frame], max_lag: float | None, source: object) -> Frame:
-    """Return the result for all pairs of some series."""
-    pairs = _all_pairs(compared, max_lag)
-    finding = findings.among_all_pairs(pairs, compared, source)
-    series = compared.rows_of(finding.series) if finding.series else None
-    return _with_finding(compared.timed, finding, series).converted(pairs, seconds=["lag"])
-
-
-def _of_named_series(
-    table: SeriesTable[Frame],
-    max_lag: float | None,
-    source: object,
-    earlier: pl.DataFrame | None = None,
-) -> Frame:
-    """Return the result for the series of `time_series`, after the `earlier` rows."""
-    if not what_users_see.has_streams(table.rows):
-        return _result(compared_series.of_table(table), max_lag, source)
-    table = table.aligned()
-    steps = _steps(max_lag, table.window, table.rows["time"].n_unique())
-    explained = what_users_see.explain(table, steps)
-    finding = findings.of_streams(explained, table, source)
-    series = None
-    if finding.series:
-        series = pl.concat(table.rows.filter(series=name) for name in finding.series)
-        series = series.select("time", "series", "unit", "value")
-    timed = table.used_by("correlations", "Correlations of what users see")
-    # Work that hangs is in no latency and in no failure, so all may seem well.
-    finding = finding._replace(cautions=(*note_on_overdue(source), *finding.cautions))
-    timed = _with_finding(timed, finding, series)
-    timed = replace(timed, about=replace(timed.about, main_rows=what_users_see.IS_OF_A_STREAM))
-    parts = [pl.DataFrame(schema=PAIRS) if earlier is None else earlier]
-    return timed.converted(pl.concat(parts + [one.pairs for one in explained]), seconds=["lag"])
-
-
-def _with_finding(
-    timed: Timed[Frame], finding: findings.Finding, series: pl.DataFrame | None
-) -> Timed[Frame]:
-    about = replace(
+def _about(comparison: Comparison, finding: Finding) -> About:
+    """Return the description of a result, with the series of its first finding for the plot."""
+    evidence, timed, times = comparison
+    cautions = [wording.on_omitted(evidence.omitted)] if evidence.omitted else []
+    if finding.outcome == Outcome.UNDECIDED:
+        cautions.append(wording.on_doubt(is_sweep=False))
+    plotted = [
+        pl.DataFrame({"time": times.cast(pl.Float64), "series": one.name})
+        .with_columns(unit=pl.lit(one.unit, pl.String), value=one.values)
+        .fill_nan(None)
+        for one in _plotted(finding, evidence)
+    ]
+    return replace(
         timed.about,
-        lead=finding.sentences,
+        lead=(wording.caption(finding, in_model_time=timed.about.in_model_time),),
         outcome=finding.outcome,
-        cautions=finding.cautions,
-        series=None if series is None else timed.with_given_times(series, "time"),
+        cautions=tuple(cautions),
+        series=timed.with_given_times(pl.concat(plotted), "time") if plotted else None,
     )
-    return replace(timed, about=about)
 
 
-def _steps(max_lag: float | None, window: float, windows: int) -> int:
+def _plotted(finding: Finding, evidence: Evidence) -> list[Series]:
+    """Return the series to draw over time; without any, the plot shows all pairs."""
+    if finding.target is None or not finding.target.varies:
+        return []
+    repeats = evidence.pairs.filter("is_repeat", second=finding.target.name)["first"]
+    related = [one for one in finding.related[:1] if one.name not in repeats]
+    is_shown = evidence.degradations or (related and finding.outcome != Outcome.NOT_FOUND)
+    return [finding.target, *related] if is_shown else []
+
+
+def _steps(max_lag: float | str | None, window: float, windows: int) -> int:
     """Return the largest lag to try, in windows."""
     if max_lag is None:
         return min(_MOST_LAGS, windows // _VALUES_PER_LAG)
-    return min(math.floor(max_lag / window + 1e-9), max(windows - 1, 0))
+    longest = require_not_negative("max_lag", seconds(max_lag, "max_lag"))
+    return min(math.floor(longest / window + 1e-9), max(windows - 1, 0))
 
 
-def _all_pairs(compared: Compared[Frame], max_lag: float | None) -> pl.DataFrame:
+def _all_pairs(compared: Compared[Frame], max_lag: float | str | None) -> pl.DataFrame:
     """Return each pair of series at its best lag, the most significant first."""
     steps = _steps(max_lag, compared.window, compared.series.height)
     values, names = compared.values(steps), compared.series.columns

@@ -10,10 +10,9 @@ import polars as pl
 
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import Timed
-from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.relations.correlation_significance import SIGNIFICANT
 from foundation_lab.analytics.relations.pairs import as_stated
-from foundation_lab.analytics.relations.what_users_see import IS_OF_A_STREAM
+from foundation_lab.analytics.relations.stream_pairs import IS_OF_A_STREAM
 from foundation_lab.analytics.runs import RUN
 from foundation_lab.formatting import (
     count_text,
@@ -21,6 +20,7 @@ from foundation_lab.formatting import (
     event_text,
     unit_of,
 )
+from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import (
@@ -68,12 +68,7 @@ def correlations(pairs: pl.DataFrame, about: About) -> Chart:
     If no pair is significant, the matrix would have no colour. The strongest pairs are shown then.
     """
     if RUN not in pairs.columns and about.series is not None:
-        lead = about.lead[0]
-        # If two series are drawn, a doubt about a link is about theirs.
-        is_link = about.series["series"].n_unique() > 1
-        if is_link and any(text.startswith(Outcome.UNDECIDED) for text in about.cautions):
-            lead = f"perhaps by chance, {lead}"
-        finding = About(lead=(lead,)).caption.removesuffix(".")
+        finding = plain(sentence(about.lead[0])).removesuffix(".")
         return one_above_another(finding, about.series, about)
     if len(of_streams := pairs.filter(IS_OF_A_STREAM)):
         pairs = of_streams
@@ -194,10 +189,10 @@ def _strongest_by_chance(pairs: pl.DataFrame, about: About) -> Chart:
     names = [" with ".join(map(shortened, pair)) for pair in shown.select("first", "second").rows()]
     canvas = in_rows("Correlations", Axis("correlation", range=(-1.05, 1.05)), names)
     if not about.lead:  # otherwise the analysis has its own words
-        canvas.finding = "No pair moves together more than by chance"
+        canvas.finding = "No significant correlation"
     strongest = f"the strongest {len(shown)} of " if len(shown) < len(known) else ""
     canvas.notes.append(
-        f"{strongest}{count_text(len(known), 'pair')}; each may be chance (p ≥ {SIGNIFICANT})"
+        f"{strongest}{count_text(len(known), 'pair')}; none is significant (p ≥ {SIGNIFICANT})"
     )
     tooltips = [_cell(pair, about).tooltip for pair in shown.iter_rows(named=True)]
     canvas.add(
@@ -249,7 +244,7 @@ def _grid(
     x = Axis(scale="category", grid=None)
     y = Axis(scale="category", grid=None, is_reversed=True)
     canvas = Canvas("Correlations", x, y, panel_height=80 + 36 * len(rows))
-    canvas.notes.append(f"in brackets: may be chance (p ≥ {SIGNIFICANT})")
+    canvas.notes.append(f"in brackets: not significant (p ≥ {SIGNIFICANT})")
     if pairs["lag"].ne(0).any():
         canvas.notes.append("pairs with a clear lag are compared at that lag")
     heat = Heat("", columns, rows, shades, _CORRELATION_COLOURS, lowest=-1, highest=1)

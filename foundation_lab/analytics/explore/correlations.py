@@ -1,0 +1,223 @@
+"""What explains the error rate and the latency of each stream, or which series correlate."""
+
+from __future__ import annotations
+
+import heapq
+from collections import Counter
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.explore.result import Curve
+from foundation_lab.analytics.explore.source import SERIES, Source
+from foundation_lab.analytics.explore.study import Row
+from foundation_lab.analytics.metrics.definitions import measure_windows
+from foundation_lab.analytics.named_series import table
+from foundation_lab.analytics.named_series.grid import STREAM, Grid, Measured
+from foundation_lab.analytics.named_series.of_services import series_of_services
+from foundation_lab.analytics.named_series.of_work import RATE
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.relations import compared_series
+from foundation_lab.analytics.relations.correlation_matrix import compare_all
+from foundation_lab.analytics.relations.evidence import LATENCIES, Evidence
+from foundation_lab.analytics.relations.origins import count_origins
+from foundation_lab.analytics.relations.pooling import pooled
+from foundation_lab.analytics.relations.ranking import Finding, findings_of
+from foundation_lab.analytics.relations.stream_pairs import compare_streams
+from foundation_lab.analytics.wording import correlations as wording
+from foundation_lab.analytics.wording.phrases import with_variant
+from foundation_lab.formatting import window_text
+from foundation_lab.presentation.values import COEFFICIENT, COUNT, PER_SECOND, SECONDS, SHARE, TEXT
+from foundation_lab.recording.recording import Recording
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from foundation_lab.analytics.explore.result import Analysis
+    from foundation_lab.analytics.explore.study import Study, Variant
+    from foundation_lab.analytics.explore.subjects import Label, Subject
+    from foundation_lab.analytics.floats import Numbers
+
+_OF_STREAMS: Final = {
+    **dict.fromkeys(("metric", "related", "related_metric"), TEXT),
+    "r": COEFFICIENT,
+    "failures": COUNT,
+    "outcome": TEXT,
+}
+_OF_SERIES: Final = {"related": TEXT, "r": COEFFICIENT, "lag": SECONDS, "outcome": TEXT}
+
+_MOST_PLOTTED: Final = 4
+
+
+class Examined(NamedTuple):
+    """One run: its evidence, its subjects by name, its windows, and its stuck work by subject."""
+
+    evidence: Evidence
+    labels: dict[str, Label]
+    times: Numbers
+    window: float
+    stuck: Counter[str]
+
+
+def examine(source: Source, *, with_metrics: bool = True) -> Examined:
+    """Compare the selected subjects with all other series, whether selected or not.
+
+    Without `with_metrics`, imported metrics are left out, since their names contain their labels.
+    """
+    are_series = source.scope.keys == (SERIES,)
+    query = replace(source.query, streams=(), column=None if are_series else source.query.column)
+    whole = source if query == source.query else Source.of(source.data, query)
+    subjects = {subject.label.name: subject for subject in [*source.subjects, *whole.subjects]}
+    if are_series:
+        return _of_series(source, subjects)
+    source.require_times()
+    return _of_streams(source, subjects, with_metrics=with_metrics)
+
+
+def conclude(study: Study[Examined]) -> Analysis:
+    """Return a row for each explanation, with those of the most degraded stream first."""
+    settings = [[run.evidence for run in variant.replicates] for variant in study.variants]
+    findings = [
+        (variant, finding)
+        for variant, runs, pairs in zip(study.variants, settings, pooled(settings), strict=True)
+        for finding in findings_of(runs, pairs)
+    ]
+    findings.sort(key=lambda found: found[1].rank)
+    rows = [row for variant, finding in findings for row in _rows(variant, finding)]
+    variant, first = findings[0]
+    quantity = rows[0].label.quantity if rows else ""
+    in_model_time = variant.scope.write.in_model_time
+    headline = wording.headline(first, in_model_time=in_model_time, quantity=quantity)
+
+    runs = [run for variant in study.variants for run in variant.replicates]
+    footer = []
+    if variant.scope.has_times and len({run.window for run in runs}) == 1:
+        footer.append(f"windows of {window_text(runs[0].window, in_model_time=in_model_time)}")
+    if study.is_sweep and any(finding.origins for _, finding in findings):
+        footer.append("failures are summed over the seeds")
+    return study.result(
+        "correlations",
+        with_variant(variant.phrase, headline),
+        _OF_SERIES if variant.scope.keys == (SERIES,) else _OF_STREAMS,
+        rows,
+        outcome=first.outcome or Outcome.UNDECIDED,
+        footer=footer,
+        cautions=list(_cautions(runs, first, is_sweep=study.is_sweep)),
+        curves=list(_curves(study, [finding for _, finding in findings], quantity)),
+    )
+
+
+# -- One run ---------------------------------------------------------------------------------------
+
+
+def _of_streams(source: Source, subjects: dict[str, Subject], *, with_metrics: bool) -> Examined:
+    data, period, most = source.data, source.scope.period, table.MOST_FOR_PAIRS
+    selected = {subject.label.name for subject in source.subjects}
+    kept = heapq.nlargest(most, subjects, lambda name: (name in selected, len(subjects[name].work)))
+    length = table.window_for([subject.work for subject in source.subjects], *period, is_fine=True)
+    grid = Grid.over(*period, length)
+    series = [one for name in kept for one in _metrics(subjects[name], grid, period)]
+    if isinstance(data, Recording):
+        series += series_of_services(data, grid, most, by_start=True).series
+    rows = grid.rows(series)
+    if isinstance(data, Recording) and with_metrics:
+        rows = table.with_imported_metrics(rows, data, grid)
+
+    evidence = compare_streams(rows, length, selected=selected, most=most)
+    origins = {
+        name: count_origins(data, one.load_rows(), one.work, is_service=one.label.noun == "call")
+        for name in selected.intersection(kept)
+        if (one := subjects[name]).work.is_failed.any()
+    }
+    omitted = evidence.omitted + len(selected.difference(kept)) * len(LATENCIES)
+    return Examined(
+        replace(evidence, origins=origins, omitted=omitted),
+        {name: subjects[name].label for name in kept},
+        (grid.edges[:-1] + grid.edges[1:]) / 2,
+        length,
+        Counter({one.label.name: int(one.work.is_overdue.sum()) for one in source.subjects}),
+    )
+
+
+def _metrics(subject: Subject, grid: Grid, period: tuple[float, float]) -> Iterator[Measured]:
+    name, windows = subject.label.name, measure_windows(subject.work, period, grid.edges)
+    counts = windows["total"].to_numpy()
+    yield Measured(name, RATE, STREAM, PER_SECOND, *grid.rates(subject.work.start))
+    yield Measured(name, "error_rate", STREAM, SHARE, windows["error_rate"].to_numpy(), counts)
+    for metric in LATENCIES:
+        yield Measured(name, metric, STREAM, subject.label.unit, windows[metric].to_numpy(), counts)
+
+
+def _of_series(source: Source, subjects: dict[str, Subject]) -> Examined:
+    samples = pl.concat(
+        pl.DataFrame({"time": one.times, "value": one.values}).with_columns(name=pl.lit(name))
+        for name, one in subjects.items()
+    )
+    labels = {name: subject.label for name, subject in subjects.items()}
+    compared = compared_series.of_table(table.series_of(samples, column="value", by="name"))
+    compared = replace(compared, units={name: label.unit for name, label in labels.items()})
+    evidence = compare_all(compared, max_lag=None if source.scope.has_times else 0)
+    # The selected series come first, and a finding is about the second series of its pair.
+    selected = pl.col("first").is_in([subject.label.name for subject in source.subjects])
+    pairs = evidence.pairs.filter(selected)
+    pairs = pairs.with_columns(first="second", second="first", lag=0 - pl.col("lag"))
+    times = compared.times.to_numpy()
+    return Examined(replace(evidence, pairs=pairs), labels, times, compared.window, Counter())
+
+
+# -- The result ------------------------------------------------------------------------------------
+
+
+def _rows(variant: Variant[Examined], finding: Finding) -> list[Row]:
+    if (target := finding.target) is None:
+        return []
+    explanations: list[dict[str, Any]] = [
+        {"related": origin.service, "related_metric": "failures", "failures": origin.failures}
+        for origin in finding.origins
+    ]
+    explanations += [
+        {
+            "related": link.related.subject,
+            "related_metric": link.related.metric,
+            "r": link.r,
+            "lag": link.lag,
+            "outcome": link.outcome.value,
+        }
+        for link in finding.links
+    ]
+    shared = {"metric": target.metric, "outcome": (finding.outcome or Outcome.UNDECIDED).value}
+    labels = (run.labels.get(target.subject) for run in variant.replicates)
+    label = next(filter(None, labels))
+    return [Row(variant, label, shared | own, target.unit) for own in explanations or [{}]]
+
+
+def _cautions(runs: Sequence[Examined], first: Finding, *, is_sweep: bool) -> Iterator[str]:
+    if stuck := sum((run.stuck for run in runs), Counter[str]()):
+        yield wording.on_stuck_work(stuck)
+    if omitted := max(run.evidence.omitted for run in runs):
+        yield wording.on_omitted(omitted)
+    if first.outcome == Outcome.UNDECIDED:
+        yield wording.on_doubt(is_sweep=is_sweep)
+
+
+def _curves(study: Study[Examined], findings: Sequence[Finding], quantity: str) -> Iterator[Curve]:
+    """Yield the series of the first pairs; across seeds, their means."""
+    plotted = {
+        series.name: series
+        for finding in findings
+        if finding.target
+        for series in [finding.target, *finding.related[:1]]
+        if len(series.known)
+    }
+    for name, series in list(plotted.items())[:_MOST_PLOTTED]:
+        for variant in study.variants:
+            if runs := [run for run in variant.replicates if name in run.evidence.series]:
+                times, panel = runs[0].times, wording.series_name(series, quantity)
+                values = [
+                    np.interp(times, run.times, run.evidence.series[name].values, np.nan, np.nan)
+                    for run in runs
+                ]
+                means = np.ma.masked_invalid(values).mean(0).filled(np.nan)
+                yield Curve(panel, variant.name, series.unit, times, means)

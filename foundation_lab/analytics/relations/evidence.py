@@ -1,0 +1,107 @@
+"""What one run or dataframe contributes to a correlation analysis."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.floats import DURATION_DIGITS
+from foundation_lab.analytics.named_series import of_services, of_work
+from foundation_lab.analytics.named_series.grid import METRIC
+from foundation_lab.analytics.relations.best_lags import FEWEST_PAIRS
+from foundation_lab.analytics.relations.correlation_significance import deviations
+
+if TYPE_CHECKING:
+    from collections import Counter
+    from collections.abc import Collection, Mapping
+
+    import polars as pl
+
+    from foundation_lab.analytics.floats import Numbers
+
+LATENCIES: Final = ("p50", "mean", "p99")
+
+_METRICS: Final = {
+    of_work.RATE: "arrival_rate",
+    of_work.FAILURES: "error_rate",
+    of_work.LATENCY: "mean",
+    of_work.OPEN_WORK: "in_flight",
+    of_services.OWN_TIME: "self_time",
+    of_services.LOAD: "call_rate",
+    of_services.ERRORS: "error_rate",
+    of_services.OWN_ERRORS: "own_error_rate",
+    of_services.REFUSALS: "rejections",
+    of_services.QUEUE: "queue_length",
+    of_services.LOSSES: "loss_rate",
+}
+"""The metric for each measure of `time_series` that has another name in results."""
+
+
+class Series(NamedTuple):
+    """A `metric` of a `subject` in each window, with NaN for gaps. Pairs refer to its `name`."""
+
+    name: str
+    subject: str
+    metric: str
+    role: str
+    unit: str
+    values: Numbers
+    counts: Numbers
+
+    @classmethod
+    def of(cls, rows: pl.DataFrame) -> Series:
+        """Return the series in some rows of `time_series`."""
+        name, subject, measure, role, unit = (
+            rows[column][0] for column in ("series", "subject", "measure", "role", "unit")
+        )
+        values, counts = rows["value"].to_numpy(), rows["count"].to_numpy()
+        if role == METRIC:
+            return cls(name, name, "value", role, unit, values, counts)
+        metric = _METRICS.get(measure, measure)
+        values = level_constant(values) if metric in {*LATENCIES, "self_time"} else values
+        return cls(name, subject, metric, role, unit, values, counts)
+
+    @property
+    def known(self) -> Numbers:
+        """Its values without the gaps."""
+        return np.asarray(self.values[np.isfinite(self.values)])
+
+    @property
+    def varies(self) -> bool:
+        """Whether it has two different values."""
+        return bool(deviations(self.values).any())
+
+    @property
+    def is_comparable(self) -> bool:
+        """Whether it can have a correlation."""
+        return len(self.known) >= FEWEST_PAIRS and self.varies
+
+
+@dataclass(frozen=True)
+class Evidence:
+    """The correlations in one run.
+
+    Attributes:
+        series: The series by name.
+        pairs: Their correlations, with the columns of `pairs.PAIRS`.
+        degradations: By name, how much each stream metric degraded. Empty if there are no streams,
+            so that all pairs are compared.
+        origins: For each stream, its failures by where they began; ``None`` stands for unknown.
+        relays: The series that only repeat others, such as the latency of a retry.
+        omitted: The stream metrics that were not compared, because there are too many.
+    """
+
+    series: Mapping[str, Series]
+    pairs: pl.DataFrame
+    degradations: Mapping[str, float] = field(default_factory=dict)
+    origins: Mapping[str, Counter[str | None]] = field(default_factory=dict)
+    relays: Collection[str] = ()
+    omitted: int = 0
+
+
+def level_constant(durations: Numbers) -> Numbers:
+    """Return the durations, rounded if they differ only by rounding errors."""
+    rounded = durations.round(DURATION_DIGITS)
+    return rounded if len(set(rounded[np.isfinite(rounded)])) == 1 else durations

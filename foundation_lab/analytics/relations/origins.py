@@ -1,0 +1,71 @@
+"""Counts the failures of a stream by the service in which they began."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING
+
+import polars as pl
+
+from foundation_lab.analytics.metrics.streams import streams_of
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.sessions.table import are_sessions
+from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_messages
+from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, kind_of_rows
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from foundation_lab.analytics.metrics.ledger import Pieces
+
+
+def origins_of_streams(
+    data: object, names: Collection[str], start: float
+) -> dict[str, Counter[str | None]]:
+    """Return the origins for some streams of a recording, without the work before `start`."""
+    return {
+        stream.name: count_origins(
+            data,
+            stream.ended.filter(pl.col("start") >= start),
+            stream.pieces.begun_in(start, float("inf")),
+        )
+        for stream in (streams_of(data) if isinstance(data, Recording) else ())
+        if stream.name in names and stream.pieces.is_failed.any()
+    }
+
+
+def count_origins(
+    data: object, rows: pl.DataFrame, work: Pieces, *, is_service: bool = False
+) -> Counter[str | None]:
+    """Count the failures in some `work` by origin, given the `rows` of the part that ended.
+
+    Stuck work has no known origin. Nor has a failure that is blamed on its own stream, as when a
+    client gives up; only a service can be the origin of its own failures.
+    """
+    failed = _with_roots(data, rows).filter(pl.col("outcome") != "ok")
+    origins: Counter[str | None] = Counter()
+    if "root_service" in failed.columns:
+        roots = failed["root_service"].cast(pl.String)
+        if "service" in failed.columns and not is_service:
+            roots = roots.filter(roots.ne_missing(failed["service"].cast(pl.String)))
+        origins.update(roots.drop_nulls())
+    origins[None] = work.judged - int(work.is_ok.sum()) - origins.total()
+    return +origins
+
+
+def _with_roots(data: object, rows: pl.DataFrame) -> pl.DataFrame:
+    """Add the column `root_service`, if the data can supply it."""
+    if "root_service" in rows.columns and rows["root_service"].count():
+        return rows
+    if are_sessions(rows) and "lost" in rows.columns:
+        # Protocols tolerate some loss, so only more than that of a typical success is to blame.
+        tolerated = pl.col("lost").filter(pl.col("outcome") == "ok").median().fill_null(0)
+        network = pl.when(pl.col("lost") > tolerated).then(pl.lit(AGENT_MESSAGES.plural))
+        return rows.with_columns(root_service=network)
+    if not isinstance(data, Recording):
+        return rows
+    if kind_of_rows(rows) == MESSAGES and not data.facts.files:
+        return with_roots_of_messages(data, rows)
+    if {"parent", "kind"} <= set(rows.columns):
+        return with_root_errors(data, rows.drop("root_service", "root_error", strict=False))
+    return rows

@@ -1,0 +1,279 @@
+"""Selects the correlations that are worth reporting, and orders them.
+
+When a service slows down, every queue in front of it fills, and the queue nearest to the users
+correlates best with their latency. So the strongest correlation often names a victim. A service's
+self time and own errors do not depend on the delays of others, and come first.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.named_series.grid import SERVICE
+from foundation_lab.analytics.outcomes import Outcome, is_large_correlation
+from foundation_lab.analytics.relations.stream_pairs import is_target
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from foundation_lab.analytics.relations.evidence import Evidence, Series
+
+_DELAYS: Final = frozenset({"self_time", "loss_rate", "timeouts"})
+_ERRORS: Final = frozenset({"error_rate", "own_error_rate"})
+_TRAFFIC: Final = frozenset({"arrival_rate", "call_rate"})
+_FAILURES: Final = _ERRORS | {"rejections", "loss_rate", "timeouts"}
+
+_CAUSES_OF_LATENCY: Final = (_DELAYS, {"queue_length"}, _TRAFFIC, _ERRORS)
+_CAUSES_OF_ERRORS: Final = (_DELAYS | _ERRORS, {"queue_length"}, _TRAFFIC, {"rejections"})
+"""The kinds of explanation, in order. Utilisation and the latency of other streams accompany each
+of them, and are reported only if nothing else is."""
+
+_MODERATE: Final = 0.3
+"""A weaker correlation explains less than a tenth of the variance."""
+
+_TIE: Final = 0.02
+"""Correlations that differ by less than this do not say which service matters more."""
+
+_DEGRADED: Final = math.log(2)
+"""A metric that degraded this much leads a result, even if nothing explains it."""
+
+_MOST_PAIRS: Final = 20
+"""The findings among all pairs, of which 500 series have 124,750."""
+
+_ORDER: Final = (*Outcome, None)
+
+Obstacle = Literal["constant", "too few", "alone", "relayed"]
+
+
+class Link(NamedTuple):
+    """A correlation with a `related` series, which leads by `lag` seconds."""
+
+    related: Series
+    r: float
+    lag: float
+    outcome: Outcome
+    is_repeat: bool
+
+
+class Origin(NamedTuple):
+    """A service in which so many `failures` began, and the `series` that shows them, if any."""
+
+    service: str
+    failures: int
+    series: Series | None
+
+
+class Finding(NamedTuple):
+    """What explains one series.
+
+    Attributes:
+        target: The series; ``None`` if no pair at all can be reported.
+        links: Its correlations, the most telling first.
+        tied: How many of the first links are equally strong, as those of replicas are.
+        origins: Where its failures began, if that is known for most of them.
+        failures: The number of all its failures.
+        degradation: How much it degraded, as a `change_size`.
+        obstacle: Why it has no correlation to test.
+    """
+
+    target: Series | None
+    links: Sequence[Link] = ()
+    tied: int = 1
+    origins: Sequence[Origin] = ()
+    failures: int = 0
+    degradation: float = 0.0
+    obstacle: Obstacle | None = None
+
+    @property
+    def outcome(self) -> Outcome | None:
+        """The outcome of its first explanation; ``None`` if data are lacking."""
+        if self.origins:
+            return Outcome.FOUND
+        if self.links:
+            return self.links[0].outcome
+        return None if self.obstacle in {"too few", "alone"} else Outcome.NOT_FOUND
+
+    @property
+    def related(self) -> list[Series]:
+        """The series of its origins and links."""
+        of_origins = [origin.series for origin in self.origins if origin.series]
+        return [*of_origins, *(link.related for link in self.links)]
+
+    @property
+    def rank(self) -> tuple[float, ...]:
+        """A key that sorts the most important finding first."""
+        if self.degradation >= _DEGRADED:
+            return 0, -self.degradation
+        strength = abs(self.links[0].r) if self.links and not self.links[0].is_repeat else 0
+        return 1, _ORDER.index(self.outcome), bool(self.obstacle), -self.degradation, -strength
+
+
+def findings_of(runs: Sequence[Evidence], pairs: pl.DataFrame) -> list[Finding]:
+    """Return at least one finding for the seeds of one setting, given their `pooled` pairs."""
+    series = {name: one for run in reversed(runs) for name, one in run.series.items()}
+    series |= {
+        name: one for run in reversed(runs) for name, one in run.series.items() if one.varies
+    }
+    pairs = pairs.sort(pl.col("correlation").abs(), descending=True, maintain_order=True)
+    targets = dict.fromkeys(name for run in runs for name in run.degradations)
+    if not targets:
+        return _among_all_pairs(pairs, series, list(runs[0].relays))
+    by_quantity: dict[tuple[str, bool], list[Finding]] = {}
+    for target in (series[name] for name in targets):
+        finding = _explain(target, _candidates(target, pairs, series), runs)
+        by_quantity.setdefault((target.subject, target.metric == "error_rate"), []).append(finding)
+    best = [min(findings, key=_preference) for findings in by_quantity.values()]
+    return sorted(best, key=lambda finding: finding.rank)
+
+
+def in_order(pairs: pl.DataFrame, findings: Sequence[Finding]) -> pl.DataFrame:
+    """Sort the pairs of streams by their findings, with the reported pairs of each first."""
+    reported = {
+        finding.target.name: [series.name for series in finding.related]
+        for finding in findings
+        if finding.target
+    }
+    places = [
+        ([*reported, second].index(second), [*reported.get(second, ()), first].index(first))
+        for first, second in pairs.select("first", "second").iter_rows()
+    ]
+    strengths = pairs["correlation"].abs().to_list()
+    return pairs[sorted(range(len(pairs)), key=lambda row: (places[row], -strengths[row])), :]
+
+
+def _among_all_pairs(
+    pairs: pl.DataFrame, series: Mapping[str, Series], relays: list[str]
+) -> list[Finding]:
+    if pairs.is_empty():
+        return [Finding(None, obstacle="too few" if len(series) > 1 else "alone")]
+    others = pairs.filter(~pl.any_horizontal(pl.col("first", "second").is_in(relays)))
+    is_doubtful = ~(pl.col("significant").fill_null(value=False) | pl.col("is_repeat"))
+    best = others.sort(is_doubtful, "is_repeat", maintain_order=True).head(_MOST_PAIRS)
+    findings = [Finding(series[row["second"]], [_link(row, series)]) for row in best.to_dicts()]
+    return findings or [Finding(None, obstacle="relayed")]
+
+
+def _preference(finding: Finding) -> tuple[float, ...]:
+    """Of a stream's latency metrics, prefer the one that degraded most and is explained."""
+    return finding.degradation < _DEGRADED, _ORDER.index(finding.outcome), *finding.rank
+
+
+def _link(row: Mapping[str, Any], series: Mapping[str, Series]) -> Link:
+    r, is_certain = row["correlation"], bool(row["significant"] or row["is_repeat"])
+    outcome = Outcome.of(is_significant=is_certain, is_large=is_large_correlation(r))
+    return Link(series[row["first"]], r, row["lag"], outcome, row["is_repeat"])
+
+
+def _links_of(target: Series, pairs: pl.DataFrame, series: Mapping[str, Series]) -> list[Link]:
+    """Return all correlations of a series. A pair of two streams is listed only once."""
+    mirrored = pairs.filter(first=target.name).with_columns(first="second", lag=-pl.col("lag"))
+    rows = [*pairs.filter(second=target.name).to_dicts(), *mirrored.to_dicts()]
+    return sorted((_link(row, series) for row in rows), key=lambda link: -abs(link.r))
+
+
+def _candidates(target: Series, pairs: pl.DataFrame, series: Mapping[str, Series]) -> list[Link]:
+    """Return the correlations that could explain a stream metric, the strongest first."""
+    by_metric = {(one.role, one.subject, one.metric): one for one in series.values()}
+
+    def is_plausible(other: Series) -> bool:
+        if other.metric == "error_rate":  # it may include the errors of the service's callees
+            return (other.role, other.subject, "own_error_rate") not in by_metric
+        return other.metric != "p99"
+
+    links = [link for link in _links_of(target, pairs, series) if is_plausible(link.related)]
+    if target.metric != "p99":
+        return links
+    # The p99 of a window grows with its sample size, and so with anything that follows the load.
+    # The mean has no such bias, and a real change in the tail moves it too.
+    mean = by_metric[target.role, target.subject, "mean"]
+    of_mean = {link.related.name: link.r for link in _links_of(mean, pairs, series)}
+    return [link for link in links if 2 * of_mean.get(link.related.name, 0) * link.r >= link.r**2]
+
+
+def _explain(target: Series, candidates: list[Link], runs: Sequence[Evidence]) -> Finding:
+    counts: Counter[str | None] = Counter()
+    if target.metric == "error_rate":
+        counts = sum((run.origins.get(target.subject, Counter()) for run in runs), counts)
+    origins = _origins(counts, candidates)
+    notable = [
+        link
+        for link in candidates
+        if link.outcome != Outcome.NOT_FOUND and abs(link.r) >= _MODERATE
+        if any(_covers(run, link.related.name, target.name) for run in runs)
+    ]
+    if origins:  # only add what the counts cannot show, such as the queue behind a timeout
+        notable = [
+            link
+            for link in notable
+            if link.outcome == Outcome.FOUND and is_large_correlation(link.r)
+            if link.related.metric not in _FAILURES or link.related.subject not in counts
+        ]
+    links = _likely_causes(target, notable)
+    if not links and not origins:
+        links = sorted(notable, key=lambda link: is_target(link.related))[:1]
+    tied = [link for link in notable if links and _are_tied(link, links[0])]
+    return Finding(
+        target,
+        [*links[:1], *tied, *links[1:]],
+        tied=1 + len(tied),
+        origins=origins,
+        failures=counts.total(),
+        degradation=sum(run.degradations.get(target.name, 0) for run in runs) / len(runs),
+        obstacle=None if candidates or origins else _obstacle(target),
+    )
+
+
+def _origins(counts: Counter[str | None], candidates: Sequence[Link]) -> list[Origin]:
+    if 2 * counts[None] > counts.total():
+        return []
+    shown_by = {
+        link.related.subject: link.related
+        for link in reversed(candidates)
+        if link.related.role == SERVICE and link.related.metric in _FAILURES
+    }
+    return [Origin(name, count, shown_by.get(name)) for name, count in counts.most_common() if name]
+
+
+def _covers(run: Evidence, related: str, target: str) -> bool:
+    """Return whether a series has values over half the range of a target.
+
+    A replica that was stopped before an incident does not explain it.
+    """
+    if not {related, target} <= run.series.keys():
+        return False
+    values = run.series[target].values
+    shared = values[np.isfinite(values) & np.isfinite(run.series[related].values)]
+    return bool(len(shared) and 2 * np.ptp(shared) >= np.ptp(run.series[target].known))
+
+
+def _likely_causes(target: Series, links: Sequence[Link]) -> list[Link]:
+    """Return the strongest large link of each kind, or else the strongest moderate one.
+
+    A cause rises with the incident, and does not follow it. What falls, such as the load behind a
+    breaker, is a consequence.
+    """
+    kinds = _CAUSES_OF_ERRORS if target.metric == "error_rate" else _CAUSES_OF_LATENCY
+    rising = [
+        link for link in links if link.r > 0 and link.lag >= 0 and not is_target(link.related)
+    ]
+    by_kind = ([link for link in rising if link.related.metric in kind] for kind in kinds)
+    best = [of_kind[0] for of_kind in by_kind if of_kind]
+    large = [link for link in best if is_large_correlation(link.r)]
+    return large or sorted(best, key=lambda link: -link.r)[:1]
+
+
+def _are_tied(link: Link, best: Link) -> bool:
+    is_alike = (link.related.role, link.related.metric) == (SERVICE, best.related.metric)
+    is_as_strong = link.outcome == best.outcome and abs(link.r - best.r) < _TIE
+    return link is not best and is_alike and is_as_strong
+
+
+def _obstacle(target: Series) -> Obstacle:
+    if len(target.known) > 1 and not target.varies:
+        return "constant"
+    return "alone" if target.is_comparable else "too few"
