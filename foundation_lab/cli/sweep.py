@@ -207,7 +207,7 @@ def find(
     Give at least one limit, with --at-most or --at-least. The exit code is 1 if no value is found.
     """
     from foundation_lab import lab
-    from foundation_lab.cli.printing.sweep_tables import render_tables
+    from foundation_lab.cli.printing.sweep_tables import render_card
     from foundation_lab.experiments.comparison import tables
 
     ((key, text),) = _pairs("the argument", [values]).items()
@@ -234,7 +234,7 @@ def find(
             answer["range"] = found.range
         print_json({**answer, "steps": found.steps.to_dicts(), **trust_as_json(found.results)})
     else:
-        print_table(render_tables(tables.of_search(found, cli=True)))
+        print_table(render_card(tables.of_search(found, cli=True)))
     finish(found.results, options["out"], problems)
     if not found:
         raise typer.Exit(MISSED)

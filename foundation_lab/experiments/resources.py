@@ -9,6 +9,7 @@ from foundation_lab.analytics.usage.history import OF_SIMPY
 from foundation_lab.analytics.usage.reading import Usage, is_too_large
 from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.formatting import share_text
+from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.events.simpy import ResourceChanged
@@ -150,14 +151,16 @@ def too_few_granted(metric: str, figures: Mapping[str, Any]) -> bool:
 
 def on_idle_workers(metrics: Iterable[str], runs: Sequence[Mapping[str, Any]]) -> list[str]:
     """Return a sentence on each metric that describes the idle workers of a queue, not its jobs."""
-    cautions = []
+    cautions: list[str] = []
     for metric in dict.fromkeys(metrics):
         store, _, figure = metric.rpartition(".")
         if figure in _OF_IDLE_WORKERS and _waiters_at(store, runs) is _ITEMS:
             cautions.append(
-                f"{metric} describes the processes that wait for an item of {store}, which are "
-                f"idle workers, because this store is read as a queue. For its items, use "
-                f"{store}.mean_item_wait or {store}.items_left."
+                Note(
+                    f"{code(metric)} describes the processes that wait for an item of {store}, "
+                    "which are idle workers, because this store is read as a queue",
+                    f"for its items, use {store}.mean_item_wait or {store}.items_left.",
+                )
             )
     return cautions
 
@@ -171,7 +174,7 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
     every = [figures for runs in settings.values() for figures in runs]
     names = dict.fromkeys(name for figures in every for name in figures)
     resources = [name.rpartition(".")[0] for name in names if name.endswith(".granted_share")]
-    cautions = []
+    cautions: list[str] = []
     for resource in resources:
         shares = {label: _granted_share(resource, runs) for label, runs in settings.items()}
         low = [
@@ -184,9 +187,11 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
             waiters = _waiters_at(resource, every)
             subject, served = waiters.words
             cautions.append(
-                f"Of the {subject} {resource}, only {listed} were {served}; the others gave up "
-                "or still wait, and are missing from its waiting times. Set a limit on "
-                f"{resource}.{waiters.share}, too."
+                Note(
+                    f"Of the {subject} {resource}, only {listed} were {served}; the others gave up "
+                    "or still wait, and are missing from its waiting times",
+                    f"set a limit on {resource}.{waiters.share}, too.",
+                )
             )
     return cautions
 

@@ -20,7 +20,9 @@ from foundation_lab.experiments import saved
 from foundation_lab.experiments.cautions import cautions_of
 from foundation_lab.experiments.cautions.broken import bad_news
 from foundation_lab.experiments.comparison import tables
+from foundation_lab.experiments.comparison.conclusion import card_of
 from foundation_lab.experiments.comparison.grid import grid_of
+from foundation_lab.experiments.comparison.verdicts import findings
 from foundation_lab.experiments.failures import shortfall
 from foundation_lab.experiments.forecasts.ranges import range_of
 from foundation_lab.experiments.forecasts.reliability import Trust, caution_lines, trust_of
@@ -38,9 +40,10 @@ from foundation_lab.experiments.outcome import LATENCY, RESULT, RUN_COLUMNS, has
 from foundation_lab.experiments.resources import usual_of_idle_workers
 from foundation_lab.experiments.reuse import store
 from foundation_lab.experiments.running.pool import Workers
-from foundation_lab.experiments.settings import as_text, column, labels, printable
+from foundation_lab.experiments.settings import as_text, column, labels
 from foundation_lab.formatting import count_text
 from foundation_lab.output.reservation import expanded
+from foundation_lab.presentation.prose import code, printable_note
 from foundation_lab.recording.aggregates.intervals import Interval, holm, wilson
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import FunctionCall
@@ -54,6 +57,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.metrics import Limit
     from foundation_lab.experiments.outcome import Model, Outcome
     from foundation_lab.experiments.settings import Setting
+    from foundation_lab.presentation.card import Card
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.views import View
 
@@ -253,9 +257,9 @@ class Results:
     def cautions(self) -> list[str]:
         """The cautions on broken runs, and on figures that the runs cannot support."""
         if self.trusts:
-            broken = map(printable, bad_news(self._by_label))
+            broken = map(printable_note, bad_news(self._by_label))
             return [*broken, *caution_lines(self.trusts, self.labels)]
-        return list(map(printable, cautions_of(self._by_label)))
+        return list(map(printable_note, cautions_of(self._by_label)))
 
     def trust(self) -> pl.DataFrame:
         """Return how far to trust the forecasts of a learned model; no rows for any other.
@@ -425,7 +429,7 @@ class Results:
     ) -> View:
         """Return the settings as a view that needs no kernel; `save` writes it as a page.
 
-        It begins with a verdict in words, and continues with `plot`, unless the settings are
+        It begins with a headline and a table, and goes on with `plot`, unless the settings are
         variants or a grid of more than 12. Failed runs are mentioned first.
 
         If the settings combine their values in every way, each varied name gets a slider. They
@@ -531,16 +535,28 @@ class Results:
         return len(self._rows)
 
     def __repr__(self) -> str:
-        return "\n".join([self.headline, *self.cautions])
+        return self._card.text()
 
     @property
     def headline(self) -> str:
-        """The numbers of runs and settings, and what went wrong."""
+        """The main difference between the settings, or else that runs are missing or broken."""
+        return self._card.headline
+
+    def _repr_html_(self) -> str:
+        return tables.cell_of(self)
+
+    # -- Private -------------------------------------------------------------------------------
+
+    @cached_property
+    def _card(self) -> Card:
+        return card_of(self, findings(self))
+
+    @property
+    def _scope(self) -> str:
+        """The model, the numbers of runs and settings, and notes on how they were run."""
         runs = count_text(len(self), "run")
         settings = count_text(len(self.runs), "setting")
         parts = [f"{runs} of {settings}"]
-        if errors := [each.error for each in self._outcomes if each.error]:
-            parts.append(f"{len(errors)} failed, the first with {errors[0]}")
         if self.interrupted:
             parts.append("interrupted")
         if self.precise is False:
@@ -552,12 +568,7 @@ class Results:
             if heading != name
         ]
         parts += filter(None, [note_on_work(self._outcomes)])
-        return printable(f"Results of {self.name}: {'; '.join(parts)}")
-
-    def _repr_html_(self) -> str:
-        return tables.cell_of(self)
-
-    # -- Private -------------------------------------------------------------------------------
+        return f"{code(self.name)}: {'; '.join(parts)}"
 
     def _analysed(self, analysis: Callable[..., object], *arguments: Any, **keywords: Any) -> Any:
         """Return what an analysis finds across the seeds; see `analytics.runs.Sweep`."""

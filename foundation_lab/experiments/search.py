@@ -32,7 +32,6 @@ from foundation_lab.experiments.metrics import (
     Limits,
     Metric,
     limits_of,
-    note_on_limits,
     why_no_limit_is_met,
 )
 from foundation_lab.experiments.models.source import Runnable
@@ -46,6 +45,8 @@ from foundation_lab.experiments.settings import (
     listed,
     printable,
 )
+from foundation_lab.formatting import count_text
+from foundation_lab.presentation.prose import Note, code, printable_note, sentence
 from foundation_lab.quantities import whole
 from foundation_lab.recording.aggregates.intervals import Interval
 
@@ -121,65 +122,75 @@ class Found:
         return self._has_answer
 
     def __repr__(self) -> str:
-        return "\n".join([self.headline, *self.remarks])
-
-    @property
-    def remarks(self) -> list[str]:
-        """How far to trust the answer, and for a learned model its range."""
-        remarks = [] if self.range is None else [_range_text(self.name, *self.range)]
-        if self._skipped_first and not self:
-            remarks.append(
-                f"{printable(self._skipped_first)} was not tried. If earlier values are better, as "
-                "lower loads are, give the values in reverse order."
-            )
-        trust = self._trust()
-        if self._judged is not None:
-            runs = self._judged.finished
-            setting = {f"{self.name}={as_text(self._judged.setting[self.name])}": runs}
-            cautions = cautions_of(setting) if trust is None else bad_news(setting)
-            cautions += on_unjudged_work(runs, [limit.metric for limit in self.results.limits])
-            remarks += map(printable, cautions)
-        if trust is None:
-            return remarks
-        subject = f"With {self._text(self.value)}" if self else "With the best value that was tried"
-        remarks.append(f"{subject}, the busiest resource is: {trust.busiest_text}.")
-        if trust.collapsed:
-            remarks.append(f"Collapsed: {trust.collapsed_text}.")
-        return [*map(printable, remarks), *caution_lines([trust], [subject])]
+        return tables.of_search(self).text()
 
     @property
     def headline(self) -> str:
-        """The answer in a sentence. If runs failed, it says so first."""
-        results = self.results
-        texts = []
-        for limit in results.limits:
-            (metric,) = results.metrics(limit.metric)
-            texts.append(limit.text(metric))
-        limits = " and ".join(texts)
+        """The answer in a sentence, which also says whether runs failed."""
+        limits = " and ".join(
+            limit.text(*self.results.metrics(limit.metric)) for limit in self.results.limits
+        )
         if self:
-            answer = f"{self.name}={self._text(self.value)} is the first value"
+            answer = f"{code(f'{self.name}={self._text(self.value)}')} is the first value"
         else:
-            answer = f"No value of {self.name} was"
-        parts = [f"{answer} shown to keep {limits} ({len(results)} runs)"]
+            answer = f"No value of {code(self.name)} was"
+        caveat = f", but {count_text(self._failed, 'run')} failed" if self._failed else ""
+        return printable(f"{answer} shown to keep {limits}{caveat}.")
+
+    @property
+    def cautions(self) -> list[str]:
+        """Why the answer may mislead, as the notebook and `print` show it."""
+        clauses = []
+        if self._failed:
+            consequence = "their values count as misses, although they may be enough"
+            clauses.append(shortfall(self.results.runs, consequence))
+        if self.results.interrupted:
+            clauses.append("the search was interrupted")
         if self.too_close:
-            parts.append(f"too close to call: {', '.join(map(self._text, self.too_close))}")
+            clauses.append(f"too close to call: {', '.join(map(self._text, self.too_close))}")
         if NO_VALUE in self.steps["verdict"]:
-            parts.append("some runs gave no value, which counts as a miss")
+            clauses.append("some runs gave no value, which counts as a miss")
         if self._has_overload:
-            parts.append("a value counts as a miss if most requests of a run were not granted")
+            clauses.append("a value counts as a miss if most requests of a run were not granted")
         elif objection := self._objection:
-            parts.append(objection)
-        parts += filter(None, [note_on_limits(results.limits, results._outcomes)])
-        if results.interrupted:
-            parts.append("interrupted")
-        sentence = printable("; ".join([*parts, *results.notes]))
-        if not any(each.error for runs in results.runs for each in runs.finished):
-            return sentence
-        consequence = "their values count as misses, although they may be enough"
-        return f"{shortfall(results.runs, consequence)} {sentence}"
+            clauses.append(objection)
+        return [*(printable(sentence(text)) for text in clauses), *self._cautions_on_answer()]
+
+    @property
+    def remarks(self) -> list[str]:
+        """The cautions on the answer's runs, and for a learned model its range and bottleneck."""
+        remarks = [] if self.range is None else [_range_text(self.name, *self.range)]
+        if (trust := self._trust()) is not None:
+            remarks.append(f"{self._subject}, the busiest resource is: {trust.busiest_text}.")
+            if trust.collapsed:
+                remarks.append(f"Collapsed: {trust.collapsed_text}.")
+        return [*map(printable, remarks), *self._cautions_on_answer()]
 
     def _repr_html_(self) -> str:
         return tables.of_search(self).html()
+
+    def _cautions_on_answer(self) -> list[str]:
+        cautions: list[str] = []
+        trust = self._trust()
+        if self._skipped_first and not self:
+            advice = "if earlier values are better, as lower loads are, reverse their order."
+            cautions.append(Note(f"{code(self._skipped_first)} was not tried", advice))
+        if self._judged is not None:
+            runs = self._judged.finished
+            setting = {f"{self.name}={as_text(self._judged.setting[self.name])}": runs}
+            cautions += cautions_of(setting) if trust is None else bad_news(setting)
+            cautions += on_unjudged_work(runs, [limit.metric for limit in self.results.limits])
+        if trust is not None:
+            cautions += caution_lines([trust], [self._subject])
+        return list(map(printable_note, cautions))
+
+    @property
+    def _subject(self) -> str:
+        return f"With {self._text(self.value)}" if self else "With the best value that was tried"
+
+    @property
+    def _failed(self) -> int:
+        return sum(bool(outcome.error) for outcome in self.results._outcomes)
 
     @property
     def _has_overload(self) -> bool:
@@ -195,7 +206,7 @@ class Found:
                 reasons = (why_no_limit_is_met(metric, run, limit) for run in runs if not run.error)
                 reason = next(filter(None, reasons), None)
                 if reason and limit.allows(metric.estimate(runs).estimate):
-                    return f"{label} counts as a miss, because {reason}"
+                    return f"{code(label)} counts as a miss, because {reason}"
         return None
 
     def _text(self, value: Any) -> str:
@@ -265,8 +276,8 @@ def find(
         >>> from foundation_lab import lab
         >>> def wait(seed, servers):
         ...     return 1 / servers + seed % 2 / 100
-        >>> lab.find(wait, "servers", range(1, 17), "value", at_most=0.2, workers=0)
-        servers=6 is the first value shown to keep value at most 0.2 (65 runs)
+        >>> lab.find(wait, "servers", range(1, 17), "value", at_most=0.2, workers=0).headline
+        '`servers=6` is the first value shown to keep value at most 0.2.'
     """
     experiment = Experiment(model, **options)
     experiment.limits = limits_of(_by_metric(metric, at_most), _by_metric(metric, at_least))

@@ -44,6 +44,12 @@ def statements_of(texts: Iterable[str]) -> tuple[str, ...]:
     return tuple(filter(None, map(statement_of, texts)))
 
 
+def printable_note(text: str) -> Note:
+    """Return a text with its control characters escaped, keeping its advice separate."""
+    note = text if isinstance(text, Note) else Note(text)
+    return Note(printable(note.statement), printable(note.advice))
+
+
 def prefixed(prefix: str, text: str) -> Note:
     """Return a text with a prefix, keeping the advice of a `Note` separate."""
     note = text if isinstance(text, Note) else Note(text)

@@ -5,8 +5,7 @@ are in `foundation_lab.reporting.charts`; import it only where needed, since it 
 
 Start with `report`. It shows the `summary`, the `views`, and the charts `of_recordings`; those
 `of_results` plot analyses. Both are built with `drawing`, and drawn by `plotly` or by
-`svg`. `cells` has what a notebook shows for a recording or a result, and
-`text_tables` the tables of experiments.
+`svg`. `cells` has what a notebook shows for a recording.
 """
 
 from foundation_lab._interface.former_modules import modules_on_first_use

@@ -2,31 +2,45 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from rich.console import Group
 from rich.text import Text
 
 from foundation_lab.cli.printing.terminal import plain_table
+from foundation_lab.presentation.table import TextTable
+from foundation_lab.presentation.titled_tables import Detailed
 
 if TYPE_CHECKING:
     from rich.console import RenderableType
 
-    from foundation_lab.reporting.text_tables import Table, Tables
+    from foundation_lab.presentation.card import Card
+    from foundation_lab.presentation.titled_tables import Tables
 
 
-def render_tables(shown: Tables) -> RenderableType:
-    """Return the tables, followed by the headline and the notes."""
+def render_card(card: Card) -> RenderableType:
+    """Return the headline, the table and the notes of a card."""
+    ending = replace(card, headline="", table=TextTable()).text()
+    tables = [_table("", card.table)] if card.table.rows else []
+    return Group(Text(card.headline, "bold"), *tables, Text(ending))
+
+
+def render_tables(shown: Tables | Detailed) -> RenderableType:
+    """Return the card, if there is one, and the tables followed by their headline and notes."""
+    if isinstance(shown, Detailed):
+        return Group(render_card(shown.card), Text(), render_tables(shown.details))
     lines = [line for line in (shown.headline, *shown.notes) if line]
-    return Group(*map(_table, shown.tables), *map(Text, lines))
+    tables = (_table(table.title, table.layout()) for table in shown.tables)
+    return Group(*tables, *map(Text, lines))
 
 
-def _table(shown: Table) -> RenderableType:
+def _table(title: str, shown: TextTable) -> RenderableType:
     """Return a table whose cells wrap in a narrow terminal."""
-    table = plain_table(shown.title, (), ())
+    table = plain_table(title, (), ())
     for heading in shown.headings:
-        is_right = shown.is_right_aligned(heading)
-        table.add_column(heading, justify="right" if is_right else "left", overflow="fold")
+        is_right = heading in shown.numeric
+        table.add_column(Text(heading), justify="right" if is_right else "left", overflow="fold")
     for row in shown.rows:
-        table.add_row(*map(Text, row.values()))
+        table.add_row(*map(Text, row))
     return table

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final, TypeVar
@@ -15,6 +14,7 @@ from foundation_lab.experiments.across_seeds.repeats import Repeats
 from foundation_lab.experiments.cautions.broken import bad_news
 from foundation_lab.experiments.settings import printable
 from foundation_lab.formatting import count_text
+from foundation_lab.presentation.prose import Note, printable_note
 from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
 
 Found = TypeVar("Found")
@@ -25,8 +25,6 @@ CONFIDENCE: Final = 0.95
 """The confidence level for analyses that have no argument for it."""
 
 MORE_SEEDS: Final = "to decide, give the sweep more seeds"
-
-_SECOND_SENTENCE: Final = re.compile(r"\. ([A-Z][a-z]*\b)")
 
 MOST_NAMED: Final = 3
 """The rows that a caption describes; the table has all of them."""
@@ -111,17 +109,12 @@ def basis(repeats: Repeats[Any]) -> str:
 def cautions_on_runs(repeats: Repeats[Any]) -> list[str]:
     """Return which runs are missing or broken, and whether the seeds can show a spread."""
     results = repeats.results
-    cautions = [*repeats.cautions, *as_clauses(bad_news(results._by_label))]
+    cautions = [*repeats.cautions, *map(printable_note, bad_news(results._by_label))]
     if any(0 < len(by_seed) < LEAST_RUNS for by_seed in repeats.by_setting):
-        cautions.append("one seed cannot speak for the system; give the sweep seeds=10")
+        cautions.append(Note("one seed cannot speak for the system", "pass `seeds=10`"))
     elif all(runs.are_all_the_same for runs in results.runs):
         cautions.append("all seeds gave the same run, so they add nothing to it")
     return cautions
 
 
-def as_clauses(sentences: Sequence[str]) -> list[str]:
-    """Return the cautions of a sweep as `About` has them: a plot shows them up to a semicolon."""
-    clauses = (printable(sentence).removesuffix(".") for sentence in sentences)
-    return [
-        _SECOND_SENTENCE.sub(lambda found: f"; {found[1].lower()}", text, 1) for text in clauses
-    ]
+as_clauses = list

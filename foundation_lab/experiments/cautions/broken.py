@@ -7,10 +7,11 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from operator import attrgetter
 from typing import Final
 
-from foundation_lab.experiments.cautions.listing import Settings, by_work, in_runs, listed
+from foundation_lab.experiments.cautions.listing import Settings, by_work, in_runs, listed, work_in
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.resources import on_idle_workers
-from foundation_lab.formatting import share_text
+from foundation_lab.formatting import count_text, share_text
+from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.work.estimates import caution_on
 from foundation_lab.summary.judge import NOTABLE_SHARE, TOO_LONG, is_more_than, stood_still
 from foundation_lab.summary.requests import Client
@@ -21,14 +22,27 @@ _MANY_FAILURES: Final = 0.05
 convention."""
 
 
+def worst_problem(runs: Collection[Outcome]) -> str:
+    """Return a headline on the first kind of `bad_news`; empty if there is none."""
+    problems = {
+        "the model had a bug or violated a rule": _has_defect,
+        "work stalled": _has_stalled,
+        "sessions ended twice": _ended_twice,
+    }
+    for problem, applies in problems.items():
+        if count := sum(map(applies, runs)):
+            return f"{problem} in {count:,} of {count_text(len(runs), 'run')}"
+    return ""
+
+
 def bad_news(settings: Settings) -> list[str]:
-    """Return the problems that the figures do not show. A verdict begins with these sentences."""
+    """Return the problems that the figures do not show."""
     sentences = []
-    if where := _where(settings, lambda run: bool(run.defects)):
+    if where := _where(settings, _has_defect):
         first = next(run.defects[0] for runs in settings.values() for run in runs if run.defects)
         sentences.append(f"The model had a bug or violated a rule {where}. {first.text}")
     sentences += _on_standstills(settings)
-    if where := _where(settings, lambda run: PeerEndedAgain.event_name in run.events):
+    if where := _where(settings, _ended_twice):
         sentences.append(
             f"Sessions ended twice, in different ways, {where}; only the first end counts."
         )
@@ -63,9 +77,10 @@ def on_open_work(settings: Settings) -> Iterator[str]:
                 "only after the end of the run. The latencies count their whole durations."
             )
         if shares := _shares(by_setting, attrgetter("too_long"), lambda run: run.too_long > 0):
-            yield (
+            yield Note(
                 f"Of the {subject}, {listed(shares, settings)} {TOO_LONG}. "
-                "The success rate and the latencies leave them out; make the run longer."
+                "The success rate and the latencies leave them out",
+                "make the run longer.",
             )
 
 
@@ -84,10 +99,22 @@ def on_unjudged_work(runs: Collection[Outcome], limited: Collection[str]) -> Ite
         total = sum(work.finished + work.overdue for work in own)
         failed = 1 - sum(work.ok for work in own) / total
         if failed > _MANY_FAILURES:
-            yield (
-                f"Of the {subject}, {share_text(failed)} failed or were overdue. To judge them by "
-                f"themselves, set a limit on {own[0].name}.success."
+            yield Note(
+                f"Of the {subject}, {share_text(failed)} failed or were overdue",
+                f"set a limit on {code(f'{own[0].name}.success')}.",
             )
+
+
+def _has_defect(run: Outcome) -> bool:
+    return bool(run.defects)
+
+
+def _has_stalled(run: Outcome) -> bool:
+    return any(work.standstill is not None for work in work_in(run).values())
+
+
+def _ended_twice(run: Outcome) -> bool:
+    return PeerEndedAgain.event_name in run.events
 
 
 def _left_open(work: Client) -> int:

@@ -9,6 +9,7 @@ from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.comparison.conclusion import (
     LEAST_FOR_A_CURVE,
+    completed_runs,
     listed,
     main_finding,
 )
@@ -20,8 +21,8 @@ from foundation_lab.experiments.comparison.plot import (
     subject_of,
 )
 from foundation_lab.experiments.comparison.verdicts import findings, is_large, with_final_success
-from foundation_lab.formatting import count_text
 from foundation_lab.reporting.drawing.canvas import empty_chart
+from foundation_lab.reporting.drawing.texts import as_title
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -61,7 +62,7 @@ def chart_of(results: Results, names: Sequence[str], options: Options) -> Chart:
 
     chart = chart_of_columns(results, columns, options, draws_all=bool(names or results.chosen))
     if chart.marks and not (options.title or results.shortfall):
-        return replace(chart, finding=main_finding(results, columns))
+        return replace(chart, finding=as_title(main_finding(results, columns)))
     return chart
 
 
@@ -81,7 +82,7 @@ def chart_of_columns(
     metrics = [column.metric for column in shown]
     title = options.title or named(results, subject_of(metrics, parameters_of(results.runs)))
     if results.shortfall:
-        title = f"{_missing_runs(results)} · {title}"
+        title = f"Only {completed_runs(results)} · {title}"
     if not shown:
         return empty_chart(title, results.shortfall or "No run is complete.")
 
@@ -143,9 +144,3 @@ def _notes_on(others: Sequence[Judged]) -> list[str]:
         which = listed(alike) if len(alike) <= _MOST_NAMED else f"{len(alike)} other metrics"
         notes.append(f"no clear difference in {which}")
     return notes
-
-
-def _missing_runs(results: Results) -> str:
-    planned = sum(len(runs.seeds) for runs in results.runs)
-    complete = sum(outcome.error is None for runs in results.runs for outcome in runs.finished)
-    return f"Only {complete:,} of {count_text(planned, 'run')}"

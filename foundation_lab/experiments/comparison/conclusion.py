@@ -1,28 +1,27 @@
-"""The verdict on the settings of an experiment, in a few plain sentences."""
+"""The card of a sweep: a headline, a row for each setting, and a footer."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
-from foundation_lab.experiments.cautions.broken import bad_news
+from foundation_lab.experiments.cautions.broken import worst_problem
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
 from foundation_lab.experiments.comparison.trends import Trend
 from foundation_lab.experiments.comparison.verdicts import SAME_RUNS, may_be_worse
-from foundation_lab.experiments.settings import printable
 from foundation_lab.formatting import count_text, first_few, joined
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.cells import MOST_ROWS
+from foundation_lab.presentation.prose import Note, code, plain, sentence
+from foundation_lab.presentation.table import Strong, TextTable
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from foundation_lab.experiments.comparison.parameters import Parameter
     from foundation_lab.experiments.comparison.verdicts import Judged
     from foundation_lab.experiments.results import Results
 
-_MOST_FIGURES: Final = 2
-"""The metrics that a sentence gives for a setting, in each direction."""
-
-_MOST_METRICS: Final = 3
-"""The metrics that get a sentence of their own; the tables have all of them."""
+_MOST_COLUMNS: Final = 4
+"""The metrics that fit side by side in a terminal."""
 
 _MOST_NAMED: Final = 4
 """The names in a list, before the number of the others."""
@@ -30,72 +29,74 @@ _MOST_NAMED: Final = 4
 LEAST_FOR_A_CURVE: Final = 3
 """The settings that are described as a curve; two are better described as alternatives."""
 
-_KINDS: Final = ("better", "partly better and partly worse", "worse")
-"""How a setting can be rated against the baseline, in the order of the sentences."""
 
-_DIRECTIONS: Final = ({"better"}, {"worse"}, {"higher", "lower"})
+def card_of(results: Results, columns: Sequence[Judged], *, cli: bool = False) -> Card:
+    """Return the verdicts on some metrics. Missing or broken runs take over the headline."""
+    problem, finding = _problem(results), main_finding(results, columns)
+    ranked = sorted(columns, key=lambda column: not column.differs)
+    shown, hidden = ranked[:_MOST_COLUMNS], ranked[_MOST_COLUMNS:]
+    differing = [_subject(column) for column in hidden if column.differs]
+    further = [
+        finding if problem else "",
+        f"also different: {listed(differing)}" if differing else "",
+        results.shortfall,
+    ]
+    return Card(
+        sentence(problem or finding or _level(results, columns)),
+        _table(results, shown) if shown else TextTable(),
+        footer=list(_footer(results, shown, cli=cli)),
+        cautions=results.cautions,
+        findings=list(filter(None, further)),
+    )
 
 
-class Conclusion(NamedTuple):
-    """The sentences of a verdict, and whether they are bad news."""
-
-    text: str
-    is_trouble: bool
-
-
-def conclusion(results: Results, columns: Sequence[Judged]) -> Conclusion:
-    """Return which runs are missing, and the verdict.
-
-    The user's own measures are always mentioned, and the other metrics only if they differ.
-    """
-    sentences, is_only_worse = [], False
-    if are_alternatives(results.runs):
-        parameters = varied(results.runs)
-        if len(results.runs) == 1:
-            sentences = _of_one_setting(columns)
-        elif not any(verdict for column in columns for verdict in column.verdicts):
-            sentences = [] if results.shortfall else ["The settings have no values to compare."]
-        elif len(parameters) == 1 and parameters[0].numbers and _is_a_curve(results):
-            sentences = _of_a_curve(results, columns, parameters[0])
-        else:
-            sentences = _of_alternatives(results, columns)
-            kinds = {_kind(columns, place) for place in range(len(results.runs))}
-            is_only_worse = "worse" in kinds and "better" not in kinds
-    elif any(verdict for column in columns for verdict in column.verdicts):
-        differing = [column for column in columns if column.differs]
-        sentences = [_of_extremes(results, column) for column in differing[:_MOST_FIGURES]]
-        sentences = sentences or [f"No setting differs clearly from {_labels(results)[0]}."]
-        sentences += _on_seeds(results, has_difference=bool(differing))
-    broken = bad_news(results._by_label)
-    if sentences and len(results.cautions) > len(broken):
-        sentences.append("Mind the cautions below.")
-    opening = list(filter(None, [results.shortfall, *broken]))
-    text = " ".join([*map(printable, opening), *sentences])
-    return Conclusion(text, bool(opening) or is_only_worse)
+def is_trouble(results: Results, columns: Sequence[Judged]) -> bool:
+    """Return whether runs are missing or broken, or the alternatives only make things worse."""
+    ratings = [
+        {column.verdicts[place] for column in columns} & {"better", "worse"}
+        for place in range(len(results.runs))
+    ]
+    are_rated = are_alternatives(results.runs) and not _is_curve(results)
+    is_only_worse = {"worse"} in ratings and {"better"} not in ratings
+    return bool(_problem(results)) or (are_rated and is_only_worse)
 
 
 def main_finding(results: Results, columns: Sequence[Judged]) -> str:
-    """Return the first clear difference as the title of a chart; empty if nothing was compared."""
-    parameters = varied(results.runs)
-    if len(parameters) == 1 and parameters[0].numbers and _is_a_curve(results):
-        trends = ((column, Trend(results, column, parameters[0]).text()) for column in columns)
-        text = next(
-            (_sentence(f"{_subject(column)} {trend}") for column, trend in trends if trend), ""
-        )
-    elif (column := next((column for column in columns if column.differs), None)) is None:
-        text = ""
-    elif are_alternatives(results.runs):
-        labels = _labels(results)
-        farthest = max(range(len(labels)), key=lambda place: _distance([column], place))
-        text = _sentence(
-            f"{_subject(column)} is {_value(column, farthest)} with {labels[farthest]}, "
-            f"and {_value(column, 0)} with {labels[0]}"
-        )
-    else:
-        text = _of_extremes(results, column)
-    if not text and any(verdict for column in columns for verdict in column.verdicts):
-        return f"No setting differs clearly from {_labels(results)[0]}"
-    return text.removesuffix(".")
+    """Return a clause on the first metric that differs; empty if nothing was compared."""
+    if not any(verdict for column in columns for verdict in column.verdicts):
+        return ""
+    labels = list(map(code, _labels(results)))
+    column = next((column for column in columns if column.differs), None)
+    if column is None:
+        return f"no setting differs clearly from {labels[0]}"
+
+    def at(place: int) -> str:
+        return f"{_value(column, place)} at {labels[place]}"
+
+    def verb(start: int, end: int) -> str:
+        return "rose" if column.estimates[end] > column.estimates[start] else "fell"
+
+    subject, farthest = _subject(column), column.farthest
+    caveat = ", but many requests failed" if column.is_skewed_by_failures else ""
+    if not are_alternatives(results.runs):
+        low, high = (end(column.estimates, key=column.estimates.__getitem__) for end in (min, max))
+        return f"{subject} ranged from {at(low)} to {at(high)}{caveat}"
+    if _is_curve(results) and (legs := Trend(results, column, varied(results.runs)[0]).legs()):
+        (start, end), *later = legs
+        turns = "".join(f", then {verb(*leg)} to {at(leg[1])}" for leg in later)
+        return f"{subject} {verb(start, end)} from {at(start)} to {at(end)}{turns}{caveat}"
+    worse = [other for other in columns if other.verdicts[farthest] == "worse"]
+    if worse and column.verdicts[farthest] != "worse":
+        caveat = f", but {_subject(worse[0])} got worse"
+    change = f"{verb(0, farthest)} from {_value(column, 0)} to {_value(column, farthest)}"
+    return f"with {labels[farthest]}, {subject} {change}{caveat}"
+
+
+def completed_runs(results: Results) -> str:
+    """Return words such as ``7 of 10 runs``."""
+    planned = sum(len(runs.seeds) for runs in results.runs)
+    complete = sum(outcome.error is None for outcome in results._outcomes)
+    return f"{complete:,} of {count_text(planned, 'run')}"
 
 
 def listed(names: Sequence[str]) -> str:
@@ -107,167 +108,75 @@ def listed(names: Sequence[str]) -> str:
     return joined(names) if len(names) <= _MOST_NAMED + 1 else first_few(names, _MOST_NAMED)
 
 
-def _is_a_curve(results: Results) -> bool:
-    return len(results.runs) >= LEAST_FOR_A_CURVE
+def _problem(results: Results) -> str:
+    if results.shortfall:
+        return f"the sweep is incomplete: {completed_runs(results)} gave results"
+    return worst_problem(results._outcomes)
 
 
-def _of_one_setting(columns: Sequence[Judged]) -> list[str]:
-    figures = [
-        f"{_subject(column)} is {_value(column, 0)}"
-        for column in columns
-        if column.rows[0]["estimate"] is not None
-    ]
-    return [_sentence("; ".join(figures[:_MOST_NAMED]))] if figures else []
+def _level(results: Results, columns: Sequence[Judged]) -> str:
+    """Return the headline of a sweep in which nothing was compared."""
+    known = [column for column in columns if column.estimates]
+    if len(results.runs) > 1 or not known:
+        return "there are no values to compare"
+    return joined([f"{_subject(column)} was {_value(column, 0)}" for column in known[:2]])
 
 
-def _of_a_curve(results: Results, columns: Sequence[Judged], parameter: Parameter) -> list[str]:
-    """Return how each metric changes with a numeric parameter."""
-    sentences, has_change = [], False
-    for column in columns:
-        if trend := Trend(results, column, parameter).text():
-            has_change = True
-            sentences.append(_sentence(f"{_subject(column)} {trend}"))
-        elif column.metric.is_measured and any(column.verdicts):
-            estimates = [row["estimate"] for row in column.rows if row["estimate"] is not None]
-            level = column.metric.range_text(min(estimates), max(estimates))
-            steady = f"does not change clearly with {parameter.short_name} ({level})"
-            sentences.append(_sentence(f"{_subject(column)} {steady}"))
-    sentences = sentences[:_MOST_METRICS]
-    if any(column.metric.is_latency and _is_neutral(column) for column in columns):
-        sentences.append("Many requests failed, and the latencies leave them out.")
-    if not sentences:
-        sentences.append(f"No metric changes clearly with {parameter.short_name}.")
-    return sentences + _on_seeds(results, has_difference=has_change)
+def _table(results: Results, columns: Sequence[Judged]) -> TextTable:
+    has_objectives = columns[0].rows[0]["met"] is not None
+    metrics = [plain(_subject(column)) for column in columns] + ["limits met"] * has_objectives
+    rows = []
+    for place, label in enumerate(results.labels[:MOST_ROWS]):
+        counts = columns[0].rows[place]
+        met = [f"{counts['met']} of {counts['runs']}"] * has_objectives
+        rows.append([label, *(_cell(column, place) for column in columns), *met])
+    return TextTable(["setting", *metrics], rows)
 
 
-def _of_extremes(results: Results, column: Judged) -> str:
-    """Return the settings of a grid with the lowest and the highest value of a metric."""
-    labels = _labels(results)
-    known = [place for place, row in enumerate(column.rows) if row["estimate"] is not None]
-    ends = (
-        extreme(known, key=lambda place: column.rows[place]["estimate"]) for extreme in (min, max)
-    )
-    low, high = (f"{_value(column, place)} with {labels[place]}" for place in ends)
-    return _sentence(f"{_subject(column)} ranges from {low} to {high}")
+def _cell(column: Judged, place: int) -> str:
+    value = _value(column, place)
+    if place in column.marked:
+        return Strong(f"{value} ({column.verdicts[place]})")
+    return f"{value} (possibly worse)" if may_be_worse(column, place) else value
+
+
+def _footer(results: Results, columns: Sequence[Judged], *, cli: bool) -> Iterator[str]:
+    yield results._scope
+    if len(results.runs) > MOST_ROWS:
+        yield Note(f"the first {MOST_ROWS} settings are shown", "`results.summary()` has all")
+    if all(runs.are_all_the_same for runs in results.runs):
+        yield SAME_RUNS
+    elif all(len(runs.outcomes) <= 1 for runs in results.runs):
+        option = "--seeds 20" if cli else "seeds=20"
+        yield Note("one seed, so differences may be noise", f"pass {code(option)}")
+    elif any(column.differs for column in columns):
+        yield "marked values differ significantly from the first row"
+    if partial := [_subject(one) for one in columns if any(row["missing"] for row in one.rows)]:
+        yield f"some runs have no value for {listed(partial)}"
+    if any(column.metric.is_latency for column in columns):
+        yield "latency excludes failures"
+
+
+def _is_curve(results: Results) -> bool:
+    are_numeric = [bool(parameter.numbers) for parameter in varied(results.runs)]
+    return are_numeric == [True] and len(results.runs) >= LEAST_FOR_A_CURVE
 
 
 def _labels(results: Results) -> list[str]:
-    """Return the settings as sentences name them."""
+    """Return the names of the settings, without fixed parameters if only one varies."""
     parameters = varied(results.runs)
     if len(parameters) == 1:
         return [parameters[0].label(place) for place in range(len(results.runs))]
-    return [f"({label})" if ", " in label else label for label in results.labels]
-
-
-def _of_alternatives(results: Results, columns: Sequence[Judged]) -> list[str]:
-    """Return how the settings differ from the first."""
-    labels = _labels(results)
-    baseline, *others = labels
-    own = [column for column in columns if column.metric.is_measured and any(column.verdicts)]
-    usual = [column for column in columns if not column.metric.is_measured]
-    ratings = list(_ratings(usual, labels))
-    unrated = [] if ratings else [column for column in usual if _is_neutral(column)]
-    described = [*own, *unrated][:_MOST_METRICS]
-    sentences = [_of_a_metric(column, labels) for column in described] + ratings
-    if not sentences:
-        subject = f"{others[0]} does not differ" if len(others) == 1 else "No setting differs"
-        sentences.append(f"{subject} clearly from {baseline}.")
-    has_difference = any(column.differs for column in columns)
-    return sentences + _on_seeds(results, has_difference=has_difference)
-
-
-def _of_a_metric(column: Judged, labels: list[str]) -> str:
-    """Return the value of a metric at the baseline, and where it is clearly higher or lower."""
-    marked = [place for place, each in enumerate(column.verdicts) if each not in {None, "same"}]
-    marked.sort(key=lambda place: -abs(column.rows[place]["difference"]))
-    clauses = []
-    for word, is_higher in (("higher", True), ("lower", False)):
-        named = [
-            f"{labels[place]} ({_value(column, place)})"
-            for place in marked
-            if (column.rows[place]["difference"] > 0) == is_higher
-        ]
-        clauses += [f"{word} with {listed(named)}"] if named else []
-    others = labels[1] if len(labels[1:]) == 1 else "the others"
-    rest = ", but ".join(clauses) or f"not clearly different with {others}"
-    return _sentence(f"{_subject(column)} is {_value(column, 0)} with {labels[0]}, and {rest}")
-
-
-def _ratings(columns: Sequence[Judged], labels: list[str]) -> Iterator[str]:
-    """Yield the settings that are better or worse than the first, with the clearest example."""
-    for kind in _KINDS:
-        if places := [place for place in range(len(labels)) if _kind(columns, place) == kind]:
-            first = max(places, key=lambda place: _distance(columns, place))
-            yield f"{labels[first]} is {kind} than {labels[0]}: {_differences(columns, first)}."
-            doubtful = [each for each in columns if may_be_worse(each, first)][:_MOST_FIGURES]
-            if kind == "better" and doubtful:
-                figures = "; ".join(_difference(each, first) for each in doubtful)
-                yield f"But {figures}, which may be chance; more seeds can tell."
-            leading = next(each for each in columns if each.verdicts[first] in {"better", "worse"})
-            others = [place for place in places if place != first]
-            alike = [at for at in others if leading.verdicts[at] == leading.verdicts[first]]
-            if alike:
-                yield f"So {'are' if alike[1:] else 'is'} {listed([labels[at] for at in alike])}."
-            if rest := [labels[place] for place in others if place not in alike]:
-                verb = "are" if rest[1:] else "is"
-                yield f"{listed(rest)} {verb} {kind} only in other respects."
-
-
-def _on_seeds(results: Results, *, has_difference: bool) -> list[str]:
-    seeds = max(len(runs.outcomes) for runs in results.runs)
-    if all(runs.are_all_the_same for runs in results.runs):
-        return [SAME_RUNS]
-    if not has_difference:
-        return [f"More than {count_text(seeds, 'seed')} may show a smaller difference."]
-    return ["With one seed, this may be chance."] if seeds == 1 else []
-
-
-def _is_neutral(column: Judged) -> bool:
-    """Return whether a metric differs somewhere without being better or worse."""
-    return bool({"higher", "lower"} & set(column.verdicts))
-
-
-def _kind(columns: Sequence[Judged], place: int) -> str | None:
-    verdicts = {column.verdicts[place] for column in columns}
-    better, mixed, worse = _KINDS
-    if "better" in verdicts:
-        return mixed if "worse" in verdicts else better
-    return worse if "worse" in verdicts else None
-
-
-def _distance(columns: Sequence[Judged], place: int) -> list[float]:
-    """Return how far a setting is from the baseline in each metric in which it clearly differs."""
-    return [
-        0 if column.verdicts[place] in {None, "same"} else abs(column.rows[place]["difference"])
-        for column in columns
-    ]
-
-
-def _differences(columns: Sequence[Judged], place: int) -> str:
-    """Return the reasons for a rating, and in brackets the differences that are not rated."""
-    better, worse, unrated = (
-        [column for column in columns if column.verdicts[place] in direction][:_MOST_FIGURES]
-        for direction in _DIRECTIONS
-    )
-    reasons = "; ".join(_difference(column, place) for column in better + worse)
-    if not unrated:
-        return reasons
-    scope = "among the successes, " if all(each.metric.is_latency for each in unrated) else ""
-    return f"{reasons} ({scope}{'; '.join(_difference(column, place) for column in unrated)})"
-
-
-def _difference(column: Judged, place: int) -> str:
-    return f"{_subject(column)} is {_value(column, place)} instead of {_value(column, 0)}"
+    return results.labels
 
 
 def _subject(column: Judged) -> str:
-    """Return a metric as the subject of a clause; the user's own names stay as they are."""
-    return column.title if column.title == column.metric.name else f"the {column.title}"
+    metric = column.metric
+    if metric.whose:
+        statistic = metric.name.rpartition(".")[2]
+        return f"{code(metric.whose)} {statistic} {'latency' if metric.is_latency else 'rate'}"
+    return code(metric.name) if column.title == metric.name else column.title
 
 
 def _value(column: Judged, place: int) -> str:
     return column.metric.text(column.rows[place]["estimate"])
-
-
-def _sentence(clause: str) -> str:
-    return f"The {clause.removeprefix('the ')}." if clause.startswith("the ") else f"{clause}."

@@ -10,17 +10,15 @@ import numpy as np
 
 from foundation_lab.clock import Clock
 from foundation_lab.errors import UnknownName
-from foundation_lab.experiments.cautions.broken import bad_news
 from foundation_lab.experiments.comparison.choice import chart_of_columns
-from foundation_lab.experiments.comparison.conclusion import conclusion
+from foundation_lab.experiments.comparison.conclusion import card_of, is_trouble
 from foundation_lab.experiments.comparison.grid import grid_of
-from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
+from foundation_lab.experiments.comparison.parameters import varied
 from foundation_lab.experiments.comparison.plot import Options
 from foundation_lab.experiments.comparison.sliders import MOST_SETTINGS, SCRIPT, Sliders
 from foundation_lab.experiments.comparison.verdicts import (
     FINAL_SUCCESS,
     LARGE_DIFFERENCE,
-    SAME_RUNS,
     TimeSeries,
     by_stream,
     judge,
@@ -29,7 +27,8 @@ from foundation_lab.experiments.forecasts.ranges import meaning
 from foundation_lab.experiments.forecasts.reliability import COLLAPSE_MEANS
 from foundation_lab.experiments.outcome import FINAL_WINDOWS, WINDOWS
 from foundation_lab.experiments.settings import VARIANT
-from foundation_lab.formatting import count_text, duration_text, first_few
+from foundation_lab.formatting import count_text, duration_text
+from foundation_lab.reporting.documents.cards import text_without_table
 from foundation_lab.reporting.svg.page import picture
 from foundation_lab.reporting.tables import table_of
 from foundation_lab.reporting.views.drawing import Windows, area, legend, safe, stretched
@@ -44,9 +43,6 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results, Runs
     from foundation_lab.reporting.drawing.chart import Chart
 
-_MOST_NAMED: Final = 6
-"""The settings that a sentence names for each verdict; the rows show all of them."""
-
 _MOST_COLUMNS: Final = 5
 """The default metrics in the table. With more, the words of their headings would be broken."""
 
@@ -56,9 +52,6 @@ _MOST_ROWS_BESIDE_SLIDERS: Final = 12
 # The characters that fit into the first column, in normal and in small type.
 _LONGEST_LABEL: Final = 80
 _LONGEST_DETAIL: Final = 60
-
-_LONGEST_CAUTION: Final = 1000
-"""A caution is shown whole, unless it lists very many services."""
 
 # Heights in pixels, for viewers that cannot measure the view.
 _SENTENCE_HEIGHT: Final = 46
@@ -100,9 +93,7 @@ def comparison(
     charts = _Charts(results, client)
     headings = [_heading(column, client, charts.horizons, results.consumers) for column in columns]
 
-    cautions = results.cautions[len(bad_news(results._by_label)) :]  # the others open the page
-    parts = [f"<p>{safe(each, _LONGEST_CAUTION)}</p>" for each in cautions]
-    height = _OTHER_HEIGHT + _SENTENCE_HEIGHT * len(results.cautions)
+    parts, height = [], _OTHER_HEIGHT
     data, scripts = {}, []
     if plot is not None and (has_rows or is_report):
         parts.append(f'<div class="figure">{picture(plot)}</div>')
@@ -120,7 +111,7 @@ def comparison(
     if has_rows:
         most = len(columns) if names or results.chosen else _MOST_COLUMNS
         parts.append(_rows(results, columns, headings, charts, most))
-        height += _SENTENCE_HEIGHT * len(columns) + _ROW_HEIGHT * len(results.runs)
+        height += _ROW_HEIGHT * len(results.runs)
     parts.append(f'<p class="soft">{_method(results, has_rows=has_rows)}</p>')
     if fixed := _fixed_arguments(results):
         parts.append(f'<p class="soft">All runs have {safe(fixed, len(fixed))}.</p>')
@@ -128,7 +119,9 @@ def comparison(
 
     summary = results.summary(*(metric.name for metric in results.metrics(*(tabulated or names))))
     tables = [table_of(summary, "settings"), table_of(results.frame, "runs")]
-    opening = Opening(*conclusion(results, main), tables=tables)
+    card = card_of(results, main)
+    card = card.without_advice() if is_report else card
+    opening = Opening(text_without_table(card), is_trouble(results, main), tables=tables, card=card)
     return View(title, "".join(parts), height, data, tuple(scripts), opening)
 
 
@@ -148,18 +141,12 @@ def _title_and_plot(
 def _rows(
     results: Results, columns: list[Judged], headings: list[str], charts: _Charts, most: int
 ) -> str:
-    """Return a sentence for each metric, and a table with `most` of them for each setting."""
-    parts = []
-    if len(results.runs) > 1 and are_alternatives(results.runs):
-        for column, heading in zip(columns, headings, strict=True):
-            parts.append(_sentence(column, heading, results.labels))
+    """Return a table with a row for each setting, and `most` of the metrics."""
     differing_first = sorted(range(len(columns)), key=lambda place: not columns[place].differs)
     kept = sorted(differing_first[:most])
     shown = [columns[place] for place in kept]
-    parts.append(_table(results, shown, [headings[place] for place in kept], charts))
-    if charts.horizons:
-        parts.append(charts.legend())
-    return "".join(parts)
+    table = _table(results, shown, [headings[place] for place in kept], charts)
+    return table + (charts.legend() if charts.horizons else "")
 
 
 # -- Text ------------------------------------------------------------------------------------------
@@ -189,44 +176,14 @@ def _heading(column: Judged, client: str | None, horizons: set[float], consumers
     return f"success in the last {duration_text(max(horizons) * FINAL_WINDOWS / WINDOWS)}"
 
 
-def _sentence(column: Judged, heading: str, labels: list[str]) -> str:
-    clauses = [
-        _clause(column, verdict, labels) for verdict in _MARKED if verdict in column.verdicts
-    ]
-    if clauses:
-        text = "; ".join(clauses)
-    else:
-        text = "no clear difference" if "same" in column.verdicts else "no values to compare"
-    return f"<p><b>{safe(heading)}:</b> {text}.</p>"
-
-
-def _clause(column: Judged, verdict: Verdict, labels: list[str]) -> str:
-    """Return the settings that have a verdict, the largest difference first."""
-    places = [place for place, each in enumerate(column.verdicts) if each == verdict]
-    places.sort(key=lambda place: abs(column.rows[place]["difference"]), reverse=True)
-    named = []
-    for place in places:
-        label = safe(labels[place], _LONGEST_LABEL)
-        value = column.metric.text(column.rows[place]["estimate"])
-        named.append(f'<b class="{verdict}">{label}</b> ({safe(value)})')
-    return f"{verdict} with {first_few(named, _MOST_NAMED)}"
-
-
 def _method(results: Results, *, has_rows: bool) -> str:
-    start = f"{safe(results.headline)}."
-    if has_rows:
-        start += " Each row is compared with the first."
+    start = "Each row is compared with the first." if has_rows else ""
     if results.trusts:
         start += f" {meaning(results.runs[0].basis)}"
     if any(each.collapsed for each in results.trusts):
         start += f" {COLLAPSE_MEANS}"
-    if all(len(runs.outcomes) <= 1 for runs in results.runs):
-        return (
-            f"{start} With one seed, a difference may be chance. A difference is marked if it is "
-            f"{LARGE_DIFFERENCE}."
-        )
-    if all(runs.are_all_the_same for runs in results.runs):
-        return f"{start} {SAME_RUNS} A difference is marked if it is {LARGE_DIFFERENCE}."
+    if all(len(runs.outcomes) <= 1 or runs.are_all_the_same for runs in results.runs):
+        return f"{start} A difference is marked if it is {LARGE_DIFFERENCE}."
     if has_rows and not results.trusts:
         start += " Below a value in a row is its range over the seeds."
     return (

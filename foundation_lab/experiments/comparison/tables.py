@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.experiments.comparison.conclusion import conclusion
+from foundation_lab.experiments.comparison.conclusion import card_of
 from foundation_lab.experiments.comparison.verdicts import (
     LARGE_DIFFERENCE,
-    SAME_RUNS,
     findings,
     in_order,
     is_marked,
@@ -16,10 +15,14 @@ from foundation_lab.experiments.comparison.verdicts import (
 from foundation_lab.experiments.consumers import FROM_PUBLISHING
 from foundation_lab.experiments.forecasts.ranges import meaning, range_of
 from foundation_lab.experiments.forecasts.reliability import COLLAPSE_MEANS
+from foundation_lab.experiments.metrics import note_on_limits
 from foundation_lab.experiments.settings import as_text
-from foundation_lab.formatting import number_text
-from foundation_lab.reporting.text_tables import Table, Tables
-from foundation_lab.summary.requests import ONLY_SUCCESSFUL
+from foundation_lab.formatting import count_text, number_text
+from foundation_lab.presentation import markup
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.prose import Note
+from foundation_lab.presentation.table import Strong
+from foundation_lab.presentation.titled_tables import Detailed, Table, Tables
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -31,45 +34,36 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results
     from foundation_lab.experiments.search import Found
 
-_ONE_SEED: Final = "One seed gives no interval, so a difference may be chance; give {option}."
+_MARKED_BY_TEST: Final = "A * marks a significant difference from the first row (Holm-corrected)."
 _MARKED_BY_SIZE: Final = f"A * marks a value that differs from the first row by {LARGE_DIFFERENCE}."
 
 
 def cell_of(results: Results) -> str:
-    """Return the output of a notebook: the verdict, the table that it rests on, and the others."""
-    columns, shown = findings(results), of_summary(results)
-    verdict = conclusion(results, columns).text
-    if results.chosen:  # the user asked for each of these tables
-        return shown.html(verdict)
-    if leading := next((column for column in columns if column.differs), None):
-        first = _table_of(results, leading.metric, leading.rows)
-        others = [table for table in shown.tables if table.title != first.title]
-        shown = shown._replace(tables=[first, *others])
-    return shown.html(verdict, is_folded=True)
+    """Return the output of a notebook: the card, and the table of each metric."""
+    details = _details(results).html()
+    if not (results.chosen or results.trusts):  # a forecast needs its range
+        details = markup.folded("All metrics, with confidence intervals", details)
+    return results._card.html() + details
 
 
-def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False) -> Tables:
-    """Return a table for each metric, with a row for each setting; `cli` selects the remedies."""
+def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False) -> Detailed:
+    """Return the card of a sweep, and a table for each metric; `cli` selects the remedies."""
+    return Detailed(card_of(results, findings(results, names), cli=cli), _details(results, names))
+
+
+def _details(results: Results, names: Sequence[str] = ()) -> Tables:
     metrics = results.metrics(*names)
     summary = results.summary(*(metric.name for metric in metrics))
-    tables = [
-        _table_of(results, metric, summary.filter(metric=metric.name).to_dicts())
+    rows_of = {
+        metric: summary.filter(metric=metric.name).to_dicts()
         for metric in (metrics if names or results.chosen else in_order(metrics, results))
-    ]
+    }
+    tables = [_table_of(results, metric, rows) for metric, rows in rows_of.items()]
 
-    if all(each.are_all_the_same for each in results.runs):
-        notes, mark = [SAME_RUNS], _MARKED_BY_SIZE
-    elif any(len(each.outcomes) > 1 for each in results.runs):
-        notes = ["The brackets hold 95 % confidence intervals."]
-        mark = (
-            "A * marks a significant difference from the first row, with Holm's correction for the "
-            "number of comparisons."
-        )
-    else:
-        notes = [_ONE_SEED.format(option="--seeds 20" if cli else "seeds=20")]
-        mark = _MARKED_BY_SIZE
-    if any(row.get("difference", "").endswith("*") for table in tables for row in table.rows):
-        notes.append(mark)
+    is_tested = any(len(runs.outcomes) > 1 and not runs.are_all_the_same for runs in results.runs)
+    notes = ["The brackets hold 95 % confidence intervals."] if is_tested else []
+    if any(is_marked(metric, row, rows[0]) for metric, rows in rows_of.items() for row in rows):
+        notes.append(_MARKED_BY_TEST if is_tested else _MARKED_BY_SIZE)
     if summary["met"].count():
         notes.append("The column 'met' counts the runs that met all objectives and limits.")
     if summary["missing"].sum():
@@ -77,14 +71,12 @@ def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False
             "The column 'no value' counts the runs that gave no value, or a list with NaN. The "
             "estimates use the remaining values."
         )
-    if any(metric.is_latency for metric in metrics):
-        notes.append(ONLY_SUCCESSFUL)
     if any(metric.name.rpartition(".")[0] in results.consumers for metric in metrics):
         notes.append(FROM_PUBLISHING)
-    return _with_trust(results, Tables(tables, f"{results.headline}.", notes))
+    return _with_trust(results, Tables(tables, notes=notes))
 
 
-def of_single_runs(results: Results) -> Tables:
+def of_single_runs(results: Results) -> Detailed:
     """Return the requests of one run of each setting, as one table per client and consumer.
 
     Separate tables fit into 80 columns without line breaks in the names of the runs.
@@ -102,15 +94,15 @@ def of_single_runs(results: Results) -> Tables:
             columns = {each: each for each in ("success", "p50", "p95", "p99")}
             rows = _single_runs(results, name, columns, _range_text)
             tables.append(Table.of(f"{title}: ranges", rows))
-    notes = [ONLY_SUCCESSFUL, *([FROM_PUBLISHING] if results.consumers else [])]
+    notes = [FROM_PUBLISHING] if results.consumers else []
     cells = (row[each] for table in tables for row in table.rows for each in table.headings[1:])
-    if any(cell.startswith("*") for cell in cells):
+    if any(isinstance(cell, Strong) for cell in cells):
         notes.append(_MARKED_BY_SIZE)
-    notes.append(_ONE_SEED.format(option="--seeds 20"))
-    return _with_trust(results, Tables(tables, notes=notes))
+    card = card_of(results, findings(results), cli=True)
+    return Detailed(card, _with_trust(results, Tables(tables, notes=notes)))
 
 
-def of_search(found: Found, *, cli: bool = False) -> Tables:
+def of_search(found: Found, *, cli: bool = False) -> Card:
     """Return the steps of a search and its answer; `cli` selects the remedies."""
     rows = [
         {
@@ -124,15 +116,18 @@ def of_search(found: Found, *, cli: bool = False) -> Tables:
         for row in found.steps.to_dicts()
         for metric in found.results.metrics(row["metric"])
     ]
-    notes = [
-        *found.remarks,
-        "The search assumes that no value gives a worse result than the values before it.",
+    results, cautions = found.results, found.cautions
+    option = "--max-runs" if cli else "max_runs"
+    footer = [
+        f"{count_text(len(results), 'run')}, assuming that later values are never worse",
+        Note("", f"a larger `{option}` may decide the close cases") if found.too_close else "",
+        note_on_limits(results.limits, results._outcomes) or "",
+        *results.notes,
+        meaning(results.runs[0].basis) if results.trusts else "",
     ]
-    if found.too_close:
-        notes.append(f"A larger {'--max-runs' if cli else 'max_runs'} may decide the close cases.")
-    if found.results.trusts:
-        notes.append(meaning(found.results.runs[0].basis))
-    return Tables([Table.of(found.name, rows)], f"{found.headline}.", notes)
+    remarks = [remark for remark in found.remarks if remark not in cautions]
+    table = Table.of(found.name, rows).layout()
+    return Card(found.headline, table, footer, cautions, findings=remarks)
 
 
 def of_effects(effects: pl.DataFrame) -> Tables:
@@ -194,17 +189,22 @@ def _single_runs(
     The `compared` metrics get a mark where they differ much from the first setting.
     """
     metrics = results.metrics(*(f"{subject}.{name}" for name in columns.values()))
-    marks: dict[tuple[str, int], str] = {}
+    marks: dict[tuple[str, int], bool] = {}
     for name in compared:
         (metric,) = results.metrics(f"{subject}.{name}")
         rows = results.summary(metric.name).to_dicts()
         for place, row in enumerate(rows):
-            marks[metric.name, place] = "* " if is_marked(metric, row, rows[0]) else ""
+            marks[metric.name, place] = is_marked(metric, row, rows[0])
 
     for place, runs in enumerate(results.runs):
         for run in runs.finished:
             if metrics[0].name in run.figures:
-                cells = (marks.get((each.name, place), "") + text(each, run) for each in metrics)
+                cells = (
+                    Strong(f"* {text(each, run)}")
+                    if marks.get((each.name, place))
+                    else text(each, run)
+                    for each in metrics
+                )
                 yield {"run": results.labels[place]} | dict(zip(columns, cells, strict=True))
 
 
@@ -225,9 +225,9 @@ def _range_at(found: Found, value: Any, metric: Metric) -> str:
 
 
 def _with_trust(results: Results, shown: Tables) -> Tables:
-    """Return tables and notes with cautions, and for a learned model how far to trust them."""
+    """Return tables and notes that say how far to trust a learned model."""
     if not results.trusts:
-        return Tables(shown.tables, shown.headline, [*shown.notes, *results.cautions])
+        return shown
     rows = (
         {"setting": label, "busiest": trust.busiest_text, "collapsed": trust.collapsed_text}
         for label, trust in zip(results.labels, results.trusts, strict=True)
@@ -236,7 +236,7 @@ def _with_trust(results: Results, shown: Tables) -> Tables:
     meanings = [meaning(results.runs[0].basis)]
     if any(each.collapsed for each in results.trusts):
         meanings.append(COLLAPSE_MEANS)
-    return Tables(tables, shown.headline, [*shown.notes, *meanings, *results.cautions])
+    return Tables(tables, shown.headline, [*shown.notes, *meanings])
 
 
 def _cells(metric: Metric, row: dict[str, Any], baseline: dict[str, Any]) -> dict[str, str]:

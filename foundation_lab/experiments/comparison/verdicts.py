@@ -103,7 +103,28 @@ class Judged(NamedTuple):
     @property
     def differs(self) -> bool:
         """Whether a setting clearly differs from the baseline."""
-        return bool(set(self.verdicts) - {None, "same"})
+        return bool(self.marked)
+
+    @property
+    def marked(self) -> list[int]:
+        """The positions of the settings that clearly differ from the baseline."""
+        return [at for at, verdict in enumerate(self.verdicts) if verdict not in {None, "same"}]
+
+    @property
+    def farthest(self) -> int:
+        """The position of the marked setting that differs most."""
+        return max(self.marked, key=lambda at: abs(self.rows[at]["difference"]))
+
+    @property
+    def estimates(self) -> dict[int, float]:
+        """The estimate of each setting that has one, by position."""
+        values = enumerate(row["estimate"] for row in self.rows)
+        return {at: value for at, value in values if value is not None}
+
+    @property
+    def is_skewed_by_failures(self) -> bool:
+        """Whether a latency differs, but is not rated because the faster setting failed often."""
+        return self.metric.is_latency and not {"higher", "lower"}.isdisjoint(self.verdicts)
 
     @property
     def title(self) -> str:

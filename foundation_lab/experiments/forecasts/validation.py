@@ -15,7 +15,7 @@ import polars as pl
 from foundation_lab.experiments.forecasts.ranges import meaning, range_of
 from foundation_lab.experiments.settings import printable
 from foundation_lab.formatting import count_text, share_text
-from foundation_lab.reporting.text_tables import Table, Tables
+from foundation_lab.presentation.titled_tables import Table, Tables
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL
 
 if TYPE_CHECKING:
@@ -134,7 +134,7 @@ class Checked:
     def headline(self) -> str:
         """The verdict on the model in a sentence or two."""
         if not self._is_complete:
-            return f"There is no verdict. {self.results.headline}."
+            return f"There is no verdict. {self.results.shortfall or 'The runs were interrupted.'}"
         verdicts = set(self.frame["verdict"])
         if self.is_wrong:
             wrong = [self._cases(each) for each in (TOO_GOOD, TOO_BAD) if each in verdicts]

@@ -28,8 +28,10 @@ from foundation_lab.experiments.results import Results
 from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, printable
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.formatting import count_text, first_few
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.table import TextTable
+from foundation_lab.presentation.titled_tables import Table, Tables
 from foundation_lab.recording.aggregates.intervals import wilson
-from foundation_lab.reporting.text_tables import Table, Tables
 from foundation_lab.summary.judge import TOO_LONG, Reading, objection
 from foundation_lab.summary.objectives import Verdict
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL
@@ -224,11 +226,18 @@ class Verdicts:
         return printable(f"{self.name} {self.conclusion}")
 
     @property
+    def cautions(self) -> list[str]:
+        """Why the verdict may mislead."""
+        limited = [limit.metric for limit in self.results.limits]
+        return [*self.results.cautions, *on_unjudged_work(self._complete.values(), limited)]
+
+    @property
     def notes(self) -> list[str]:
         """The cautions, and what the result rests on."""
-        limited = [limit.metric for limit in self.results.limits]
-        notes = [*self.results.cautions, *on_unjudged_work(self._complete.values(), limited)]
-        notes += [self._reach()] if self else []
+        return [*self.cautions, *self._footer()]
+
+    def _footer(self) -> list[str]:
+        notes = [self._reach()] if self else []
         if any(each.clients for each in self._complete.values()):
             notes.append(ONLY_SUCCESSFUL)
         if note := note_on_limits(self.results.limits, list(self._complete.values())):
@@ -276,7 +285,9 @@ class Verdicts:
         return printable("\n".join([*lines, *self.errors, *self.notes]))
 
     def _repr_html_(self) -> str:
-        return self.tables().html()
+        table = next((table.layout() for table in self.tables().tables), TextTable())
+        card = Card(self.headline, table, self._footer(), self.cautions, findings=self.errors)
+        return card.html()
 
     # -- Private -------------------------------------------------------------------------------
 

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.output.reservation import Output
+    from foundation_lab.presentation.card import Card
     from foundation_lab.reporting.tables import Table
 
 PICTURE_WIDTH: Final = 900
@@ -40,6 +41,9 @@ _LONGEST_TEXT: Final = 10_000
 _OPENING_LINE: Final = 26
 """The height of a line of an opening in a picture, in pixels."""
 
+_OPENING_ROW: Final = 36
+"""Likewise, of a row of its table."""
+
 _OPENING_CHARACTERS: Final = 90
 """The characters that fit into such a line."""
 
@@ -52,12 +56,14 @@ class Opening(NamedTuple):
         is_trouble: Whether it reports that something became worse.
         reasons: Its evidence, as headings and texts.
         tables: The figures behind it, for a workbook.
+        card: What a page shows instead of the sentence and the reasons.
     """
 
     sentence: str
     is_trouble: bool
     reasons: Sequence[tuple[str, str]] = ()
     tables: Sequence[Table] = ()
+    card: Card | None = None
 
     @property
     def height(self) -> int:
@@ -65,10 +71,14 @@ class Opening(NamedTuple):
         if not self.sentence:
             return 0
         lines = "\n".join([self.sentence, *(text for _, text in self.reasons)]).splitlines()
-        return _OPENING_LINE * sum(len(line) // _OPENING_CHARACTERS + 1 for line in ["", *lines])
+        count = sum(len(line) // _OPENING_CHARACTERS + 1 for line in ["", *lines])
+        rows = 0 if self.card is None else len(self.card.table.rows) + 1
+        return _OPENING_LINE * count + _OPENING_ROW * rows
 
     def html(self) -> str:
         """Return the sentence and its evidence."""
+        if self.card is not None:
+            return self.card.html()
         reasons = "".join(
             f"<dt>{safe(heading)}</dt><dd>{'<br/>'.join(_safe_lines(text))}</dd>"
             for heading, text in self.reasons

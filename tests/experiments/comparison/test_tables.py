@@ -3,8 +3,8 @@
 import numpy as np
 
 from foundation_lab import lab
+from foundation_lab.presentation.titled_tables import Table
 from foundation_lab.recording.aggregates.sketch import Sample
-from foundation_lab.reporting.text_tables import Table
 from tests.experiments.made_up import results_of, simulated
 from tests.reporting.views.reading import parsed, text_of
 

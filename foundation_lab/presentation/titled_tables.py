@@ -1,0 +1,67 @@
+"""Several tables with titles, such as one for each metric of a sweep."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from foundation_lab.formatting import count_text
+from foundation_lab.presentation import markup
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.cells import MOST_ROWS
+from foundation_lab.presentation.table import TextTable
+
+
+class Table(NamedTuple):
+    """A title, and the texts of each row by heading."""
+
+    title: str
+    rows: list[dict[str, str]]
+
+    @classmethod
+    def of(cls, title: str, rows: Iterable[dict[str, str]]) -> Table:
+        """Return a table without the columns that are empty in all rows."""
+        rows = list(rows)
+        used = [name for first in rows[:1] for name in first if any(row[name] for row in rows)]
+        return cls(title, [{name: row[name] for name in used} for row in rows])
+
+    @property
+    def headings(self) -> list[str]:
+        """The names of the columns."""
+        return list(self.rows[0]) if self.rows else []
+
+    def is_right_aligned(self, heading: str) -> bool:
+        """Return whether a column holds single figures, and neither names nor intervals."""
+        return heading != self.headings[0] and not any("[" in row[heading] for row in self.rows)
+
+    def layout(self) -> TextTable:
+        """Return the cells, without the title."""
+        rows = [list(row.values()) for row in self.rows]
+        return TextTable(self.headings, rows, set(filter(self.is_right_aligned, self.headings)))
+
+    def html(self) -> str:
+        """Return the title and the first rows for a notebook."""
+        shown, others = self._replace(rows=self.rows[:MOST_ROWS]), len(self.rows[MOST_ROWS:])
+        footer = [f"not shown: {count_text(others, 'further row')}"] if others else []
+        return Card(self.title, shown.layout(), footer).html()
+
+
+class Tables(NamedTuple):
+    """A result as tables, with a sentence on the whole and with notes."""
+
+    tables: list[Table]
+    headline: str = ""
+    notes: Sequence[str] = ()
+
+    def html(self) -> str:
+        """Return the output of a notebook's cell."""
+        tables = (table.html() for table in self.tables)
+        notes = map(markup.paragraph, self.notes)
+        return markup.cell(markup.paragraph(self.headline), *tables, *notes)
+
+
+class Detailed(NamedTuple):
+    """A card, and the tables that follow it."""
+
+    card: Card
+    details: Tables
