@@ -5,6 +5,7 @@ from foundation_lab.analytics import Investigation as Investigation, investigate
 from foundation_lab.analytics.explore.api import (
     correlations as correlations,
     percentiles as percentiles,
+    trends as trends,
 )
 from foundation_lab.analytics.explore.result import Analysis as Analysis
 from foundation_lab.collecting import Collected as Collected, collect as collect

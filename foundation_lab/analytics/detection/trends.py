@@ -4,41 +4,40 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import astuple, fields, replace
-from typing import Any, NamedTuple, Unpack, cast, overload
+from typing import Any, Unpack, cast, overload
 
 import polars as pl
 
 from foundation_lab.analytics.arguments import group_columns, require_confidence
+from foundation_lab.analytics.detection import trend_shapes
+from foundation_lab.analytics.detection.trend_shapes import AboutShapes
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Rows, Timed, finite_rows, parts
 from foundation_lab.analytics.named_series.parts import (
-    MOST_NAMED,
     Part,
     largest,
     parts_of,
     series_instead,
 )
-from foundation_lab.analytics.outcomes import Outcome, rests_on_one_run, undecided
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.series.slopes import (
     FEWEST_VALUES,
-    Finding,
     Trend,
     can_be_tested,
-    course_of,
-    evidence_text,
-    finding_of,
+    trend_of,
 )
+from foundation_lab.analytics.shapes.findings import Trends, find_trends
 from foundation_lab.analytics.subjects import (
     failures,
     messages_instead,
+    note_on_overdue,
     require_calls,
     unmixed,
-    with_overdue_as_caution,
 )
-from foundation_lab.formatting import count_text, value_text
+from foundation_lab.formatting import count_text
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
 
 _DEFAULT_COLUMNS = ("value", "duration")
@@ -47,7 +46,7 @@ _SCHEMA: dict[str, Any] = dict.fromkeys(_FIGURES, pl.Float64)
 _SCHEMA |= {"direction": pl.String, "count": pl.Int64}
 
 _MOST_TESTED = 8
-"""A pooled trend names the trends of this many streams, as many as a plot has room for."""
+"""A pooled trend draws this many streams or series. Of a frame, it examines only the largest."""
 
 
 @overload
@@ -91,12 +90,9 @@ def trend(
     sections of the run. The interval includes 0 if the test finds no trend, and otherwise ends at 0
     at the latest.
 
-    The trend is *undecided* if the test finds none, although the median of the last third of the
-    values is twice or half that of the first, or the whole second half lies that far from the
-    beginning; see `conclusion`.
-
-    The figures are those of all rows together. If these are of several streams or series, the
-    caption and the plot give the trend of each, and `confidence` holds for all of them together.
+    The fields describe a straight line through all rows, including failures. The headline, the
+    outcome (see `conclusion`) and the plot are those of `lab.trends`, which examines each stream
+    and tells gradual changes from steps and incidents.
 
     Args:
         frame: Rows in any order; a frame of polars or pandas. Null, NaN and infinite values in
@@ -129,15 +125,16 @@ def trend(
             return _of_series(frame, timed, series, confidence)
         _require_enough(_points(series[0].rows, "value"), series[0].name)
         about = _about_series(frame, timed, "trend", series)
-        return _alone(_tested_parts(timed, about, series, confidence)[0], frame)
+        shapes = _shapes(timed, about, series, confidence)
+        return _drawn(timed, about, series, shapes, confidence)[series[0].name]
     require_calls(frame)
     rows = messages_instead(frame, column=column)
     timed = Timed.of(unmixed(rows) if column == "value" else rows, time, column)
     points = _points(timed.rows, timed.column)
     _require_enough(points, timed.column)
     timed = timed.used_by("trend", "Trend of {}", keeps_series=True)
-    whole = _Tested(timed.column, _finding(points, confidence, timed.about), timed.about)
-    return described(whole.finding.trend, _about_pooled(frame, timed, whole, confidence))
+    whole = _trend(points, confidence, timed.about)
+    return described(whole, _about_pooled(frame, timed, whole, confidence))
 
 
 @selects_rows
@@ -195,21 +192,22 @@ def trends(
     column = timed.column
     groups = group_columns(timed.rows, by, reserved=[*_FIGURES, "time", "value"], given=rows)
     timed = timed.used_by("trends", "Trend of {}", groups)
-    found, every = [], []
-    for key, points in parts(_points(timed.rows, column, groups), timed.rows, groups):
-        if can_be_tested(points["time"].to_numpy()):
-            subject = f"{column} of {' '.join(map(str, key))}" if groups else column
-            every.append(_Tested(subject, _finding(points, confidence, timed.about), timed.about))
-            found.append((*key, *astuple(every[-1].finding.trend)))
-        else:
-            found.append((*key, *_untested(points)))
+    found = {
+        key: _fields(points, confidence, timed.about)
+        for key, points in parts(_points(timed.rows, column, groups), timed.rows, groups)
+    }
     schema = {name: timed.rows.schema[name] for name in groups} | _SCHEMA
-    table = pl.DataFrame(found, schema=schema, orient="row")
-    if every and not groups:
-        about = replace(_about_pooled(frame, timed, every[0], confidence), parts={})
-    else:
-        about = _weighed(timed.about, every, frame)
-        about = replace(about, notes=(*about.notes, *_tally(every, len(table))))
+    table = pl.DataFrame([(*key, *own) for key, own in found.items()], schema, orient="row")
+    about = replace(timed.about, cautions=(*note_on_overdue(frame), *timed.about.cautions))
+    if groups:
+        chosen = [
+            Part(" ".join(map(str, key)), own, column, about.is_seconds)
+            for key, own in timed.rows.group_by(groups, maintain_order=True)
+        ]
+        shapes = _shapes(timed, about, chosen, confidence)
+        about = trend_shapes.concluded(about, shapes, table["direction"])
+    elif table["direction"].count():
+        about = replace(_about_pooled(frame, timed, Trend(*table.row(0)), confidence), parts={})
     slopes = ["slope_per_second", "low", "high"] if timed.about.is_seconds else []
     return replace(timed, about=about).converted(table, seconds=slopes)
 
@@ -217,85 +215,46 @@ def trends(
 # -- Streams and series ----------------------------------------------------------------------------
 
 
-class _Tested(NamedTuple):
-    """The trend of a column, a stream or a series, with its name in a sentence and its unit."""
-
-    subject: str
-    finding: Finding
-    about: About
-
-    @property
-    def clause(self) -> str:
-        """Its trend in words, with the evidence."""
-        trend, about = self.finding.trend, replace(self.about, outcome=self.finding.outcome)
-        return f"{self.subject} {course_of(trend, about)} ({evidence_text(trend, about)})"
-
-    def figure(self, value: float) -> str:
-        """Return one of its values in its unit."""
-        return value_text(value, is_seconds=self.about.is_seconds)
-
-
-def _alone(one: _Tested, source: object) -> Trend:
-    """Return the trend of one stream or series as a result of its own."""
-    about = replace(_weighed(one.about, [one], source), lead=(one.clause,))
-    return described(replace(one.finding.trend), about)
+def _about_pooled(source: object, timed: Timed[Any], whole: Trend, confidence: float) -> About:
+    """Return the `About` of the trend of all rows, with the shape of each stream among them."""
+    about = replace(timed.about, cautions=(*note_on_overdue(source), *timed.about.cautions))
+    pooled = parts_of(source, timed.rows, timed.column) or [_as_part(timed)]
+    if isinstance(source, Recording) and timed.column == "duration" and timed.name == "time":
+        shapes = find_trends([[own] for own in trend_shapes.of_streams(source, about)], confidence)
+    else:
+        shapes = _shapes(timed, about, largest(pooled, _MOST_TESTED), confidence)
+        if len(pooled) > _MOST_TESTED:
+            note = f"only the {_MOST_TESTED} largest of {len(pooled):,} were tested on their own"
+            about = replace(about, notes=(*about.notes, note))
+    if len(pooled) > 1:
+        shown = list(dict.fromkeys(row.topic.name for row in shapes.rows))[:_MOST_TESTED]
+        pooled = [part for part in pooled if part.name in shown]
+        about = replace(about, parts=_drawn(timed, about, pooled, shapes, confidence))
+    return _with_shapes(about, shapes, whole, _points(timed.rows, timed.column))
 
 
-def _results(every: Sequence[_Tested], source: object) -> dict[str, Trend]:
-    """Return the trends of some streams or series for a plot, each with its name as the title."""
-    named = [one._replace(about=replace(one.about, title=one.subject)) for one in every]
-    return {one.subject: _alone(one, source) for one in named}
-
-
-def _about_pooled(source: object, timed: Timed[Any], whole: _Tested, confidence: float) -> About:
-    """Return what the trend of all rows is about, which is also that of each stream among them."""
-    pooled = parts_of(source, timed.rows, timed.column)
-    if len(pooled) <= 1:
-        if pooled and pooled[0].is_named_stream:
-            whole = whole._replace(subject=pooled[0].subject)
-        return replace(_weighed(timed.about, [whole], source), lead=(whole.clause,))
-    chosen = largest(pooled, _MOST_TESTED)
-    every = _findings_first(_tested_parts(timed, timed.about, chosen, confidence))
-    noun = (kind_of_rows(timed.rows) or REQUESTS).plural if pooled[0].noun else "series"
-    whole = whole._replace(subject=f"{whole.subject} of all {noun} together")
-    # The rows may be those of just one stream, such as the requests beside a queue's messages.
-    is_repeated = any(one.finding.trend.count == whole.finding.trend.count for one in every)
-    # The swings of the streams explain that of their mixture.
-    together = [] if is_repeated else [whole._replace(finding=whole.finding._replace(swing=None))]
-    about = _weighed(timed.about, [*every, *together], source)
-    directions = {one.finding.trend.direction for one in every}
-    is_unexplained = whole.finding.trend.direction not in {"none", *directions}
-    if together and pooled[0].noun and len(chosen) == len(pooled) and is_unexplained:
-        caution = (
-            f"no stream shows the trend of all {noun} on its own; it may be slight or chance, "
-            "or their mix may have changed"
-        )
-        about = replace(about, cautions=(*about.cautions, caution))
-    if len(chosen) < len(pooled):
-        note = f"only the {len(chosen)} largest of {len(pooled):,} were tested on their own"
-        about = replace(about, notes=(*about.notes, note))
-    drawn = _results(every, source)
-    lead = tuple(one.clause for one in [*every[:MOST_NAMED], *together])
-    return replace(about, lead=lead, parts=drawn)
+def _as_part(timed: Timed[Any]) -> Part:
+    """Return all rows as one stream or series."""
+    rows, name = timed.rows, timed.column
+    if name == "duration" or "outcome" in rows.columns:
+        kind = kind_of_rows(rows) or REQUESTS
+        names = rows[kind.group].drop_nulls().unique() if kind.group in rows.columns else ()
+        name = str(next(iter(names))) if len(names) == 1 else kind.name
+    return Part(name, rows, timed.column, timed.about.is_seconds)
 
 
 def _of_series(source: object, timed: Timed[Any], series: list[Part], confidence: float) -> Any:
     """Return the frame of `trends` with a row for each series."""
     about = replace(_about_series(source, timed, "trends", series), groups=("series",))
-    every = _findings_first(_tested_parts(timed, about, series, confidence))
-    figures = {one.subject: astuple(one.finding.trend) for one in every}
+    shapes = _shapes(timed, about, series, confidence)
+    drawn = _drawn(timed, about, series, shapes, confidence)
+    tested = {name: astuple(found) for name, found in drawn.items()}
     rows = [
-        (part.name, *(figures.get(part.name) or _untested(_points(part.rows, "value"))))
+        (part.name, *(tested.get(part.name) or _untested(_points(part.rows, "value"))))
         for part in series
     ]
     table = pl.DataFrame(rows, schema={"series": pl.String()} | _SCHEMA, orient="row")
-    found = [one.clause for one in every if one.finding.outcome is Outcome.FOUND]
-    about = replace(
-        _weighed(about, every, source),
-        lead=tuple(found[:MOST_NAMED]),
-        notes=tuple(_tally(every, len(table))),
-        parts=_results(every, source),
-    )
+    about = trend_shapes.concluded(replace(about, parts=drawn), shapes, table["direction"])
     return described(dataframes.like(source, table), about)
 
 
@@ -313,78 +272,30 @@ def _about_series(source: object, timed: Timed[Any], analysis: str, series: list
     )
 
 
-def _tested_parts(
-    timed: Timed[Any], about: About, given: Sequence[Part], confidence: float
-) -> list[_Tested]:
-    """Test the parts that have enough values. They share the chance of a false trend."""
-    every = []
-    for part in given:
+def _shapes(timed: Timed[Any], about: About, given: Sequence[Part], confidence: float) -> Trends:
+    return find_trends([[trend_shapes.of_part(part, timed, about)] for part in given], confidence)
+
+
+def _drawn(
+    timed: Timed[Any], about: About, given: Sequence[Part], shapes: Trends, confidence: float
+) -> dict[str, Trend]:
+    """Return a result for each part that has enough values, with the largest change first."""
+    order, results = [row.topic.name for row in shapes.rows], {}
+    for part in sorted(given, key=lambda part: order.index(part.name)):
         points = _points(part.rows, part.column)
         if can_be_tested(points["time"].to_numpy()):
             shown = part.rows.select("time", part.column, *["outcome"] * bool(failures(part.rows)))
-            series = timed.with_given_times(shown, "time")
-            own = replace(about, is_seconds=part.is_seconds, column=part.column, series=series)
-            own = replace(own, groups=())
-            every.append(_Tested(part.subject, _finding(points, confidence, own, len(given)), own))
-    return every
+            own = replace(about, is_seconds=part.is_seconds, column=part.column, groups=())
+            own = replace(own, series=timed.with_given_times(shown, "time"))
+            found = _trend(points, confidence, own, len(given))
+            own = _with_shapes(own, shapes.named(part.name), found, points)
+            results[part.name] = described(found, own)
+    return results
 
 
-def _findings_first(every: Sequence[_Tested]) -> list[_Tested]:
-    def rank(one: _Tested) -> tuple[int, float]:
-        # The first trend gives a plot its title, so a slight one must not precede a clear one.
-        is_found = one.finding.outcome is Outcome.FOUND
-        return list(Outcome).index(one.finding.outcome), -abs(one.finding.trend.tau) * is_found
-
-    return sorted(every, key=rank)
-
-
-# -- The outcome and the cautions ------------------------------------------------------------------
-
-
-def _weighed(about: About, every: Sequence[_Tested], source: object) -> About:
-    """Return an `About` with the outcome of some tests, and with what may mislead in them."""
-    about = with_overdue_as_caution(about)
-    cautions, notes = [], []
-    unproven = [
-        f"the median {one.subject} went from {one.figure(shift[0])} to {one.figure(shift[1])} in "
-        "the last third"
-        for one in every
-        if one.finding.outcome is Outcome.UNDECIDED and (shift := one.finding.shift)
-    ]
-    if unproven:  # a plot has room for only one of them, before the semicolon
-        others = f". Likewise, {_listed(unproven[1:])}" * (len(unproven) > 1)
-        cautions.append(undecided(unproven[0], source) + others)
-    if weak := [one.subject for one in every if one.finding.is_weak]:
-        cautions.append(f"the run is too short to be sure of the trend in {_listed(weak)}")
-    if any(one.finding.is_correlated for one in every):
-        cautions.append(rests_on_one_run(source))
-    swings = [
-        f"the median {one.subject} ranges from {one.figure(swing[0])} to {one.figure(swing[1])}"
-        for one in every
-        if one.finding.outcome is Outcome.NOT_FOUND and (swing := one.finding.swing)
-    ]
-    if swings:  # an incident that ends is no trend, but the series was not calm either
-        advice = "analytics.anomalies finds unusual periods"
-        notes.append(f"between sections of the run, {_listed(swings)}; {advice}")
-    return replace(
-        about,
-        outcome=Outcome.of_all(one.finding.outcome for one in every),
-        cautions=(*about.cautions, *cautions),
-        notes=(*notes, *about.notes),
-    )
-
-
-def _listed(texts: Sequence[str]) -> str:
-    more = [f"so on in {len(texts) - MOST_NAMED:,} more"] * (len(texts) > MOST_NAMED)
-    return ", and ".join([*texts[:MOST_NAMED], *more])
-
-
-def _tally(every: Sequence[_Tested], groups: int) -> list[str]:
-    """Return a note on how many of the groups rise and fall; none if no group was tested."""
-    directions = [one.finding.trend.direction for one in every]
-    counts = {name: directions.count(name) for name in ("increasing", "decreasing")}
-    named = [f"{name}: {count:,} of {groups:,}" for name, count in counts.items() if count]
-    return ["; ".join(named) or "no trend is significant"] if every else []
+def _with_shapes(about: About, shapes: Trends, line: Trend, points: pl.DataFrame) -> About:
+    about = trend_shapes.concluded(about, shapes, [line.direction])
+    return AboutShapes(**vars(about), findings=shapes.rows, first_time=points["time"][0])
 
 
 # -- One series ------------------------------------------------------------------------------------
@@ -409,9 +320,14 @@ def _require_enough(points: pl.DataFrame, column: str) -> None:
         )
 
 
-def _finding(points: pl.DataFrame, confidence: float, about: About, tests: int = 1) -> Finding:
+def _trend(points: pl.DataFrame, confidence: float, about: About, tests: int = 1) -> Trend:
     times, values = points["time"].to_numpy(), points["value"].to_numpy()
-    return finding_of(times, values, confidence, is_seconds=about.is_seconds, tests=tests)
+    return trend_of(times, values, confidence, is_seconds=about.is_seconds, tests=tests)
+
+
+def _fields(points: pl.DataFrame, confidence: float, about: About) -> Sequence[Any]:
+    is_testable = can_be_tested(points["time"].to_numpy())
+    return astuple(_trend(points, confidence, about)) if is_testable else _untested(points)
 
 
 def _untested(points: pl.DataFrame) -> list[int | None]:

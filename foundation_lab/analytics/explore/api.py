@@ -9,6 +9,7 @@ from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.explore import (
     correlations as _correlations,
     percentiles as _percentiles,
+    trends as _trends,
 )
 from foundation_lab.analytics.explore.dispatch import study_of
 from foundation_lab.analytics.explore.result import Analysis
@@ -68,6 +69,53 @@ def percentiles(
     quantile_names(quantiles)  # rejects invalid ones before a sweep is rerun
     query = Query(_names(stream), _names(by), start, end, column, time, quantiles)
     return _percentiles.conclude(study_of(data, query, _percentiles.examine))
+
+
+@explains_keywords
+def trends(
+    data: Data,
+    *,
+    stream: Names = None,
+    by: Names = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
+    column: str | None = None,
+    time: str = "time",
+) -> Analysis:
+    """Return how the latency and error rate of each stream change over time.
+
+    A metric is ``flat``, changes in a ``gradual`` way or in a ``step``, or has a ``temporary``
+    change, which includes recurring peaks. Brief spikes and a warm-up are ignored.
+
+    Args:
+        data: A run, a dict of runs, the results of `lab.sweep`, or a polars or pandas dataframe.
+            A dataframe with a `duration` column holds requests, and its `outcome` is ``ok`` for a
+            success. In any other dataframe, each numeric column is a series.
+        stream: The streams or series to keep. With ``by="service"``, the services.
+        by: Columns that subdivide each stream, such as ``route``. ``service`` selects the calls
+            that each service received instead.
+        start: Keep the work that started at this time or later: ``120``, ``"2m"`` or ``"12:05"``.
+        end: Keep the work that started before this time.
+        column: The column to analyse instead of `duration`, such as ``wait``.
+        time: The time column of a dataframe.
+
+    Returns:
+        A result with the columns `stream`, `metric`, `shape`, `start`, `end`, `baseline`, `value`,
+        `slope` (per second; null unless gradual) and `outcome`. Each stream has a row for the
+        latency percentile that moved most, and one for its error rate if that changed.
+
+    Raises:
+        ValueError: A name is unknown, the selection is empty, or the data have no times.
+
+    Examples:
+        >>> import polars as pl
+        >>> from foundation_lab import lab
+        >>> memory = pl.DataFrame({"time": range(20), "mib": range(100, 140, 2)})
+        >>> lab.trends(memory).frame["shape", "slope"].row(0)
+        ('gradual', 2.0)
+    """
+    query = Query(_names(stream), _names(by), start, end, column, time)
+    return _trends.conclude(study_of(data, query, _trends.examine))
 
 
 @explains_keywords

@@ -13,7 +13,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.floats import Numbers
-from foundation_lab.analytics.series.slopes import Trend, can_be_tested, finding_of
+from foundation_lab.analytics.series.slopes import Trend, can_be_tested, trend_of
 
 LEAST_CHANGE: Final = 1.15
 """The ratio between the beginning and the end from which a trend is trouble. The value is a
@@ -106,7 +106,7 @@ def drift_of(requests: pl.DataFrame, least_change: float = LEAST_CHANGE) -> Drif
     first, last = float(values[:count].mean()), float(values[-count:].mean())
     if max(first, last) <= least_change * min(first, last) or not can_be_tested(times):
         return Drift(series, first, last)
-    trend = finding_of(times, values, _CONFIDENCE, is_seconds=True).trend
+    trend = trend_of(times, values, _CONFIDENCE, is_seconds=True)
     if trend.direction != ("increasing" if last > first else "decreasing"):
         return Drift(series, first, last)
     return Drift(series, first, last, trend, _is_steady(times, values))

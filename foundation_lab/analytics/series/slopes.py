@@ -1,10 +1,11 @@
-"""The trend of one series: the test, the slope with its interval, and the words for them."""
+"""The Mann-Kendall test of one series, and its Theil-Sen slope with a confidence interval."""
 
 from __future__ import annotations
 
 import math
 from dataclasses import dataclass, replace
-from typing import Final, Literal, NamedTuple, TypeAlias
+from types import SimpleNamespace
+from typing import Final, Literal
 
 import numpy as np
 
@@ -15,21 +16,14 @@ from foundation_lab.analytics.autocorrelation import (
 )
 from foundation_lab.analytics.display import About, Described, about_of, as_sentence
 from foundation_lab.analytics.floats import DURATION_DIGITS, RELATIVE_ROUNDING, Numbers
-from foundation_lab.analytics.outcomes import Outcome, is_large_change
+from foundation_lab.analytics.outcomes import is_large_change
 from foundation_lab.analytics.ranks import kendall_test, median_slope
-from foundation_lab.formatting import value_text
-
-Levels: TypeAlias = tuple[float, float]
 
 FEWEST_VALUES: Final = 5
 """Four points in perfect order still have p = 2 / 4! = 0.083."""
 
 _MOST_PAIRED: Final = 3_000
 """The Theil-Sen slope holds all pairs in memory: 36 MB for 3,000 points."""
-
-_UNDERSTATED: Final = 2
-"""A run that is short for its queue shows only about half of its inflation. Of the false trends in
-the runs of `benchmarks/calibration.py`, four in five are not significant with twice as much."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,40 +49,18 @@ class Trend(Described):
     count: int
 
     def _repr_html_(self) -> str:
-        about = about_of(self) or About()
-        if not about.lead:
-            return as_sentence(f"{course_text(self, about)} ({evidence_text(self, about)}).", about)
+        about = about_of(self) or About(lead=(repr(self),))
         return as_sentence(About(lead=about.lead[:1]).caption, replace(about, lead=about.lead[1:]))
 
 
-class Finding(NamedTuple):
-    """A trend with what a reader must know to weigh it.
-
-    Attributes:
-        trend: The test and the slope.
-        outcome: Undecided if the test finds nothing, although there is a `shift`.
-        shift: The medians at the beginning and at the end, if they differ widely.
-        swing: The lowest and the highest median of a section, if they differ widely.
-        is_correlated: Whether successive values are clearly alike.
-        is_weak: Whether the trend is significant only if the run shows all its autocorrelation.
-    """
-
-    trend: Trend
-    outcome: Outcome
-    shift: Levels | None = None
-    swing: Levels | None = None
-    is_correlated: bool = False
-    is_weak: bool = False
-
-
 def can_be_tested(times: Numbers) -> bool:
-    """Return whether values at these sorted times are enough for `finding_of`."""
+    """Return whether values at these sorted times are enough for `trend_of`."""
     return len(times) >= FEWEST_VALUES and times[0] < times[-1]
 
 
-def finding_of(
+def trend_of(
     times: Numbers, values: Numbers, confidence: float, *, is_seconds: bool, tests: int = 1
-) -> Finding:
+) -> Trend:
     """Return the trend of finite values in time order; `analytics.trend` describes the method.
 
     If the series is one of several `tests`, they share the chance of a false trend, and the time.
@@ -98,20 +70,14 @@ def finding_of(
     levels = values.round(DURATION_DIGITS) if is_seconds else values
     rounding = RELATIVE_ROUNDING * float(np.abs(values).max())
     if np.ptp(levels) <= rounding:
-        return Finding(Trend("none", 1.0, 0.0, 0.0, 0.0, 0.0, count), Outcome.NOT_FOUND)
+        return Trend("none", 1.0, 0.0, 0.0, 0.0, 0.0, count)
 
     tau, plain_p_value, z_score = kendall_test(times, levels)
     inflation = inflation_of_tau(levels)
     p_value = _corrected(plain_p_value, z_score, count, inflation)
     is_significant = p_value < 1 - confidence
-    cautious_p_value = _corrected(plain_p_value, z_score, count, _UNDERSTATED * inflation)
-    is_certain = cautious_p_value < 1 - confidence
-    sections = Sections.of(times, levels, np.median)
-    is_correlated = inflation > CLEARLY_CORRELATED or sections.wander()
-    shift, swing = _large_changes(levels, sections.levels, is_correlated=is_correlated)
-    outcome = Outcome.of(is_significant=is_significant, is_large=shift is not None)
 
-    points, may_grow = (times, values), outcome != Outcome.NOT_FOUND
+    points, may_grow = (times, values), is_significant or _ends_far_away(times, levels, inflation)
     if count > _MOST_PAIRED:  # the time grows with the square of the points
         points = _averaged(times, values, _MOST_PAIRED / math.sqrt(tests))
         inflation = inflation_of_tau(points[1])
@@ -127,38 +93,14 @@ def finding_of(
         direction, low = "increasing", max(low, min(slope, 0.0))
     else:
         direction, high = "decreasing", min(high, max(slope, 0.0))
-    trend = Trend(direction, p_value, tau, slope, low, high, count)
-    is_weak = is_significant and is_correlated and not is_certain
-    return Finding(trend, outcome, shift, swing, is_correlated, is_weak)
+    return Trend(direction, p_value, tau, slope, low, high, count)
 
 
-def course_text(found: Trend, about: About) -> str:
-    """Return a trend in words, such as "Duration rises by 1.1 ms per minute"."""
-    subject = about.column or "value"
-    subject = subject.capitalize() if subject in {"duration", "value"} else subject
-    return f"{subject} {course_of(found, about)}"
-
-
-def course_of(found: Trend, about: About) -> str:
-    """Return what a series does, such as "rises by 1.1 ms per minute"."""
-    if found.direction == "none":
-        return "may have a trend" if about.outcome is Outcome.UNDECIDED else "has no steady trend"
-    verb = "rises" if found.direction == "increasing" else "falls"
-    if not found.slope_per_second:  # most values are equal
-        return f"{verb} in a minority of the values"
-    slope = abs(found.slope_per_second) * about.period.seconds
-    size = value_text(slope, is_seconds=about.is_seconds)
-    return f"{verb} by {size} per {about.period.name}"
-
-
-def evidence_text(found: Trend, about: About) -> str:
-    """Return the interval of the slope and the p-value in words."""
-    low, high = (
-        value_text(end * about.period.seconds, is_seconds=about.is_seconds)
-        for end in (found.low, found.high)
-    )
-    chance = "p < 0.001" if found.p_value < 0.001 else f"p = {found.p_value:.2g}"
-    return f"slope {low} to {high} per {about.period.name}, {chance}"
+def finding_of(
+    times: Numbers, values: Numbers, confidence: float, *, is_seconds: bool
+) -> SimpleNamespace:
+    """Return the result of `trend_of` as the attribute `trend`."""
+    return SimpleNamespace(trend=trend_of(times, values, confidence, is_seconds=is_seconds))
 
 
 # -- private ---------------------------------------------------------------------------------------
@@ -213,23 +155,13 @@ def _degrees_of_freedom(count: int, inflation: float) -> float:
     return max(count / inflation - 2, 1)
 
 
-def _large_changes(
-    values: Numbers, sections: Numbers, *, is_correlated: bool
-) -> tuple[Levels | None, Levels | None]:
-    """Return the `shift` and the `swing` of a `Finding`, given the medians of its sections."""
-    step = float(np.median(np.abs(np.diff(values))))
-
-    def if_large(one: float, other: float) -> Levels | None:
-        # In noise around 0, or among small counts, one median is often twice the other.
-        is_large = is_large_change(one, other) and abs(other - one) > step
-        return (float(one), float(other)) if is_large else None
-
+def _ends_far_away(times: Numbers, values: Numbers, inflation: float) -> bool:
+    """Return whether the median doubled or halved for good, which widens the slope's interval."""
     first, _, last = (float(np.median(third)) for third in np.array_split(values, 3))
-    shift = if_large(first, last)
-    if not is_correlated:  # single sections then differ only by chance
-        return shift, None
-    # A system that collapses early has ended its good time long before a third has passed.
-    later = sections[len(sections) // 2 :]
-    if shift is None and if_large(sections[0], np.clip(sections[0], later.min(), later.max())):
-        shift = float(sections[0]), last
-    return shift, if_large(sections.min(), sections.max())
+    pairs, sections = [(first, last)], Sections.of(times, values, np.median)
+    if inflation > CLEARLY_CORRELATED or sections.wander():  # it may have collapsed early
+        start, later = sections.levels[0], sections.levels[len(sections.levels) // 2 :]
+        pairs.append((start, np.clip(start, later.min(), later.max())))
+    # In noise around 0, or among small counts, one median is often twice the other.
+    step = np.median(np.abs(np.diff(values)))
+    return any(is_large_change(one, other) and abs(other - one) > step for one, other in pairs)

@@ -1,6 +1,6 @@
 """Cautions on figures that depend on the length of the runs.
 
-There are three: a saturated resource, a backlog that still grows, and runs that are too short. Each
+There are three: a saturated resource, a backlog that still grows, and unsteady latency. Each
 implies the next, so a setting gets only the first that applies.
 """
 
@@ -14,6 +14,7 @@ from foundation_lab.analytics.replays.backlog import is_backlog_in_flight, is_ba
 from foundation_lab.experiments.cautions.listing import Settings, in_runs, listed, work_in
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.formatting import share_text
+from foundation_lab.presentation.prose import Note
 from foundation_lab.summary.requests import Client
 
 _NEAR_SATURATION: Final = 0.9
@@ -47,9 +48,10 @@ def cautions(settings: Settings) -> Iterator[str]:
             f"{in_runs(growing, settings)}, so longer runs may give higher latencies."
         )
     if short:
-        yield (
-            f"The latencies had not settled {in_runs(short, settings)}. These runs are too short "
-            "to show a steady state; make them longer, and give a warm-up."
+        # A leak, a rush hour and a slowly settling queue all look like this within one run.
+        yield Note(
+            f"Latency was not steady {in_runs(short, settings)}, so results depend on run length",
+            "see `lab.trends(results)`; if it finds no trend, the runs are too short.",
         )
 
 

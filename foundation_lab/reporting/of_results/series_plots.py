@@ -9,11 +9,15 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.detection.sources import STREAM
+from foundation_lab.analytics.detection.trend_shapes import AboutShapes
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.series.slopes import course_of, course_text
+from foundation_lab.analytics.shapes.history import ERROR_RATE
 from foundation_lab.analytics.subjects import are_named_series
+from foundation_lab.analytics.wording import trends as wording
+from foundation_lab.analytics.wording.phrases import metric_name
 from foundation_lab.formatting import count_text, duration_text, value_text
+from foundation_lab.presentation.prose import plain
 from foundation_lab.recording.work.kinds import kind_of_rows
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS
 from foundation_lab.reporting.drawing.chart import Axis
@@ -61,6 +65,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics import Trend
     from foundation_lab.analytics.display import About
     from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.shapes.findings import Finding
     from foundation_lab.reporting.drawing.chart import Chart
 
 _AVERAGES: Final = {"moving_average": "moving average", "ewma": "weighted average"}
@@ -242,37 +247,42 @@ def change_points(found: pl.DataFrame, about: About) -> Chart:
 
 
 def trend(found: Trend, series: pl.DataFrame, about: About) -> Chart:
-    """Return a series with its trend and the interval of the slope."""
-    known = _known(series, about.column)
-    plot = _Plot(course_text(found, about), known, about)
-    _add_trend(plot, found, known, about.column, 0)
-    chance = "p < 0.001" if found.p_value < 0.001 else f"p = {found.p_value:.2g}"
-    plot.canvas.notes.insert(0, f"{_interval_of_slope(found, about)}, {chance}")
-    return plot.canvas.finish()
+    """Return a series with its shape, or with a straight line and the interval of its slope."""
+    return trends_of_parts([(found, replace(about, series=series))])
 
 
 def trends_of_parts(parts: Sequence[tuple[Trend, About]]) -> Chart:
-    """Return a panel with the trend of each stream or series; the first is the main finding.
-
-    The title of each `About` names its stream or series.
-    """
-    shown = [(found, about) for found, about in parts[:_MOST_PANELS] if about.series is not None]
-    every = [_known(cast("pl.DataFrame", about.series), about.column) for _, about in shown]
-    headings = [f"{about.title} {course_of(found, about)}" for found, about in shown]
-    first = replace(shown[0][1], time="time")
-    title = as_title(headings[0])
-    if first.outcome is Outcome.NOT_FOUND:
-        title = f"No steady trend in any of {len(parts):,} series"
-    rows = pl.concat([known.select("time", pl.lit(0.0).alias(first.column)) for known in every])
-    plot = _Plot(title, rows, first, headings)
-    for panel, ((found, about), known) in enumerate(zip(shown, every, strict=True)):
-        plot.set_unit(replace(about, time="time"), known, panel)
-        _add_trend(plot, found, known, about.column, panel)
+    """Return a panel for each stream or series, and then for each error rate that changed."""
+    shown = [(found, replace(about, time="time")) for found, about in parts[:_MOST_PANELS]]
+    first = shown[0][1]
+    shapes = [next(iter(_findings(about, of_errors=False)), None) for _, about in shown]
+    errors = [(own, about) for _, about in shown for own in _findings(about, of_errors=True)]
+    headings = [plain(wording.clause(own)) if own else "" for own in shapes]
+    headings += [plain(wording.clause(own)) for own, _ in errors]
+    rows = pl.concat(
+        _known(own).select("time", pl.col(own.column).cast(pl.Float64).alias(first.column))
+        for _, own in shown
+    )
+    plot = _Plot(first.title or "Trend", rows, first, headings if len(headings) > 1 else [""])
+    for panel, ((found, about), shape) in enumerate(zip(shown, shapes, strict=True)):
+        if len(parts) > 1:
+            plot.set_unit(about, _known(about), panel)
+        plot.add_values(Group("", _known(about), GREY), panel)
+        if shape and not _is_straight(shape, found):
+            _add_shape(plot, shape, about, panel)
+            continue
+        _add_straight_line(plot, found, _known(about), about.column, panel)
+        if len(parts) == 1:
+            plot.canvas.notes.insert(0, _interval_of_slope(found, about))
+            continue
         corner = Position(Share(0), Share(1), right=4)
         interval = Label(
             _interval_of_slope(found, about), corner, SOFT, size=11, side="left", edge="top"
         )
         plot.canvas.annotate(replace(interval, background=WHITE, panel=panel))
+    for panel, (own, about) in enumerate(errors, len(shown)):
+        plot.canvas.set_axes(panel, y=Axis("error rate (%)", from_zero=True))
+        _add_shape(plot, own, about, panel)
     if len(shown) < len(parts):
         plot.canvas.notes.append(f"{len(shown)} of {len(parts)} series")
     return plot.canvas.finish()
@@ -403,14 +413,45 @@ def _interval_of_slope(found: Trend, about: About) -> str:
     return f"interval of the slope: {low} to {high} per {about.period.name}"
 
 
-def _known(series: pl.DataFrame, column: str) -> pl.DataFrame:
-    known = series.drop_nulls(["time", column]).sort("time")
-    return known.filter(pl.col(column).cast(pl.Float64).is_finite())
+def _known(about: About) -> pl.DataFrame:
+    known = cast("pl.DataFrame", about.series).drop_nulls(["time", about.column]).sort("time")
+    return known.filter(pl.col(about.column).cast(pl.Float64).is_finite())
 
 
-def _add_trend(plot: _Plot, found: Trend, known: pl.DataFrame, column: str, panel: int) -> None:
-    """Add the values of a series, its trend and the interval of the slope."""
-    plot.add_values(Group("", known, GREY), panel)
+def _findings(about: About, *, of_errors: bool) -> list[Finding]:
+    findings = about.findings if isinstance(about, AboutShapes) else ()
+    return [found for found in findings if (found.metric == ERROR_RATE) == of_errors]
+
+
+def _is_straight(shape: Finding, line: Trend) -> bool:
+    """Return whether the straight line through all rows is a fair picture of a shape."""
+    if shape.change.fit is None:
+        return shape.p_value is None or line.direction == "none"
+    slope = shape.change.slope
+    return bool(slope and abs(line.slope_per_second / slope - 1) < 0.25)
+
+
+def _add_shape(plot: _Plot, found: Finding, about: About, panel: int) -> None:
+    """Add the tested metric of each window, and its fitted shape."""
+    times = pl.Series(found.windows.middles - cast("AboutShapes", about).first_time)
+    origin = _known(about)["time"].head(1)
+    if origin.dtype.is_temporal():
+        origin = origin.cast(pl.Datetime) if origin.dtype == pl.Date else origin
+        times = (times * 1e6).cast(pl.Int64).cast(pl.Duration("us"))
+    fit, values = found.change.fit, found.windows.values
+    levels = fit.levels if fit else np.full(len(times), found.change.value)
+    name = "median" if found.metric == "p50" else metric_name(found.metric, "")
+    for label, own, colour, width in ((name, values, BLACK, 1), ("trend", levels, BLUE, 2)):
+        is_known = np.isfinite(own)
+        x = plot.time.at(origin + times)[is_known]
+        y = own * 100 if found.metric == ERROR_RATE else plot.y.at(pl.Series(own))
+        plot.canvas.add(Line(label, x, y[is_known], colour, width=width, panel=panel))
+
+
+def _add_straight_line(
+    plot: _Plot, found: Trend, known: pl.DataFrame, column: str, panel: int
+) -> None:
+    """Add the medians of a series, its Theil-Sen line and the interval of the slope."""
     seconds, drawn = floats(Timed.of(known).rows["time"]), plot.y.at(known[column])
     if len(known) >= _MEDIANS * _IN_MEDIAN and not has_fixed_interval(seconds):
         parts = np.array_split(np.arange(len(known)), _MEDIANS)

@@ -1,0 +1,94 @@
+"""Turns a fitted shape into times and measured values."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+
+import numpy as np
+
+from foundation_lab.analytics.ranks import median_slope
+from foundation_lab.analytics.shapes.templates import SHORTEST, WINDOWS, Shape, spans_of
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.shapes.fitting import Fit
+
+Span: TypeAlias = tuple[int, int]
+
+
+class Windows(NamedTuple):
+    """The `edges` of the windows, and the mean time and the metric of the work in each."""
+
+    edges: Numbers
+    times: Numbers
+    values: Numbers
+
+    @property
+    def middles(self) -> Numbers:
+        """The middle of each window."""
+        return np.asarray((self.edges[:-1] + self.edges[1:]) / 2)
+
+
+class Change(NamedTuple):
+    """How a metric changed.
+
+    Attributes:
+        shape: The kind of change.
+        start: When it began; of recurring peaks, when the largest one did.
+        end: When it ended. A step lasts until the end of the data.
+        baseline: The metric before the change.
+        value: The metric between `start` and `end`, or at the end of a gradual change.
+        slope: The Theil-Sen slope of the windows of a gradual change, per second.
+        peaks: How often a temporary change occurred.
+        fit: The evidence; ``None`` for a flat metric.
+    """
+
+    shape: Shape
+    start: float
+    end: float
+    baseline: float
+    value: float
+    slope: float | None = None
+    peaks: int = 0
+    fit: Fit | None = None
+
+    @property
+    def p_value(self) -> float:
+        """The p-value of its fit."""
+        return self.fit.p_value if self.fit else 1.0
+
+
+def change_of(fit: Fit | None, windows: Windows, measure: Callable[[Span], float]) -> Change:
+    """Describe a fit, given a function that measures the metric in a range of windows."""
+    if fit is None:
+        level = measure((0, WINDOWS))
+        return Change(Shape.FLAT, windows.edges[0], windows.edges[-1], level, level)
+    known = np.flatnonzero(np.isfinite(fit.curve))
+    curve, values, count = fit.curve[known], windows.values[known], len(known)
+    sign = np.sign(np.cov(curve, fit.levels[known])[0, 1])
+    slope, peaks = None, []
+    if fit.shape is Shape.GRADUAL:
+        first, last = during = spans_of((curve > 0) & (curve < 1))[0]
+        tenth = math.ceil(count / 10)
+        before, after = (0, max(first, tenth)), (min(last, count - tenth), count)
+        slope = median_slope(windows.times[known][first:last], values[first:last], 0)[0]
+    elif fit.shape is Shape.STEP:
+        first = max(int(np.argmax(curve > 0.25)), 1)
+        before, during, after = (0, first), (first, count), (first, count)
+    else:
+        is_changed = curve > curve.min() + np.ptp(curve) / 3
+        if sign < 0 and is_changed.mean() > 0.5 and len(spans_of(is_changed)) > 1:
+            is_changed, sign = ~is_changed, 1  # the troughs of a wave are its baseline
+        peaks, calm = spans_of(is_changed), spans_of(~is_changed)
+        peaks = [span for span in peaks if span[0] > 0] or peaks  # the first may be a cold start
+        during = after = max(peaks, key=lambda span: sign * values[slice(*span)].mean())
+        before = max(calm, key=lambda span: min(span[1] - span[0], SHORTEST))
+
+    before, during, after = ((known[i], known[j - 1] + 1) for i, j in (before, during, after))
+    baseline, value = measure(before), measure(after)
+    if not sign * (value - baseline) > 0:  # the metric itself does not confirm the fit
+        return change_of(None, windows, measure)
+    start, end = windows.edges[list(during)].tolist()
+    return Change(fit.shape, start, end, baseline, value, slope, len(peaks), fit)

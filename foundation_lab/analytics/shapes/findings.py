@@ -1,0 +1,235 @@
+"""Decides which metrics of some streams changed, from one seed of each or from several."""
+
+from __future__ import annotations
+
+import math
+from functools import partial
+from itertools import chain
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.metrics.significance import change_size, mean_effect
+from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
+from foundation_lab.analytics.shapes.change import Change, Windows, change_of
+from foundation_lab.analytics.shapes.fitting import CLEAR, FEWEST_WINDOWS, fit_shape, mean_of_seeds
+from foundation_lab.analytics.shapes.history import ERROR_RATE, History, Topic, pooled
+from foundation_lab.analytics.shapes.templates import Shape
+from foundation_lab.presentation.values import SHARE
+from foundation_lab.recording.aggregates import intervals
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.floats import Numbers
+
+_TAIL_LEAD: Final = math.log(1.5)
+"""A tail percentile is noisier than the median, so it must move this much further to be named."""
+
+_SUSPECT: Final = 0.2
+"""The corrected p-value below which a large, lasting change is undecided."""
+
+_FALSE_ALARMS: Final = 0.02
+"""An upper bound on the fraction of healthy seeds that have a clear change on their own."""
+
+_OUTLIER: Final = 3
+"""An outlier is this many times as high as the fitted shape, or as nine tenths of the windows."""
+
+_FEWEST_FAILURES: Final = 10
+"""Fewer failures in one window are no outlier."""
+
+
+class Finding(NamedTuple):
+    """The trend of one metric of a stream or series.
+
+    Attributes:
+        group: The place of its stream among those examined.
+        seeds: The history of that stream in each seed.
+        metric: The metric's name.
+        windows: The metric over time; across seeds, its mean.
+        change: Its shape and size.
+        p_value: The uncorrected p-value; ``None`` if too few windows have data.
+        affected: The number of seeds with the change, if they have no common one; otherwise 0.
+        outcome: The verdict, which allows for the number of metrics and streams.
+    """
+
+    group: int
+    seeds: Sequence[History]
+    metric: str
+    windows: Windows
+    change: Change
+    p_value: float | None
+    affected: int = 0
+    outcome: Outcome = Outcome.UNDECIDED
+
+    @property
+    def topic(self) -> Topic:
+        """Its stream or series."""
+        return self.seeds[0].topic
+
+    @property
+    def unit(self) -> str:
+        """The unit of the metric."""
+        return SHARE if self.metric == ERROR_RATE else self.topic.unit
+
+    @property
+    def size(self) -> float:
+        """The size of the change, for ranking."""
+        return abs(change_size(self.metric, self.change.baseline, self.change.value))
+
+    @property
+    def direction(self) -> str:
+        """The `Trend.direction` that it supports, which takes a gradual change of the values."""
+        if self.outcome is not Outcome.FOUND or self.metric == ERROR_RATE or not self.change.slope:
+            return "none"
+        return "increasing" if self.change.slope > 0 else "decreasing"
+
+    @property
+    def fitted(self) -> Numbers | None:
+        """The shape in each window, if one was found."""
+        is_shown = self.outcome is Outcome.FOUND and not self.affected
+        return self.change.fit.levels if self.change.fit and is_shown else None
+
+    @property
+    def outlier(self) -> int | None:
+        """The window that lies furthest above a flat or gradual shape, if that is very far."""
+        values, fit = self.windows.values, self.change.fit
+        if self.p_value is None or self.change.shape in {Shape.STEP, Shape.TEMPORARY}:
+            return None
+        place = int(np.nanargmax(values))
+        usual = np.nanquantile(np.abs(values), 0.9) if fit is None else np.nanmax(fit.levels)
+        count = sum(seed.tracks[self.metric].signal.counts[0, place] for seed in self.seeds)
+        if self.metric == ERROR_RATE and values[place] * count < _FEWEST_FAILURES:
+            return None
+        return place if values[place] > _OUTLIER * abs(usual) else None
+
+    def band(self, confidence: float) -> tuple[Numbers, Numbers]:
+        """Return the confidence interval of each window's mean across seeds."""
+        values = np.array([seed.tracks[self.metric].windows.values for seed in self.seeds])
+        ends = np.array([mean_effect(window, confidence)[1:3] for window in values.T], dtype=float)
+        lowest = -np.inf if np.any(values < 0) else 0
+        low, high = ends.clip(lowest, 1 if self.metric == ERROR_RATE else np.inf).T
+        return low, high
+
+
+class Trends(NamedTuple):
+    """The findings for some streams.
+
+    Attributes:
+        rows: The latency metric of each stream that moved most, and its error rate if that
+            changed. The largest change is first, and streams with too few data are last.
+        outliers: The metrics with a `Finding.outlier` that no row explains.
+    """
+
+    rows: list[Finding]
+    outliers: list[Finding]
+
+    @property
+    def outcome(self) -> Outcome:
+        """The outcome of the first row."""
+        return self.rows[0].outcome if self.rows else Outcome.UNDECIDED
+
+    def named(self, name: str) -> Trends:
+        """Return the findings for one stream."""
+        return Trends(*([found for found in own if found.topic.name == name] for own in self))
+
+
+def find_trends(groups: Sequence[Sequence[History]], confidence: float = 0.95) -> Trends:
+    """Return the trends of some streams, given the independent seeds of each."""
+    tested = [
+        [_tested(group, seeds, metric, confidence) for metric in seeds[0].tracks]
+        for group, seeds in enumerate(groups)
+    ]
+    p_values = [found.p_value for found in chain(*tested)]
+    marks, tests = iter(intervals.holm(p_values, confidence)), len(p_values) - p_values.count(None)
+    rows, outliers = [], []
+    for own in tested:
+        judged = [_judged(found, tests, is_significant=bool(next(marks))) for found in own]
+        errors = [found for found in judged if found.metric == ERROR_RATE]
+        latency = _moved_most([found for found in judged if found.metric != ERROR_RATE])
+        rows += [latency, *(found for found in errors if found.change.fit)]
+        outliers += [found for found in (*errors, latency) if found.outlier is not None]
+    outliers.sort(key=lambda found: found.metric != ERROR_RATE)
+    return Trends(sorted(rows, key=_rank), outliers)
+
+
+def _tested(group: int, seeds: Sequence[History], metric: str, confidence: float) -> Finding:
+    tracks = [seed.tracks[metric] for seed in seeds]
+    windows = Windows(*map(_mean, zip(*(track.windows for track in tracks), strict=True)))
+    signal = tracks[0].signal._replace(
+        values=np.vstack([track.signal.values for track in tracks]),
+        halves=np.vstack([track.signal.halves for track in tracks]),
+        counts=np.vstack([track.signal.counts for track in tracks]),
+    )
+    found = partial(Finding, group, seeds, metric, windows)
+    has_enough = np.isfinite(signal.values).sum(axis=1).max() >= FEWEST_WINDOWS
+    if len(seeds) == 1:
+        return found(tracks[0].change, tracks[0].change.p_value if has_enough else None)
+
+    fit = fit_shape(signal.without(np.isnan(windows.values + windows.times)))
+    common = change_of(fit, windows, partial(pooled, seeds, metric))
+    p_value = common.p_value
+    if fit and abs(np.sign(fit.effects).sum()) < len(fit.effects):  # the seeds disagree
+        p_value = max(p_value, mean_effect(fit.effects, confidence).p_value or 0)
+    # The mean of steps at different times would look gradual.
+    alike = _most_common([track.change for track in tracks])
+    if alike and _are_unrelated(alike, common):
+        typical = sorted(alike, key=lambda change: change.start)[len(alike) // 2]
+        chance = _chance_of(len(alike), len(seeds))
+        if chance <= max(p_value, CLEAR):
+            return found(typical, chance, len(alike))
+    return found(common, p_value if has_enough else None)
+
+
+def _mean(rows: Sequence[Numbers]) -> Numbers:
+    return mean_of_seeds(np.array(rows))
+
+
+def _most_common(changes: Sequence[Change]) -> list[Change]:
+    """Return the largest set of clear changes with one shape and direction, unless it is tied."""
+    clear = [change for change in changes if change.p_value < CLEAR]
+    sign = np.sign(sum(np.sign(change.value - change.baseline) for change in clear))
+    clear = [change for change in clear if np.sign(change.value - change.baseline) == sign]
+    return max(([change for change in clear if change.shape is shape] for shape in Shape), key=len)
+
+
+def _are_unrelated(changes: Sequence[Change], common: Change) -> bool:
+    """Return whether the own fits of some seeds explain far more than one fit for all."""
+    own = sum(change.fit.score for change in changes if change.fit)
+    return common.fit is None or own > 1.5 * common.fit.score
+
+
+def _chance_of(affected: int, seeds: int) -> float:
+    """Return the probability that at least so many healthy seeds have a clear change."""
+    from scipy.special import bdtrc  # noqa: PLC0415 - scipy is slow to import
+
+    return float(bdtrc(affected - 1, seeds, _FALSE_ALARMS))
+
+
+def _judged(found: Finding, tests: int, *, is_significant: bool) -> Finding:
+    if found.p_value is None:
+        return found
+    change = found.change
+    is_suspect = change.shape is not Shape.TEMPORARY and change.p_value * tests < _SUSPECT
+    is_large = is_suspect and _is_large(found.metric, change.baseline, change.value)
+    outcome = Outcome.of(is_significant=is_significant, is_large=is_large)
+    if outcome is Outcome.NOT_FOUND:
+        flat = change_of(None, found.windows, partial(pooled, found.seeds, found.metric))
+        found = found._replace(change=flat, affected=0)
+    return found._replace(outcome=outcome)
+
+
+def _is_large(metric: str, before: float, after: float) -> bool:
+    if metric == ERROR_RATE:
+        return is_large_change_of_share(before, after)
+    return before * after >= 0 and is_large_change(before, after)  # no ratio spans zero
+
+
+def _moved_most(latencies: Sequence[Finding]) -> Finding:
+    typical, first = latencies[0], min(latencies, key=_rank)
+    is_alike = typical.outcome is first.outcome and first.size < typical.size + _TAIL_LEAD
+    return typical if is_alike else first
+
+
+def _rank(found: Finding) -> tuple[bool, int, float]:
+    return found.p_value is None, list(Outcome).index(found.outcome), -found.size

@@ -1,0 +1,236 @@
+"""Fits shapes to the windows of a metric, and tests the best one against a flat line.
+
+Noise is modelled as a first-order autoregression, because a busy queue wanders even if nothing
+changes. Each seed is a row with its own level; the rows share the shape and the noise.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+
+from foundation_lab.analytics.shapes import templates
+from foundation_lab.analytics.shapes.templates import SHORTEST, WINDOWS, Family, Shape
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.floats import Numbers
+
+FEWEST_WINDOWS: Final = 5
+"""Four values are in perfect order by chance in one run of twelve."""
+
+CLEAR: Final = 0.001
+"""The p-value below which a fit needs no correction for the other metrics and streams."""
+
+_CORRELATIONS: Final = np.array([0, 0.2, 0.4, 0.55, 0.7, 0.8, 0.9, 0.96])[:, None, None]
+"""The correlations between neighbouring windows over which the likelihood is maximised."""
+
+_WANDERING: Final = 8
+"""The penalty of a shape per unit of that correlation. A busy queue's excursions are more
+pronounced than those of an autoregression."""
+
+_SPIKE: Final = 5
+"""A spike lies this many typical steps away from the median of its neighbours."""
+
+_WARM_UP: Final = 6
+"""A warm-up is over within this many windows."""
+
+_COLLAPSE: Final = 25
+"""An early rise with this score per seed is more than the filling of a queue that began empty."""
+
+_ROUNDING: Final = 1e-9
+
+
+class Signal(NamedTuple):
+    """A metric in each window, with a row per seed.
+
+    Attributes:
+        values: The metric; NaN where it is unknown.
+        halves: The same for half of the samples. The difference shows the sampling noise.
+        counts: The number of samples behind each value.
+        is_rate: Whether it is a fraction of these, which has at least binomial noise.
+    """
+
+    values: Numbers
+    halves: Numbers
+    counts: Numbers
+    is_rate: bool = False
+
+    def without(self, windows: Numbers) -> Signal:
+        """Return the signal with the flagged windows unknown."""
+        return self._replace(values=np.where(windows, np.nan, self.values))
+
+
+class Fit(NamedTuple):
+    """The best shape other than flat.
+
+    Attributes:
+        shape: Its kind.
+        score: Twice its log likelihood ratio against a flat line, less its family's penalty.
+        curve: Its template; NaN in the windows that were left out.
+        levels: The fitted metric in each window.
+        effects: The signed size of the change in each seed, on the scale of the fit.
+    """
+
+    shape: Shape
+    score: float
+    curve: Numbers
+    levels: Numbers
+    effects: Numbers
+
+    @property
+    def p_value(self) -> float:
+        """The approximate probability of such a score if the metric is flat."""
+        return math.erfc(math.sqrt(max(self.score, 0) / 2))
+
+
+def fit_shape(signal: Signal) -> Fit | None:
+    """Return the best shape apart from spikes and a warm-up; ``None`` if nothing varies."""
+    signal = signal.without(np.array([_spikes(row) for row in signal.values]))
+    fit = _best_fit(signal)
+    if fit and _is_warm_up(fit):
+        signal = signal.without(np.arange(WINDOWS) < _WARM_UP)
+        fit = _best_fit(signal)
+    if fit and fit.shape is Shape.TEMPORARY:  # an incident must not hide a leak
+        rest = _best_fit(signal.without(fit.curve > 0.5))
+        if rest and rest.p_value < CLEAR and _grows_throughout(rest, fit):
+            return rest
+    return fit
+
+
+def mean_of_seeds(values: Numbers) -> Numbers:
+    """Return the mean of the known values in each window; NaN if most seeds have none."""
+    known = np.isfinite(values).sum(axis=0)
+    is_known = (known > 0) & (2 * known >= np.median(known))
+    return np.where(is_known, np.nansum(values, axis=0) / known.clip(min=1), np.nan)
+
+
+def _spikes(values: Numbers) -> Numbers:
+    """Flag the two most isolated outliers. Any further ones count as noise."""
+    flags, known = np.zeros(WINDOWS, bool), np.flatnonzero(np.isfinite(values))
+    if len(known) < 2 * FEWEST_WINDOWS:
+        return flags
+    neighbours = sliding_window_view(np.pad(values[known], 2, "reflect"), 5)
+    excess = values[known] - np.median(neighbours, axis=1)
+    # A low start may precede a collapse, and the end may show a collapse or a recovery.
+    excess[:2], excess[-2:] = excess[:2].clip(min=0), 0
+    largest = np.argsort(np.abs(excess), kind="stable")[-2:]
+    step = np.median(np.abs(np.diff(values[known])))
+    flags[known[largest]] = np.abs(excess[largest]) > _SPIKE * step
+    return flags
+
+
+def _is_warm_up(fit: Fit) -> bool:
+    """Return whether a change is under way from the start, ends early, and is no collapse."""
+    first, last = fit.levels[np.isfinite(fit.levels)][[0, -1]]
+    is_early = np.sum(fit.curve == 0) < SHORTEST and not np.any(fit.curve[_WARM_UP:] < 0.75)
+    return bool(is_early and (last < first or fit.score < _COLLAPSE * len(fit.effects)))
+
+
+def _grows_throughout(rest: Fit, incident: Fit) -> bool:
+    """Return whether a fit is gradual, and longer than the flank of an incident could be."""
+    is_changing = (rest.curve > 0) & (rest.curve < 1) & (incident.curve < 0.1)
+    return rest.shape is Shape.GRADUAL and bool(is_changing.sum() >= WINDOWS / 3)
+
+
+def _best_fit(signal: Signal) -> Fit | None:
+    """Fit on the linear and the logarithmic scale, and keep the more likely result."""
+    signal = signal.without(np.isnan(mean_of_seeds(signal.values)))
+    has_enough = np.isfinite(signal.values).sum(axis=1) >= FEWEST_WINDOWS
+    values, halves, counts = (rows[has_enough] for rows in signal[:3])
+    known = values[np.isfinite(values)]
+    if not len(known) or np.ptp(known) <= _ROUNDING * np.abs(known).max():
+        return None
+    typical = np.median(counts[np.isfinite(values)])
+    weights = np.sqrt(np.minimum(counts / typical, 1))
+    low, spread = known.min(), np.ptp(known)
+    halves = halves.clip(low, low + spread)
+    least_noise = _sampling_noise((values - halves) / spread, weights)
+    if signal.is_rate:  # half a failure is added, so that a few in a row prove nothing
+        variance = np.mean(known * (1 - known)) / typical + (0.5 / (typical + 1)) ** 2
+        least_noise = variance / spread**2
+    flat, fits = _fits((values - low) / spread, weights, least_noise)
+    fits = [fit._replace(levels=low + spread * fit.levels) for fit in fits]
+    if low >= 0 and not signal.is_rate:
+        offset = 0 if low > _ROUNDING * spread else known.mean() / 4
+        centre = np.exp(np.log(known + offset).mean())
+        factor = centre / spread  # makes the likelihoods of both scales comparable
+        logs = np.log((values + offset) / centre) * factor
+        differences = np.log((values + offset) / (halves + offset)) * factor
+        log_flat, log_fits = _fits(logs, weights, _sampling_noise(differences, weights))
+        flat = max(flat, log_flat)
+        for fit in log_fits:
+            fits.append(fit._replace(levels=centre * np.exp(fit.levels / factor) - offset))
+    best = max(fits, key=lambda fit: round(fit.score, 6))
+    return best._replace(score=best.score - flat, levels=best.levels.clip(low, low + spread))
+
+
+def _sampling_noise(differences: Numbers, weights: Numbers) -> float:
+    """Return a lower bound on the variance. A percentile between two modes flips by chance."""
+    return max(float(np.nanmean((differences * weights) ** 2)) / 2, _ROUNDING**2)
+
+
+def _fits(values: Numbers, weights: Numbers, least_noise: float) -> tuple[float, list[Fit]]:
+    """Return twice the log likelihood of a flat line, and each family's best fit with its own."""
+    mean = mean_of_seeds(values)
+    families = [*templates.families(), *templates.irregular_peaks(mean)]
+    closest = [(family, _closest(family, mean, weights.mean(axis=0))) for family in families]
+    chosen = [(family, curve) for family, curve in closest if curve is not None]
+    curves = np.array([np.zeros(WINDOWS), *(curve for _, curve in chosen)])
+    flat, *likelihoods = _likelihoods(values, weights, curves, least_noise)
+    fits = []
+    for (family, curve), likelihood in zip(chosen, likelihoods, strict=True):
+        shown = np.where(np.isfinite(values), curve, np.nan)
+        centred = shown - np.nanmean(shown, axis=1, keepdims=True)
+        products, squares = np.nansum(centred * values, axis=1), np.nansum(centred**2, axis=1)
+        effect = products.sum() / max(squares.sum(), _ROUNDING)
+        levels = np.nanmean(values - effect * curve) + effect * curve
+        effects = products / squares.clip(min=_ROUNDING)
+        fits.append(Fit(family.shape, likelihood - family.penalty, curve, levels, effects))
+    return flat, fits
+
+
+def _closest(family: Family, values: Numbers, weights: Numbers) -> Numbers | None:
+    """Return the curve with the least squared error among those that the known windows support."""
+    is_known = np.isfinite(values)
+    curves, values, shares = family.curves, np.nan_to_num(values), is_known * weights**2
+    shares /= shares.sum()
+    deviations = values - shares @ values
+    variances = family.squares @ shares - (curves @ shares) ** 2
+    explained = (curves @ (shares * deviations)) ** 2 / variances.clip(min=_ROUNDING)
+    curve = np.where(is_known, curves[explained.round(12).argmax()], np.nan)
+    is_changed = curve[is_known] > (np.nanmin(curve) + np.nanmax(curve)) / 2
+    if family.shape is Shape.TEMPORARY:
+        is_supported = is_changed.sum() >= SHORTEST and np.diff(is_changed).sum() > 1
+    elif family.shape is Shape.GRADUAL:
+        is_supported = np.sum((curve > 0) & (curve < 1)) >= FEWEST_WINDOWS
+    else:
+        is_supported = is_changed.sum() > 1
+    return curve if is_supported else None
+
+
+def _likelihoods(
+    values: Numbers, weights: Numbers, curves: Numbers, least_noise: float
+) -> list[float]:
+    """Return twice the maximum log likelihood of each curve, by Prais-Winsten regression."""
+    parts = []
+    for row, weight in zip(values, weights, strict=True):
+        terms = (np.vstack([np.ones(WINDOWS), row, curves]) * weight)[:, np.isfinite(row)]
+        first = terms[:, :1] * np.sqrt(1 - _CORRELATIONS**2)
+        terms = np.concatenate([first, terms[:, 1:] - _CORRELATIONS * terms[:, :-1]], axis=2)
+        parts.append(_residuals(terms[:, 1:], terms[:, :1]))
+    joined = np.concatenate(parts, axis=2)
+    errors = np.mean(_residuals(joined[:, :1], joined[:, 1:]) ** 2, axis=2)
+    noise = errors.clip(min=least_noise)
+    degrees = joined.shape[2] - len(values) - 2
+    of_start = len(values) * np.log(1 - _CORRELATIONS[:, 0] ** 2)
+    doubt = _WANDERING / len(values) * _CORRELATIONS[:, 0] * np.any(curves > 0, axis=1)
+    return list((of_start - doubt - degrees * (np.log(noise) + errors / noise)).max(axis=0))
+
+
+def _residuals(values: Numbers, term: Numbers) -> Numbers:
+    """Subtract from the values the multiple of a term that fits them best, along the last axis."""
+    squares = np.sum(term**2, axis=-1, keepdims=True).clip(min=_ROUNDING)
+    return np.asarray(values - term * np.sum(values * term, axis=-1, keepdims=True) / squares)

@@ -1,0 +1,191 @@
+"""The window metrics of one stream or series in one run, small enough to leave a sweep's worker."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.floats import DURATION_DIGITS
+from foundation_lab.analytics.metrics.definitions import (
+    LATENCY,
+    measure,
+    percentiles_of,
+    started_in,
+)
+from foundation_lab.analytics.metrics.ledger import Pieces
+from foundation_lab.analytics.shapes.change import Change, Span, Windows, change_of
+from foundation_lab.analytics.shapes.fitting import Signal, fit_shape
+from foundation_lab.analytics.shapes.templates import WINDOWS
+from foundation_lab.presentation.values import SECONDS, Formatter
+from foundation_lab.recording.aggregates import intervals
+from foundation_lab.recording.aggregates.sketch import Sample
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.floats import Numbers
+
+ERROR_RATE: Final = "error_rate"
+VALUE: Final = "value"
+"""The only metric of a series: the mean of its samples."""
+
+_QUANTILES: Final = {"p50": 0.5, "p95": 0.95, "p99": 0.99}
+_FEWEST_FOR_TAIL: Final = {"p95": 10, "p99": 40}
+"""The successes that a window needs for a tail percentile to be tested."""
+
+_GOLDEN_RATIO: Final = (1 + math.sqrt(5)) / 2
+
+
+class Topic(NamedTuple):
+    """A stream or series.
+
+    Attributes:
+        name: Its name.
+        quantity: What its values are, such as ``latency``; empty for a series.
+        unit: Their unit.
+        write: Formats its values and times.
+        variant: The phrase for its run or setting, if there are several.
+    """
+
+    name: str
+    quantity: str
+    unit: str
+    write: Formatter = Formatter()
+    variant: str = ""
+
+    @property
+    def metrics(self) -> tuple[str, ...]:
+        """The metrics to examine, beginning with the typical value."""
+        if self.quantity == LATENCY:
+            return (*_QUANTILES, ERROR_RATE)
+        return tuple(_QUANTILES) if self.quantity else (VALUE,)
+
+
+class Track(NamedTuple):
+    """One metric: its `windows`, the tested `signal`, its `change` and its `overall` value."""
+
+    windows: Windows
+    signal: Signal
+    change: Change
+    overall: float
+
+
+class History(NamedTuple):
+    """One stream or series in one run.
+
+    Attributes:
+        topic: What it is.
+        tracks: Its metrics by name, beginning with the typical value.
+        sketches: The values of each window, in a form that can be pooled across seeds.
+        unfinished: The number of windows that are unknown, as most of their work was cut off.
+    """
+
+    topic: Topic
+    tracks: dict[str, Track]
+    sketches: list[Sample]
+    unfinished: int
+
+
+def history_of(topic: Topic, work: Pieces, period: tuple[float, float]) -> History:
+    """Measure some work in equal windows of a period, and fit a shape to each metric."""
+    if topic.unit == SECONDS:
+        work = replace(work, wait=work.wait.round(DURATION_DIGITS))
+    edges = np.linspace(*period, WINDOWS + 1)
+    parts = [started_in(work, period, *edges[place : place + 2]) for place in range(WINDOWS)]
+    metrics = [measure(part, period) for part in parts]
+    samples = [part.wait[part.has_latency] for part in parts]
+    times = np.array([part.start.mean() if len(part) else np.nan for part in parts])
+    # Where the run's end cut off most of the work, only the fast and the rejected are left.
+    cut_off = np.array([1 - part.judged / len(part) if len(part) else 0 for part in parts])
+    is_cut_off = cut_off > 0.5
+
+    def measured(field: str, span: Span) -> float:
+        return float(getattr(measure(work, period, *edges[list(span)]), field))
+
+    tracks = {}
+    for metric in topic.metrics:
+        field = "mean" if metric == VALUE else metric
+        values = np.where(is_cut_off, np.nan, [getattr(window, field) for window in metrics])
+        if metric == ERROR_RATE:
+            counts = np.array([[window.total for window in metrics]])
+            signal = Signal(values[None], values[None], counts, is_rate=True)
+        else:
+            is_biased = is_cut_off | _lacks_slow_work(cut_off, _QUANTILES.get(metric, 0.5))
+            tested = _equally_many(samples, metric) if metric in _FEWEST_FOR_TAIL else samples
+            signal = _signal(tested, metric).without(is_biased)
+        windows = Windows(edges, times, values)
+        change = change_of(fit_shape(signal), windows, partial(measured, field))
+        tracks[metric] = Track(windows, signal, change, measured(field, (0, WINDOWS)))
+    sketches = [Sample.of(values) for values in samples if topic.quantity]
+    return History(topic, tracks, sketches, int(is_cut_off.sum()))
+
+
+def as_work(times: Numbers, values: Numbers, is_ok: Numbers) -> Pieces:
+    """Return values in time order as finished work, with the value as the latency."""
+    never = np.zeros(len(times), bool)
+    work = Pieces(times, values, ~is_ok, never, never, np.zeros(len(times), int))
+    return work[np.isfinite(times) & np.isfinite(values)]
+
+
+def replicates(seeds: Sequence[History], variant: str) -> list[History]:
+    """Label the seeds of one stream with their variant. If all are identical, they count as one."""
+    distinct = {
+        tuple(track.windows.values.tobytes() for track in seed.tracks.values()) for seed in seeds
+    }
+    kept = seeds if len(distinct) > 1 else seeds[:1]
+    return [seed._replace(topic=seed.topic._replace(variant=variant)) for seed in kept]
+
+
+def pooled(seeds: Sequence[History], metric: str, span: Span) -> float:
+    """Return a metric of all seeds' work in a range of windows; percentiles to within 1 %."""
+    if len(seeds) == 1 and span == (0, WINDOWS):
+        return seeds[0].tracks[metric].overall
+    chosen = slice(*span)
+    if metric in _QUANTILES:
+        sketches = [sketch for seed in seeds for sketch in seed.sketches[chosen]]
+        estimate = intervals.percentile(sketches, _QUANTILES[metric], 0.95).estimate
+        return math.nan if estimate is None else estimate
+    signals = [seed.tracks[metric].signal for seed in seeds]
+    values = np.concatenate([signal.values[0, chosen] for signal in signals])
+    counts = np.concatenate([signal.counts[0, chosen] for signal in signals]) * np.isfinite(values)
+    return float(np.nansum(values * counts) / counts.sum()) if counts.any() else math.nan
+
+
+def _lacks_slow_work(cut_off: Numbers, quantile: float) -> Numbers:
+    """Flag the final windows, from the first that lost a fifth of the work above a quantile."""
+    is_late = np.arange(WINDOWS) >= WINDOWS / 2
+    return np.logical_or.accumulate(is_late & (cut_off > (1 - quantile) / 5))
+
+
+def _signal(samples: Sequence[Numbers], metric: str) -> Signal:
+    def statistic(values: Numbers) -> float:
+        if metric == VALUE:
+            return float(values.mean()) if len(values) else math.nan
+        return percentiles_of(values, [_QUANTILES[metric]])[0]
+
+    rows = [
+        (statistic(values), statistic(_thinned(values, (len(values) + 1) // 2)), len(values))
+        for values in samples
+    ]
+    whole, halves, counts = np.array(rows).T[:, None]
+    return Signal(whole, halves, counts)
+
+
+def _equally_many(samples: Sequence[Numbers], metric: str) -> list[Numbers]:
+    """Return about the same number of values from each window, or none if it has too few.
+
+    The p99 of a few values is lower than that of many, so growing traffic alone would raise it.
+    """
+    counts = np.array([len(values) for values in samples])
+    full = counts[counts >= _FEWEST_FOR_TAIL[metric]]
+    size = int(np.quantile(full, 0.1)) if 2 * len(full) > np.count_nonzero(counts) else 0
+    return [_thinned(values, size if len(values) >= 0.8 * size else 0) for values in samples]
+
+
+def _thinned(values: Numbers, size: int) -> Numbers:
+    """Return at most so many values, spread evenly but without a period that they could share."""
+    return values[np.argsort(np.arange(len(values)) * _GOLDEN_RATIO % 1)[:size]]

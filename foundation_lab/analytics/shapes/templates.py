@@ -1,0 +1,112 @@
+"""The candidate curves of each shape. Each is 0 at the baseline and 1 at the full change."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from functools import cache, cached_property
+from itertools import combinations
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.floats import Numbers
+
+WINDOWS: Final = 40
+"""The windows of a run. With more, each would hold too few requests of a short run."""
+
+SHORTEST: Final = 3
+"""The windows of the shortest temporary change. Anything shorter is a spike."""
+
+_SHORTEST_RAMP: Final = 6
+"""A change that takes fewer windows is a step."""
+
+_MIDDLES: Final = np.arange(WINDOWS) + 0.5
+
+
+class Shape(StrEnum):
+    """How a metric changes over time."""
+
+    FLAT = "flat"
+    GRADUAL = "gradual"
+    STEP = "step"
+    TEMPORARY = "temporary"
+
+
+@dataclass(frozen=True)
+class Family:
+    """Similar curves, one per row.
+
+    The best of many curves fits noise, too. The `penalty` is subtracted from twice its log
+    likelihood ratio to offset that; it is calibrated on simulated queues.
+    """
+
+    shape: Shape
+    penalty: float
+    curves: Numbers
+
+    @cached_property
+    def squares(self) -> Numbers:
+        """The squared curves, which every fit needs."""
+        return self.curves**2
+
+
+@cache
+def families() -> tuple[Family, ...]:
+    """Return the families that do not depend on the data."""
+    pairs = list(combinations(range(WINDOWS + 1), 2))
+    ramps = [_ramp(start, end) for start, end in pairs if end - start >= _SHORTEST_RAMP]
+    long_ramps = [_ramp(start, end) for start, end in pairs if end - start >= 2 * _SHORTEST_RAMP]
+    curved = [curve for ramp in long_ramps for curve in (ramp**2, np.log10(1 + 9 * ramp))]
+    steps = [_ramp(start, end) for start, end in pairs if end - start < _SHORTEST_RAMP]
+    plateaus = [
+        (start < _MIDDLES) & (end > _MIDDLES)
+        for start, end in combinations(range(2, WINDOWS), 2)
+        if end - start >= SHORTEST
+    ]
+    humps = [
+        np.minimum(height * (_ramp(start, peak) - _ramp(peak, end)), 1)
+        for start, peak, end in combinations(range(0, WINDOWS + 1, 2), 3)
+        for height in (1, 2)
+        if end - start >= 2 * SHORTEST
+    ]
+    waves = [
+        np.sin(np.pi * (cycles * _MIDDLES / WINDOWS + phase)) ** sharpness
+        for cycles in np.arange(12, 81) / 8
+        for phase in np.arange(12) / 12
+        for sharpness in (2, 8)
+    ]
+    return (
+        Family(Shape.GRADUAL, 0.5, np.array([_ramp(0, WINDOWS)])),
+        Family(Shape.GRADUAL, 13, np.array(ramps + curved)),
+        Family(Shape.STEP, 10, np.triu(np.ones((WINDOWS, WINDOWS)))[1:]),
+        Family(Shape.STEP, 13, np.array(steps)),
+        Family(Shape.TEMPORARY, 17, np.array(plateaus, dtype=float)),
+        Family(Shape.TEMPORARY, 18, np.array(humps)),
+        Family(Shape.TEMPORARY, 17, np.array(waves)),
+    )
+
+
+def irregular_peaks(values: Numbers) -> list[Family]:
+    """Return the family that is raised wherever the values stay high, if they do so repeatedly."""
+    curve = np.zeros(WINDOWS)
+    mean = np.nanmean(values)
+    for start, end in spans_of(values > mean + (np.nanmax(values) - mean) / 4):
+        curve[start:end] = end - start > 1
+    peaks = len(spans_of(curve > 0))
+    return [Family(Shape.TEMPORARY, 10 + 14 * peaks, np.array([curve]))] if peaks > 1 else []
+
+
+def spans_of(flags: Numbers) -> list[tuple[int, int]]:
+    """Return the start and end of each run of true values.
+
+    >>> spans_of(np.array([True, False, True, True]))
+    [(0, 1), (2, 4)]
+    """
+    edges = np.flatnonzero(np.diff(flags, prepend=False, append=False)).tolist()
+    return list(zip(edges[::2], edges[1::2], strict=True))
+
+
+def _ramp(start: int, end: int) -> Numbers:
+    return np.asarray(((_MIDDLES - start) / (end - start)).clip(0, 1))
