@@ -89,7 +89,7 @@ class About:
         outcome: Whether the analysis found what it looks for; ``None`` if it tests nothing.
         cautions: Why the figures alone would mislead. Unlike notes, they are also printed and
             drawn. Plots and reports omit the advice of each `Note`.
-        scope: What the analysis could not see. It is shown wherever a finding is.
+        scope: What the analysis could not see. It is printed and drawn, but is not a caution.
     """
 
     analysis: str = ""
@@ -177,8 +177,7 @@ class About:
 
     def around(self, table: str) -> str:
         """Return the text of a result between its headline and its cautions."""
-        concludes = self.lead or self.outcome is not None
-        ending = Card("", footer=[self.scope] if concludes else [], cautions=self.cautions).text()
+        ending = Card("", footer=[self.scope], cautions=self.cautions).text()
         return "\n".join(filter(None, [printable(self.headline), table, ending]))
 
     @property

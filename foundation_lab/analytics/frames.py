@@ -31,6 +31,7 @@ from foundation_lab.analytics.subjects import (
 )
 from foundation_lab.clock import Clock, Moment, wall_time
 from foundation_lab.formatting import window_text
+from foundation_lab.presentation.prose import Note
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
@@ -159,7 +160,7 @@ def describe(
     notes += note_on_timing(rows) if column == "duration" else []
     is_mixed = column == "duration" and "outcome" not in groups and 0 < failures(rows) < len(rows)
     if is_mixed and analysis not in _BY_OUTCOME:
-        notes.insert(0, "the failed ones count, too; to leave them out, filter by outcome")
+        notes.insert(0, Note("latency includes failures", "filter by `outcome` to exclude them"))
     return About(
         analysis,
         title.replace("{}", column) + by,

@@ -20,10 +20,10 @@ import polars as pl
 from foundation_lab.analytics.display import About, about_of, described
 from foundation_lab.analytics.frames import Frame, Rows
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.subjects import for_several_runs
+from foundation_lab.analytics.subjects import NestedCalls
 from foundation_lab.errors import warn
 from foundation_lab.formatting import count_text, first_few
-from foundation_lab.presentation.prose import prefixed
+from foundation_lab.presentation.prose import Note, prefixed
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
@@ -98,12 +98,18 @@ def for_each_run(
         warned[name] = caught
     for category in dict.fromkeys(each.category for own in warned.values() for each in own):
         texts = {
-            name: [str(each.message) for each in own if each.category is category]
+            name: [_text_of(each.message) for each in own if each.category is category]
             for name, own in warned.items()
         }
         for text in _attributed(texts):
             warn(text, category)
     return stacked(results)
+
+
+def _text_of(warning: Warning | str) -> str:
+    """Return the message of a warning, as the `Note` that it was given if it is one."""
+    notes = (text for text in getattr(warning, "args", ()) if isinstance(text, Note))
+    return next(notes, str(warning))
 
 
 def stacked(results: Mapping[Any, Any]) -> Any:
@@ -255,7 +261,8 @@ def _attributed(texts: Mapping[Any, Sequence[str]], most: int | None = None) -> 
     """
     owners: dict[str, list[Any]] = {}
     for name, own in texts.items():
-        for text in dict.fromkeys(map(for_several_runs, own)):
+        general = (text.IN_RUNS if isinstance(text, NestedCalls) else text for text in own)
+        for text in dict.fromkeys(general):
             owners.setdefault(text, []).append(name)
     common = [text for text, names in owners.items() if len(names) == len(texts)]
     first_runs = list(texts)[:most]

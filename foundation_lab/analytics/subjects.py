@@ -18,6 +18,7 @@ import polars as pl
 from foundation_lab.analytics.display import About, Result, about_of, described
 from foundation_lab.errors import warn
 from foundation_lab.formatting import count_text
+from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.calls import has_consumers, incoming_among, requests_among
 from foundation_lab.recording.dataframes import (
     beside_overdue,
@@ -114,6 +115,17 @@ _SEARCHED: Final = 100
 """The number of calls, evenly spread, whose parents are looked for to see if calls are nested."""
 
 
+class NestedCalls(Note):
+    """The warning that an analysis counts nested calls. A dict of runs needs other advice."""
+
+    __slots__ = ()
+
+    IN_RUNS: Final = Note(
+        f"these are all calls, also the nested ones, {_NOT_OF_REQUESTS}",
+        "give {name: run.requests for name, run in runs.items()}",
+    )
+
+
 def rows_of(recording: Recording) -> pl.DataFrame:
     """Return the calls of a recording, or without any its main work."""
     if not recording.calls.is_empty():
@@ -195,7 +207,7 @@ def lack_of_calls(source: object) -> str | None:
     if counts and not remedies:
         event = max(counts, key=counts.__getitem__).removeprefix(f"{NAMESPACE}.")
         remedies = [f"give the frame of one of its events, such as recording.frame({event!r})"]
-    return "; ".join(["this recording has no calls that have ended", *remedies])
+    return Note("this recording has no calls that have ended", "; ".join(remedies))
 
 
 def lack_of_trees(source: object) -> str | None:
@@ -209,7 +221,7 @@ def lack_of_trees(source: object) -> str | None:
     remedy = _INSTEAD_OF_TREES.get(
         kind.name, "recording.work() and analytics.percentiles(recording)"
     )
-    return f"this recording has {what}, but no calls of services; see {remedy}"
+    return Note(f"this recording has {what}, but no calls of services", f"see {remedy}")
 
 
 def warn_of_rows(source: object, groups: Sequence[str] = ()) -> tuple[str, ...]:
@@ -227,14 +239,6 @@ def mixes_requests(recording: Recording, groups: Sequence[str]) -> bool:
     if {"service", *_LEVELS} & set(groups):
         return False
     return bool(recording.calls["parent"].count()) or _has_work_on_messages(recording.calls)
-
-
-def for_several_runs(note: str) -> str:
-    """Return the note on nested calls with the remedy for a dict of runs; any other as it is."""
-    if _NOT_OF_REQUESTS not in note:
-        return note
-    remedy = "give {name: run.requests for name, run in runs.items()}"
-    return f"these are all calls, also the nested ones, {_NOT_OF_REQUESTS}; {remedy}"
 
 
 def note_on_overdue(source: object) -> list[str]:
@@ -262,7 +266,7 @@ def note_on_other_work(source: object) -> list[str]:
     if not isinstance(source, Recording):
         return list(getattr(source, _OTHER_WORK, ())) if isinstance(source, pl.DataFrame) else []
     return [
-        f"for the {words.replace('of agents', 'of its agents')}, give recording.{rows}"
+        Note("", f"for the {words}, pass {code(f'recording.{rows}')}")
         for words, rows in other_work(source).items()
     ]
 
@@ -270,7 +274,7 @@ def note_on_other_work(source: object) -> list[str]:
 def note_on_messages(source: object) -> list[str]:
     """Return the note on messages also for a frame, if its recording has consumers."""
     if isinstance(source, pl.DataFrame) and (leaves_out_consumers(source) or has_consumers(source)):
-        return [f"for the messages, give recording.work({kinds.MESSAGES.name!r})"]
+        return [Note("", f"for the messages, pass `recording.work({kinds.MESSAGES.name!r})`")]
     return []
 
 
@@ -322,7 +326,9 @@ def warn_of_metrics(rows: pl.DataFrame, groups: Sequence[str]) -> tuple[str, ...
         return ()
     if (count := rows["metric"].n_unique()) <= 1:
         return ()
-    note = f"these are the samples of {count:,} metrics; filter by metric, or give by='metric'"
+    note = Note(
+        f"these are the samples of {count:,} metrics", "filter by metric, or give by='metric'"
+    )
     warn(note)
     return (note,)
 
@@ -412,16 +418,16 @@ def _mixture(recording: Recording, groups: Sequence[str]) -> str | None:
     if mixes_requests(recording, groups):
         what = "nested calls of" if calls["parent"].count() else "spans of consumers and of"
         rows = "analytics.incoming(recording) and " if inner else ""
-        return (
+        return NestedCalls(
             f"these are {len(calls):,} {what} {count_text(len(recording._requests), 'request')}, "
-            f"{_NOT_OF_REQUESTS}; give recording.requests, or analyse each service with "
-            f"{rows}by='service'"
+            f"{_NOT_OF_REQUESTS}",
+            f"give recording.requests, or analyse each service with {rows}by='service'",
         )
     if not inner:
         return None
-    return (
-        f"{inner:,} of these {len(calls):,} calls are inner or outgoing spans of their services; "
-        "for the calls that each service received, give analytics.incoming(recording)"
+    return Note(
+        f"{inner:,} of these {len(calls):,} calls are inner or outgoing spans of their services",
+        "for the calls that each service received, give analytics.incoming(recording)",
     )
 
 

@@ -228,13 +228,12 @@ def overdue_beside(source: Any) -> str | None:
 
 
 def may_hide_unfinished_work(source: Any) -> bool:
-    """Return whether a frame has durations, but no count of the work that never ended."""
+    """Return whether a frame has finished work, but no count of the work that never ended."""
     if not is_frame(source) or _OVERDUE in getattr(source, "__dict__", ()):
         return False
-    if isinstance(source, pl.LazyFrame):
-        return "duration" in source.collect_schema()
-    name = series_name(source)
-    return "duration" in (source.columns if name is None else [name])
+    is_lazy = isinstance(source, pl.LazyFrame)
+    names = {*(source.collect_schema() if is_lazy else getattr(source, "columns", ()))}
+    return "duration" in names and not names.isdisjoint({"start", "outcome"})
 
 
 def beside_consumers(requests: pl.DataFrame) -> pl.DataFrame:

@@ -6,6 +6,7 @@ import re
 import pandas as pd
 import polars as pl
 import pytest
+from IPython.core.formatters import DisplayFormatter
 
 from foundation_lab import analytics
 
@@ -15,14 +16,14 @@ CALLS = pl.DataFrame(
 
 
 def shown(frame):
-    return re.findall(r"<td[^>]*>([^<]*)</td>", frame._repr_html_())
+    return re.findall(r"<td[^>]*>([^<]*)</td>", DisplayFormatter().format(frame)[0]["text/html"])
 
 
 @pytest.mark.parametrize("calls", [CALLS, CALLS.to_pandas()], ids=["polars", "pandas"])
-def test_a_result_shows_units_and_stays_a_plain_frame(calls):
+def test_a_result_shows_units_and_pickles_as_a_plain_frame(calls):
     result = analytics.red_metrics(calls, q=[0.5])
     assert shown(result) == ["0 s", "19", "0.317", "15.8 %", "1.31 s", "1.31 s"]
-    assert type(result) is type(calls)
+    assert type(pickle.loads(pickle.dumps(result))) is type(calls)
     assert result["p50"][0] == 1.31
     assert pickle.loads(pickle.dumps(result)).equals(result)
     assert ("1.31 s" in shown(result.head())) == isinstance(calls, pl.DataFrame)

@@ -5,6 +5,7 @@ import pickle
 import pandas as pd
 import polars as pl
 import pytest
+from IPython.core.formatters import DisplayFormatter
 
 from foundation_lab import analytics, lab
 from foundation_lab.analytics import outcomes
@@ -13,7 +14,7 @@ from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.runs import stacked
 
 CAUTION = outcomes.undecided("the median rose from 22 ms to 4 s", None)
-SAID = "ndecided: the median rose from 22 ms to 4 s, but that may be chance"
+SAID = "the median rose from 22 ms to 4 s (not statistically significant)"
 
 
 def result_of(library, outcome=Outcome.UNDECIDED, cautions=(CAUTION,)):
@@ -44,18 +45,19 @@ def test_what_counts_as_large():
 
 def test_only_a_simulation_is_sent_to_other_seeds(tmp_path):
     (tmp_path / "calls.csv").write_text("time,service,duration_ms\n1,db,20\n2,db,30\n")
-    assert outcomes.next_step(lab.read(tmp_path / "calls.csv")) == "give data of a longer period"
+    assert outcomes.next_step(lab.read(tmp_path / "calls.csv")) == "analyse a longer period"
     simulated = outcomes.next_step(lab.run("first_run", until=0.1))
-    assert simulated == "give the results of lab.sweep(model, seeds=10)"
+    assert simulated == "use `lab.sweep(model, seeds=10)`"
 
 
 @pytest.mark.parametrize("library", [pl, pd])
 def test_a_caution_is_printed_shown_and_drawn(library):
     result = result_of(library)
-    assert type(result) is library.DataFrame
-    assert str(result).count(SAID) == 1
-    assert SAID in result._repr_html_()
-    assert SAID in lab.plot(result).layout.title.text.replace("<br>", " ")
+    forms, _ = DisplayFormatter().format(result)
+    assert forms["text/plain"].count(SAID) == forms["text/html"].count(SAID) == 1
+    subtitle = lab.plot(result).layout.title.subtitle.text
+    assert SAID in subtitle
+    assert "lab.sweep" not in subtitle
     said = analytics.conclusion(result)
     assert said.outcome == "undecided"
     assert [SAID in caution for caution in said.cautions] == [True]
@@ -74,4 +76,4 @@ def test_stacked_results_say_which_run_is_undecided():
     runs = {"calm": result_of(pl, Outcome.NOT_FOUND, ()), "busy": result_of(pl)}
     said = analytics.conclusion(stacked(runs))
     assert said.outcome == "undecided"
-    assert [caution[:21] for caution in said.cautions] == ["Run 'busy': undecided"]
+    assert [caution[:10] for caution in said.cautions] == ["Run 'busy'"]

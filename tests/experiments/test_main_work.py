@@ -46,7 +46,7 @@ def test_metrics_of_a_run_without_clients_are_those_of_its_main_work(model, plur
     assert figures["mean"] == pytest.approx(successful.mean())
     assert figures["p99"] == pytest.approx(successful.quantile(0.99, "linear"), rel=0.02)
     assert results.frame["finished"][0] == len(work)
-    assert f"the metrics describe {plural}" in results.headline
+    assert f"the metrics describe {plural}" in str(results)
 
 
 @pytest.mark.parametrize("keep", ["events", "aggregates"])
@@ -55,7 +55,7 @@ def test_sweep_of_a_broker_shows_the_time_of_its_messages(keep):
     figures = dict(results.summary().select("metric", "estimate").rows())
     assert figures["jobs.mean"] == pytest.approx(12)
     assert "p99" not in figures
-    assert "only publish" in results.headline
+    assert "only publish" in str(results)
 
 
 def test_aggregates_give_no_latency_that_failed_work_would_distort():

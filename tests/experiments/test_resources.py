@@ -155,7 +155,7 @@ def centre(seed, agents):
 def test_search_does_not_take_callers_who_hang_up_for_short_waits():
     found = lab.find(centre, "agents", [1, 4], "agent.mean_wait", at_most=4, workers=0)
     assert found.value == 4
-    assert "a miss if most requests of a run were not granted" in found.headline
+    assert "a miss if most requests of a run were not granted" in found.cautions[0]
     assert re.search(r"only 6\d.* % \(agents=4\) were granted; the others gave up", str(found))
     assert "were granted; the others gave up" in found._repr_html_()
 

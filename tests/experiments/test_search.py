@@ -56,9 +56,8 @@ def test_errors_of_all_looks_at_a_value_add_up_to_less_than_the_allowed_one(monk
     error_of_last = stats.t.sf(last["high"] / stats.sem([1, -1] * 85), 169)
     assert 0.02 < error_of_last * sum(looks[0]) / 170 < 0.025
     assert (bool(found), found.value, found.too_close) == (False, None, [0])
-    assert repr(found) == (
-        "No value of n was shown to keep value at most 0 (170 runs); too close to call: 0"
-    )
+    assert found.headline == "No value of `n` was shown to keep value at most 0."
+    assert found.cautions == ["Too close to call: 0."]
 
 
 def test_bisection_uses_five_runs_and_the_answer_twenty():
@@ -89,16 +88,17 @@ def test_run_without_a_value_rejects_its_setting(nothing):
     found = find(model, "hosts", range(1, 9), "value", at_most=20)
     assert found.value == 5
     assert found.steps.filter(value=4)["verdict"].item() == "no value"
-    assert repr(found).endswith("; some runs gave no value, which counts as a miss")
+    assert found.cautions == ["Some runs gave no value, which counts as a miss."]
 
 
 @with_failing_runs
 def test_value_has_the_worst_verdict_of_its_limits_and_failures_are_named():
     found = find(lambda seed, n: {"a": 1 / n, "b": n}, "n", [0, 1], at_least={"a": 0.5, "b": 1})
-    failures, answer = repr(found).split("). ")
+    (failures,) = found.cautions
     assert failures.startswith("5 of 25 runs failed")
     assert "n=0 and seed 0: ZeroDivisionError: division by zero" in failures
-    assert answer.startswith("n=1 is the first value shown to keep a at least 0.5 and b at least 1")
+    assert found.value == 1
+    assert found.headline.endswith("a at least 0.5 and b at least 1, but 5 runs failed.")
 
 
 def test_latency_of_very_few_successes_is_a_miss(tmp_path):
@@ -123,11 +123,8 @@ def test_search_without_an_answer_says_that_the_order_may_be_the_reason():
     def latency(seed, load):
         return load + seed % 2 / 100
 
-    assert find(latency, "load", [1, 2, 3], "value", at_most=1.5).remarks == [
-        (
-            "load=1 was not tried. If earlier values are better, as lower loads are, "
-            "give the values in reverse order."
-        )
-    ]
+    found = find(latency, "load", [1, 2, 3], "value", at_most=1.5)
+    assert found.remarks == found.cautions
+    assert str(found).count("`load=1` was not tried") == 1
     in_reverse = find(latency, "load", [3, 2, 1], "value", at_most=1.5)
     assert (in_reverse.value, in_reverse.remarks) == (1, [])

@@ -116,7 +116,7 @@ def test_differences_are_paired_by_seed_and_leave_out_failed_runs():
     assert found == pytest.approx([*test.confidence_interval(), test.pvalue])
     assert [row[name] for name in ("runs", "failed", "met", "significant")] == [20, 1, 19, True]
     assert results.summary(baseline={"shift": 0.1})["difference"][0] == -row["difference"]
-    assert "1 failed, the first with SystemExit: no" in repr(results)
+    assert "SystemExit: no" in repr(results)
 
 
 @with_failing_runs

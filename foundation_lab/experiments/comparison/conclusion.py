@@ -7,7 +7,13 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.experiments.cautions.broken import worst_problem
 from foundation_lab.experiments.comparison.parameters import are_alternatives, varied
 from foundation_lab.experiments.comparison.trends import Trend
-from foundation_lab.experiments.comparison.verdicts import SAME_RUNS, may_be_worse
+from foundation_lab.experiments.comparison.verdicts import (
+    NEEDS_SEEDS,
+    SAME_RUNS,
+    is_large,
+    may_be_worse,
+    needs_seeds,
+)
 from foundation_lab.formatting import count_text, first_few, joined
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import MOST_ROWS
@@ -68,7 +74,7 @@ def main_finding(results: Results, columns: Sequence[Judged]) -> str:
     labels = list(map(code, _labels(results)))
     column = next((column for column in columns if column.differs), None)
     if column is None:
-        return f"no setting differs clearly from {labels[0]}"
+        return _doubt(columns, labels) or f"no setting differs clearly from {labels[0]}"
 
     def at(place: int) -> str:
         return f"{_value(column, place)} at {labels[place]}"
@@ -114,12 +120,32 @@ def _problem(results: Results) -> str:
     return worst_problem(results._outcomes)
 
 
+def _doubt(columns: Sequence[Judged], labels: Sequence[str]) -> str:
+    """Return a headline on the first large difference that more seeds would probably confirm."""
+    for column in columns:
+        for place, row in enumerate(column.rows):
+            if needs_seeds(column, place) and is_large(
+                column.metric, row["difference"], column.estimates[0]
+            ):
+                return (
+                    f"inconclusive: with {labels[place]}, {_subject(column)} went from "
+                    f"{_value(column, 0)} to {_value(column, place)}, which {NEEDS_SEEDS}"
+                )
+    return ""
+
+
 def _level(results: Results, columns: Sequence[Judged]) -> str:
-    """Return the headline of a sweep in which nothing was compared."""
+    """Return the headline of a sweep without comparisons: own metrics, or the worst values."""
     known = [column for column in columns if column.estimates]
     if len(results.runs) > 1 or not known:
         return "there are no values to compare"
-    return joined([f"{_subject(column)} was {_value(column, 0)}" for column in known[:2]])
+    own = [column for column in known if column.metric.is_measured]
+    of_work = [column for column in known if column.metric.whose is not None]
+    of_work.sort(key=lambda column: column.estimates[0])
+    lowest_success = [column for column in of_work if not column.metric.is_latency][:1]
+    highest_latency = [column for column in of_work if column.metric.is_latency][-1:]
+    named = own or [*lowest_success, *highest_latency] or known
+    return joined([f"{_subject(column)} was {_value(column, 0)}" for column in named[:2]])
 
 
 def _table(results: Results, columns: Sequence[Judged]) -> TextTable:

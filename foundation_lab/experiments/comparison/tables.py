@@ -121,11 +121,11 @@ def of_search(found: Found, *, cli: bool = False) -> Card:
     footer = [
         f"{count_text(len(results), 'run')}, assuming that later values are never worse",
         Note("", f"a larger `{option}` may decide the close cases") if found.too_close else "",
-        note_on_limits(results.limits, results._outcomes) or "",
         *results.notes,
         meaning(results.runs[0].basis) if results.trusts else "",
     ]
     remarks = [remark for remark in found.remarks if remark not in cautions]
+    remarks += filter(None, [note_on_limits(results.limits, results._outcomes)])
     table = Table.of(found.name, rows).layout()
     return Card(found.headline, table, footer, cautions, findings=remarks)
 

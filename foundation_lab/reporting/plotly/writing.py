@@ -310,10 +310,11 @@ def _axes(chart: Chart) -> Attributes:
         y = _axis(panel.y) | {"anchor": x_name, "domain": panel.upward}
         if panel.y.tick_labels or panel.y.scale == "category":
             y["automargin"] = True
+        series = [mark for mark in chart.marks if mark.panel == number and isinstance(mark, Series)]
+        if panel.x.scale == "log":
+            x["nticks"] = _ticks_on_log_scale([mark.x for mark in series])
         if panel.y.scale == "log":
-            y["nticks"] = _ticks_on_log_scale(
-                [mark for mark in chart.marks if mark.panel == number]
-            )
+            y["nticks"] = _ticks_on_log_scale([mark.y for mark in series])
         if panel.follows is not None:
             x["matches"], below = _axis_names(chart, panel.follows)
             if panel.is_overlay:
@@ -324,13 +325,12 @@ def _axes(chart: Chart) -> Attributes:
     return layout
 
 
-def _ticks_on_log_scale(marks: Sequence[Mark]) -> int:
+def _ticks_on_log_scale(coordinates: Sequence[Values]) -> int:
     """Return a number of ticks at which plotly labels each power of ten, but not each digit.
 
     With more, the labels from 500 to 1,000 overlap. With fewer, only one label may remain.
     """
-    heights = [np.array(mark.y, dtype=float) for mark in marks if isinstance(mark, Series)]
-    values = np.concatenate([[], *heights])
+    values = np.concatenate([[], *(np.array(part, dtype=float) for part in coordinates)])
     decades = np.log10(values[np.isfinite(values) & (values > 0)])
     return int(np.clip(np.ceil(1.2 * np.ptp(decades)), 3, 6)) if len(decades) else 3
 

@@ -106,7 +106,7 @@ def test_find_rejects_a_latency_of_the_work_that_ended_and_says_why():
     options = {"overrides": {"keep": "aggregates"}, "max_runs": 40, "workers": 0}
     found = lab.find(sessions, "hang", [8, 3, 0], "p99", at_most=1, **options)
     assert found.value == 0
-    assert "because too many sessions never ended" in found.headline
+    assert "because too many sessions never ended" in found.cautions[0]
 
 
 @KEEP
@@ -116,7 +116,8 @@ def test_verdict_begins_with_sessions_that_ended_twice(keep, tmp_path):
     assert results.cautions[0].startswith(sentence)
     lab.report(results, tmp_path / "sweep.html")
     page = (tmp_path / "sweep.html").read_text(encoding="utf-8")
-    assert page.index(sentence) < page.index("does not differ")
+    assert page.index(results.headline) < page.index(sentence)
+    assert results.headline.startswith("Sessions ended twice in")
 
 
 @KEEP
@@ -145,7 +146,7 @@ def test_backlog_of_a_queue_meets_no_limit_even_without_a_consumer(keep):
 def test_find_on_requests_that_only_publish_points_to_the_messages():
     options = {"overrides": {"has_client": True}, "max_runs": 40, "workers": 0}
     found = lab.find(messages, "keep", ["aggregates"], "p99", at_most=1, **options)
-    assert "only publish, so see the messages in jobs.p99" in found.headline
+    assert "only publish, so see the messages in jobs.p99" in str(found)
 
 
 # -- Several kinds of work ------------------------------------------------------------------------
@@ -169,9 +170,7 @@ def test_verdict_and_plot_lead_with_the_work_that_changed_most(keep):
     assert results.frame["success"].min() == 1
     votes = library(3, loss=0.7).recording.sessions
     assert results.frame["sessions.success"][-1] == (votes["outcome"] == "ok").mean()
-    assert results.view().opening.sentence.startswith(
-        "The success rate of sessions falls from 100 %"
-    )
+    assert results.view().opening.sentence.startswith("sessions success rate fell from 100 %")
     assert "sessions" in results.plot().layout.yaxis.title.text
 
 
@@ -180,13 +179,13 @@ def test_gate_and_find_mention_other_work_that_fails(keep):
     limits = {"at_least": {"success": 0.99}}
     passed = gate(library, keep, limits, loss=0.7)
     assert passed
-    assert "set a limit on sessions.success" in str(passed)
+    assert "set a limit on `sessions.success`" in passed.cautions[-1]
     assert "votes" not in str(gate(library, keep, limits))
     failed = gate(library, keep, {"at_least": {"sessions.success": 0.9}}, loss=0.7)
     assert not failed
     assert "set a limit" not in str(failed)
     found = lab.find(library, "loss", [0.7], overrides={"keep": keep}, workers=0, **limits)
-    assert "set a limit on sessions.success" in str(found)
+    assert "set a limit on `sessions.success`" in found.cautions[-1]
 
 
 def test_client_with_the_name_of_a_kind_keeps_its_metrics():
@@ -216,14 +215,15 @@ def test_warm_up_hides_no_work_that_hangs_and_the_gate_names_its_client():
     options = {"overrides": {"hang_from": 5, "has_others": True}, "seeds": 1, "workers": 0}
     verdicts = lab.gate(users, until=40, warm_up=20, at_least={"app.success": 1}, **options)
     assert verdicts.results.frame["web.success"].item() == 0
-    assert "set a limit on web.success" in str(verdicts)
+    assert "set a limit on `web.success`" in str(verdicts)
 
 
 def test_low_latency_before_a_standstill_is_not_better():
     results = lab.sweep(users, {"hang_from": [FOREVER, 10]}, until=40, seeds=3, workers=0)
     view = results.view()
-    assert view.opening.sentence.startswith("The requests of web stood still from 10")
-    assert "better" not in view.opening.sentence
+    assert results.headline == "Work stalled in 3 of 6 runs."
+    assert "stood still from 10" in view.opening.sentence
+    assert "better" not in str(results)
 
 
 @pytest.mark.parametrize(("errors", "shares"), [(4, []), (6, ["6 %"])])

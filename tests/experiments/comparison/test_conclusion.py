@@ -27,9 +27,13 @@ def legs(results):
 GRID = [{"a": 1, "b": 1}, {"a": 2, "b": 2}, {"a": 1, "b": 2}]
 VARIANTS = [{"variant": name, "a": a} for name, a in ((None, 1), ("x", 2), ("y", 3))]
 HEADLINES = {
-    "Success rate was 90 % and mean latency was 100 ms.": over_n(served(0.9)),
+    "Success rate was 90 % and p99 latency was 500 ms.": over_n(served(0.9)),
+    "`cost` was 3.": over_n(served(cost=3)),
+    "Inconclusive: with `n=2`, `cost` went from 9 to 11.8, which needs more seeds.": costs(
+        [9] * 4, [10, 11, 12, 14], [8, 10, 8, 10]
+    ),
+    "No setting differs clearly from `n=1`.": costs([90] * 4, [91, 92, 93, 95], [89, 91, 89, 91]),
     "There are no values to compare.": costs(1, None),
-    "No setting differs clearly from `n=1`.": costs(10, 11, 9.5),
     "`cost` ranged from 1 at `a=2, b=2` to 3 at `a=1, b=2`.": priced(GRID, 2, 1, 3),
     "With `a=2, b=2`, `cost` rose from 1 to 2.": priced(GRID[:2], 1, 2),
     "With `y, a=3`, `cost` fell from 10 to 1.": priced(VARIANTS, 10, 15, 1),

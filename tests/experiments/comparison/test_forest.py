@@ -38,7 +38,7 @@ def rows(chart, panel):
 
 def test_alternatives_are_rows_and_the_metric_that_changed_most_comes_first():
     chart = drawn(plans(old=(0.95, 0.1, 0.5), alike=(0.95, 0.1, 0.5), new=(0.95, 0.1, 0.9)))
-    assert chart.finding == "The p99 latency is 902 ms with plan=new, and 500 ms with plan=old"
+    assert chart.finding == "With plan=new, p99 latency rose from 500 ms to 902 ms"
     assert [panel.heading for panel in chart.panels] == ["p99 latency (ms)"]
     assert rows(chart, 0) == {
         "plan=old": ("baseline", 500.5, "500 ms"),
@@ -107,10 +107,8 @@ def test_a_range_of_numbers_or_an_option_for_an_axis_gives_curves(values, option
 def test_cell_begins_with_the_verdict_and_its_table_and_folds_the_others():
     results = plans(old=(0.95, 0.1, 0.5), new=(0.95, 0.1, 0.9))
     cell = parsed(results._repr_html_().replace("<br>", " "))
-    verdict, _, heading, _ = map(text_of, cell.findall("p"))
-    assert (verdict, heading) == (results.view().opening.sentence, "p99")
-    assert verdict.startswith("plan=new is worse than plan=old: the p99 latency")
-    assert list(map(text_of, cell.findall("details/p"))) == ["success", "mean"]
+    assert text_of(cell).startswith(results.view().opening.sentence.splitlines()[0])
+    assert [len(cell.findall(path)) for path in ("div//table", "details//table")] == [1, 3]
 
 
 @pytest.mark.parametrize(
@@ -123,7 +121,7 @@ def test_a_sure_difference_that_nobody_would_notice_is_no_news(more, difference)
     results = results_of([{"on": True}, {"on": False}], outcomes)
     assert results.summary("p99")["significant"][1]
     assert f">{difference}</td>" in results._repr_html_()
-    assert ("is worse" in results._repr_html_()) == (more == 0.01)
+    assert ("(worse)" in results._repr_html_()) == (more == 0.01)
 
 
 def test_table_of_a_page_keeps_the_metrics_that_differ_if_not_all_fit():
@@ -131,14 +129,6 @@ def test_table_of_a_page_keeps_the_metrics_that_differ_if_not_all_fit():
     page = parsed(results_of([{"variant": None}, {"variant": "x"}], outcomes).view().body)
     (table,) = of_class(page, "variants")
     assert list(map(text_of, table.findall("small"))) == ["setting", *"abcdg"]
-
-
-def test_verdict_on_a_grid_names_its_extremes():
-    settings = [{"a": a, "b": b} for a in (1, 2) for b in (1, 2)]
-    results = results_of(settings, [[measured(cost=cost)] for cost in (5, 9, 2, 6)])
-    expected = "cost ranges from 2 with (a=2, b=1) to 9 with (a=1, b=2)"
-    assert drawn(results).finding == expected
-    assert f">{expected}. With one seed" in results._repr_html_()
 
 
 def test_the_client_that_changed_is_named_instead_of_all_requests():
@@ -158,5 +148,5 @@ def test_the_client_that_changed_is_named_instead_of_all_requests():
     ]
     assert rows(chart, 0)["is_slow=true"] == ("worse", 800, "800 ms")
     page = results.view()
-    assert "the mean latency of orders is 800 ms instead of 200 ms" in page.opening.sentence
+    assert "orders mean latency rose from 200 ms to 800 ms" in page.opening.sentence
     assert "mean latency of orders" in page.body

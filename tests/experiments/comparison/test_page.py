@@ -29,22 +29,22 @@ def text(view):
 
 def test_view_names_the_settings_that_end_the_failure():
     shown = text(sweep_here(outage, {"ends": [60, 30, 70]}, seeds=[1, 4, 10]).view(client="web"))
-    assert "success in the last 6 s: better with ends=30 (100 %)." in shown
+    assert "ends=30100 % (better)" in shown
     assert "35 to 50 %" in shown
-    assert "p99 of successes: no clear difference." in shown
+    assert "(worse)" not in shown
 
 
 @pytest.mark.parametrize(("ends", "verdict"), [(0, "better"), (60, "lower")])
 def test_latency_is_not_called_better_if_most_requests_fail(ends, verdict):
     shown = text(sweep_here(outage, {"ends": [ends], "latency": [1.0, 0.5]}, seeds=1).view())
-    assert f"p99 of successes: {verdict} with" in shown
-    assert "may be chance" in shown
+    assert f"500 ms ({verdict})" in shown
+    assert "One seed" in shown
 
 
 @with_failing_runs
 def test_view_of_a_function_shows_its_values_and_failed_runs():
     results = sweep_here(lambda seed, x: {"<i>": seed + 8 / x}, {"x": [2, 1, 0]}, seeds=3)
-    assert "<i>: higher with x=1 (" in text(results.view())
+    assert "<i> fell from 9 at x=1 to 5 at x=2" in text(results.view())
     assert "3 runs failed: ZeroDivisionError" in text(results.view())
     with pytest.raises(UnknownName):
         results.view(client="web")
@@ -80,16 +80,15 @@ def test_page_names_the_changes_of_variants_and_shows_the_figures_of_single_runs
     assert "fault on" in text(view)
 
 
-def test_sentence_names_the_six_largest_differences():
+def test_table_marks_every_difference():
     shown = text(sweep_here(lambda seed, x: x, {"x": range(9)}, seeds=2).view())
-    named = ", ".join(f"x={x} ({x})" for x in range(8, 2, -1))
-    assert f"value: higher with {named} and 2 more." in shown
+    assert shown.count("(higher)") == 8
     assert "significant at 95 %" in shown
 
 
 def test_page_counts_runs_without_a_value():
     results = sweep_here(lambda seed, x: {"wait": x}, {"x": [1, None]}, seeds=3)
-    assert "wait: no values to compare." in text(results.view())
+    assert "no values to compare." in text(results.view())
     assert text(results.view()).count("3 runs without a value") == 2  # in the plot and in the row
 
 
@@ -100,20 +99,11 @@ def test_page_of_a_client_leaves_out_the_requests_of_others():
         return sim
 
     results = sweep_here(model, {"ends": [60, 0]}, seeds=1)
-    assert "success in the whole run: better with ends=0" in text(results.view(client="web"))
-    assert "success in the whole run: no clear difference" in text(results.view(client="app"))
-    assert "success in the last 6 s: no clear difference" in text(results.view(client="app"))
+    assert "(better)" in text(results.view(client="web"))
+    assert "No setting differs" in text(results.view(client="app"))
     charts = [results.view(client=name).svg() for name in ("web", None)]
     assert [re.findall(r"0 to (\d) per second", svg)[0] for svg in charts] == ["1", "2"]
     assert "more than 5 percentage points (shares) or 20 % (other" in text(results.view())
-
-
-def test_largest_decrease_is_named_first_and_a_single_setting_has_no_sentence():
-    def shown(values):
-        return text(sweep_here(lambda seed, x: x, {"x": values}, seeds=2).view())
-
-    assert "value: lower with x=1 (1), x=5 (5)." in shown([9, 5, 1])
-    assert "value:" not in shown([9])
 
 
 def test_plot_has_the_metric_that_differs_although_it_is_the_last():

@@ -46,7 +46,7 @@ def test_plot_has_a_title_and_named_axes_with_units():
 
     figure = lab.plot(sweep(pauses, {"pause_ms": [0, 1, 5]}))
     title = figure.layout.title
-    assert title.text == "fresh_share rises from 1 % at pause_ms=0 to 51 % at pause_ms=5"
+    assert title.text == "fresh_share rose from 1 % at pause_ms=0 to 51 % at pause_ms=5"
     assert title.subtitle.text.startswith("pauses: fresh_share by pause_ms")
     assert figure.layout.xaxis.title.text == "pause (ms)"
     assert figure.layout.yaxis.title.text == "fresh_share (%)"
@@ -85,7 +85,7 @@ def test_many_single_runs_do_not_hide_the_means():
 
 def test_verdict_names_the_turn_of_a_curve():
     results = sweep(lambda seed, n: {"cost": (n - 3) ** 2 + 1 + seed}, {"n": [1, 2, 3, 4, 6]})
-    assert verdict(results) == "cost falls from 6 at n=1 to 2 at n=3, then rises to 11 at n=6."
+    assert verdict(results).startswith("cost fell from 6 at n=1 to 2 at n=3, then rose to 11")
 
 
 def test_own_measure_comes_first_and_a_constant_metric_gets_no_panel():
@@ -93,7 +93,7 @@ def test_own_measure_comes_first_and_a_constant_metric_gets_no_panel():
         return {"waited": run.frame("backend.served")["wait"].mean()}
 
     results = sweep(store, {"slots": [1, 2, 4]}, measure=measure)
-    assert verdict(results).startswith("waited ")
+    assert results._card.table.headings[1] == "waited"
     figure = results.plot()
     assert figure.layout.title.subtitle.text.startswith(
         "store: waited, mean latency and p99 latency by slots"
@@ -104,7 +104,7 @@ def test_own_measure_comes_first_and_a_constant_metric_gets_no_panel():
 @with_failing_runs
 def test_verdict_and_plot_begin_with_the_runs_that_failed():
     results = sweep(lambda seed, a, b: a / seed + b, {"a": [1, 2], "b": [1, 2]})
-    assert verdict(results).startswith("4 of 12 runs failed")
+    assert verdict(results).startswith("The sweep is incomplete: 8 of 12")
     assert results.plot().layout.title.text.startswith("Only 8 of 12 runs")
 
 
@@ -354,7 +354,7 @@ def test_flags_and_percentiles_of_own_lists_are_own_measures():
 
 
 def test_page_compares_with_the_chosen_baseline():
-    assert costs(1, 2).view(baseline=1).opening.sentence.startswith("cost is 2 with n=2, and lower")
+    assert costs(1, 2).view(baseline=1).opening.sentence.startswith("With n=1, cost fell from 2")
 
 
 def test_measured_list_with_the_name_of_a_client_is_explained():

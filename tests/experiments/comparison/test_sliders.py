@@ -270,7 +270,7 @@ def test_terminal_and_page_agree_on_every_figure_and_mark(tmp_path, command, see
         data = json.loads(re.search('"application/json">(.*?)</script>', page)[1])["sliders"]
         for place, setting in enumerate(data["settings"]):
             texts = [text for text, _ in setting["texts"][1:]]
-            for number, rows in enumerate(tables.values()):
+            for number, rows in enumerate(list(tables.values())[1:]):
                 value, mark, interval, difference = texts[4 * number : 4 * number + 4]
                 star = "" if mark in {"", "needs more seeds"} else " *"
                 assert rows[place]["estimate"] == f"{value} {interval}".strip()

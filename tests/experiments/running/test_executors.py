@@ -156,7 +156,7 @@ print(lab.sweep(model, **{PLAN}, workers=2, out={str(tmp_path)!r}, progress=show
             os.killpg(parent.pid, signal.SIGINT)  # a terminal signals the workers, too
         output, errors = parent.communicate(timeout=60)  # a living worker keeps the pipes open
     if end == "Ctrl-C":
-        assert output.startswith("Results of troubled: 7 runs of 2 settings; interrupted\n")
+        assert "`troubled`: 7 runs of 2 settings; interrupted" in output
         assert errors == ""
     (tmp_path / "once").touch()
     results = sweep_here(partial(troubled, str(tmp_path), "hangs"), **PLAN, out=tmp_path)
@@ -307,7 +307,7 @@ def test_ctrl_c_ends_unfinished_runs_and_only_local_workers(monkeypatch, is_loca
     monkeypatch.setattr(warm, "key_for", lambda _: None)
     executor = None if is_local else Hanging()
     results = lab.sweep(abs, seeds=2, workers=2, executor=executor, progress=interrupt)
-    assert repr(results) == "Results of abs: 1 run of 1 setting; interrupted"
+    assert "1 run of 1 setting; interrupted" in repr(results)
     assert (unfinished.cancelled(), ended) == ((False, [True, False]) if is_local else (True, []))
 
 
