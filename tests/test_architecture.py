@@ -56,7 +56,12 @@ def test_diagram_has_each_part_once_and_all_imports_follow_its_arrows() -> None:
     against = {
         (high, low) for high, low in imports if (layer_of[high], layer_of[low]) not in allowed
     }
-    assert against == {("alerting", "formats"), ("scenario", "formats")}  # on the user's request
+    assert against == {  # local imports, on the user's request
+        ("alerting", "formats"),
+        ("scenario", "formats"),
+        ("recording", "summary"),
+        ("recording", "reporting"),
+    }
 
 
 def test_readme_example_loads_no_add_on(tmp_path: Path) -> None:

@@ -52,6 +52,7 @@ MOVED: Final = {
     "recording.tables": "recording.storage.tables",
     "reporting.figure": "reporting.plotly.figure",
     "reporting.figures": "reporting.plotly",
+    "reporting.frames": "summary.tables.frames",
     "reporting.impact.amplifiers": "analytics.replays.reactions",
     "reporting.impact.excess": "reporting.impact.effect",
     "reporting.impact.measuring": "experiments.replays.measuring",

@@ -17,6 +17,8 @@ from foundation_lab.errors import nearest
 Function = TypeVar("Function", bound=Callable[..., Any])
 """A decorated function keeps its type. With a `ParamSpec`, mypy loses the defaults of its types."""
 
+Expressions = Callable[[], Mapping[str, str]]
+
 _CALLS: Final = {
     "lab.plot({subject})": "plot chart draw figure show",
     "lab.report({subject}, 'report.html')": "report write_report to_html to_pdf to_excel",
@@ -167,7 +169,13 @@ _SIMILAR: Final = 0.8
 
 
 def unknown_attribute(
-    owner: str, name: str, own: list[str], *, packages: str = "", subject: str = "result"
+    owner: str,
+    name: str,
+    own: list[str],
+    *,
+    packages: str = "",
+    subject: str = "result",
+    expressions: Expressions = dict,
 ) -> AttributeError:
     """Return the error for a name that a module or a result lacks.
 
@@ -177,20 +185,23 @@ def unknown_attribute(
         own: The names that it has.
         packages: Sub-packages, separated by spaces, whose names are suggested, too.
         subject: What the suggested call names as its argument.
+        expressions: Returns further suggestions, such as ``run.retries``, by their names.
 
     >>> print(unknown_attribute("a recording", "plot", ["calls"], subject="run"))
     a recording has no attribute 'plot'; use lab.plot(run)
     """
-    return AttributeError(_Redirection(owner, name, own, packages, subject))
+    return AttributeError(_Redirection(owner, name, own, packages, subject, expressions))
 
 
-def refuse_calls_of_modules(namespace: Mapping[str, object], packages: str = "") -> None:
+def refuse_calls_of_modules(
+    namespace: Mapping[str, object], packages: str = "", expressions: Expressions = dict
+) -> None:
     """Make the inner modules of a public one, such as ``analytics.queues``, say what to call."""
     owner, public = namespace["__name__"], cast("list[str]", namespace["__all__"])
 
     def refuse(module: ModuleType, *_arguments: object, **_keywords: object) -> NoReturn:
         name = module.__name__.rpartition(".")[2]
-        hint = _Redirection(f"module {owner!r}", name, public, packages, "run").hint()
+        hint = _Redirection(f"module {owner!r}", name, public, packages, "run", expressions).hint()
         raise TypeError(f"{module.__name__} is an internal module, not a function{hint}")
 
     internal = type("InternalModule", (ModuleType,), {"__call__": refuse})
@@ -207,6 +218,7 @@ class _Redirection(msgspec.Struct):
     own: list[str]
     packages: str
     subject: str
+    expressions: Expressions
 
     def __str__(self) -> str:
         return f"{self.owner} has no attribute {self.name!r}{self.hint()}"
@@ -222,8 +234,7 @@ class _Redirection(msgspec.Struct):
             for package in self.packages.split()
             for name in import_module(f"foundation_lab.{package}").__all__
         }
-        if "reporting" in self.packages:  # the top of the package must work without polars
-            paths |= _frames_of_a_run()
+        paths |= self.expressions()
         paths |= {name: name for name in self.own if not name.startswith("_")}
         near = [self.name] if self.name in paths else _misspelt(self.name, paths)
         meant = dict.fromkeys(
@@ -244,12 +255,6 @@ def _misspelt(name: str, known: Iterable[str]) -> list[str]:
         for near in nearest(name, known)
         if SequenceMatcher(None, name.lower(), near.lower()).ratio() >= _SIMILAR
     ]
-
-
-def _frames_of_a_run() -> dict[str, str]:
-    """Return how to get each table of a run, by its name and by the kind of service in it."""
-    frames: dict[str, str] = import_module("foundation_lab.reporting.cells").frames_by_guess()
-    return frames
 
 
 def explains_keywords(

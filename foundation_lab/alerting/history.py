@@ -11,7 +11,10 @@ from foundation_lab.alerting.notifying.routing import Delivery
 from foundation_lab.alerting.on_events.alert import Transition
 from foundation_lab.alerting.promql import PROMETHEUS
 from foundation_lab.clock import Clock
+from foundation_lab.formatting import count_text
 from foundation_lab.instants import reached
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.markup import small_print
 from foundation_lab.telemetry.events.alert import Firing, Pending
 from foundation_lab.telemetry.events.fault import Cleared, Injected, Struck
 
@@ -147,9 +150,23 @@ class AlertHistory:
         return f"<AlertHistory of {text}{f', {basis}' if over_series else ''}>"
 
     def _repr_html_(self) -> str:
-        from foundation_lab.recording.overview import cells  # noqa: PLC0415  (imports polars)
+        import polars as pl  # noqa: PLC0415  (only notebooks need it)
 
-        return str(cells().alerts_cell(self))
+        from foundation_lab.presentation.cells import sentence_cell, with_frame  # noqa: PLC0415
+
+        fired = self.episodes.drop_nulls("firing_at")
+        period = self.clock.period(self.start, self.until)
+        caption = (
+            f"{count_text(len(fired), 'alert')} of {count_text(len(self.rules), 'rule')} fired "
+            f"({period})."
+        )
+        notes = "".join(map(small_print, self.failures))
+        if fired.is_empty():
+            return sentence_cell(caption) + notes
+        alerts = fired.select("rule", "key", "severity", "state").with_columns(
+            began=pl.Series(map(self.clock.text, fired["firing_at"])), duration=fired["duration"]
+        )
+        return with_frame(Card(caption), alerts, {"duration": "seconds"}).html() + notes
 
     @property
     def _transitions(self) -> list[Transition]:

@@ -80,6 +80,7 @@ from foundation_lab.analytics.series.histograms import cdf, heat_map, histogram
 from foundation_lab.analytics.series.moving_averages import ewma, moving_average
 from foundation_lab.analytics.series.slopes import Trend
 from foundation_lab.analytics.series.windows import align, red_metrics, tumbling
+from foundation_lab.recording.recording import frames_by_guess
 
 __all__ = [
     "BestLag",
@@ -161,10 +162,12 @@ __all__ = [
 __dir__ = __all__.copy  # completion offers only these
 
 _NEIGHBOURS = "reporting.charts reporting.views lab"
-refuse_calls_of_modules(globals(), _NEIGHBOURS)
+refuse_calls_of_modules(globals(), _NEIGHBOURS, frames_by_guess)
 
 if not TYPE_CHECKING:  # a type checker would then accept any name
 
     def __getattr__(name: str) -> object:
         """Refuse an unknown name, with the call that works."""
-        raise unknown_attribute(f"module {__name__!r}", name, __all__, packages=_NEIGHBOURS)
+        raise unknown_attribute(
+            f"module {__name__!r}", name, __all__, packages=_NEIGHBOURS, expressions=frames_by_guess
+        )

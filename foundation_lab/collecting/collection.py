@@ -32,7 +32,6 @@ from foundation_lab.output.reservation import Output, placed, reserved
 from foundation_lab.output.scratch import unused
 from foundation_lab.presentation.cells import sentence_cell
 from foundation_lab.quantities import seconds
-from foundation_lab.recording.overview import cells
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.parquet_folder import write_folder
 
@@ -68,7 +67,7 @@ class Collected(NamedTuple):
     def _repr_html_(self) -> str:
         if self.recording is None:
             return sentence_cell("No telemetry arrived.")
-        return str(cells().recording_cell(self.recording))
+        return self.recording._repr_html_()
 
 
 def _print(text: str) -> None:

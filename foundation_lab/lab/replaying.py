@@ -27,7 +27,6 @@ from foundation_lab.experiments.models.stored import source_of_run
 from foundation_lab.formatting import count_text
 from foundation_lab.presentation.cells import sentence_cell
 from foundation_lab.recording.difference import Difference, first_difference, note_on
-from foundation_lab.recording.overview import cells
 from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.recording.replay import Player
 from foundation_lab.scenario.alerts import notifications
@@ -56,7 +55,7 @@ class Replayed(msgspec.Struct, frozen=True):
 
     def _repr_html_(self) -> str:
         delivered = sentence_cell(f"{count_text(self.delivered, 'event')} reached the handlers.")
-        return str(delivered + cells().alerts_cell(self.alerts))
+        return delivered + self.alerts._repr_html_()
 
 
 class Reproduction(msgspec.Struct, frozen=True):

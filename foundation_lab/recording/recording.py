@@ -157,7 +157,9 @@ class Recording:
         if "*" in dotted(event):
             return self._matching(dotted(event), columns)
         if self._is_table(event):
-            table: pl.DataFrame = overview.cells().frame_named(self, event)
+            from foundation_lab.summary.tables import frames  # noqa: PLC0415  (a higher layer)
+
+            table = frames.frame_named(self, dotted(event))
             return table if columns is None else table.select(columns)
         return self._frame_of_event(self._name_of(event), columns)
 
@@ -785,6 +787,7 @@ class Recording:
                 dir(self),
                 packages="reporting.charts reporting.views lab analytics",
                 subject="run",
+                expressions=frames_by_guess,
             )
 
     def __dir__(self) -> list[str]:
@@ -799,7 +802,9 @@ class Recording:
         return overview.line("Recording", self.facts, len(self), unit)
 
     def _repr_html_(self) -> str:
-        return str(overview.cells().recording_cell(self))
+        from foundation_lab.reporting.cells import recording_cell  # noqa: PLC0415  (a higher layer)
+
+        return recording_cell(self)
 
     # -- Private -------------------------------------------------------------------------------
 
@@ -845,14 +850,13 @@ class Recording:
         if any(text in part.tables for part in self._parts):
             return text
         if not is_dotted(text):
-            tables = overview.cells().table_names()
-            raise UnknownName.among("event", text, [*self.counts, *catalogue, *tables])
+            raise UnknownName.among("event", text, [*self.counts, *catalogue, *_table_names()])
         return resolve(text)
 
     def _is_table(self, name: EventName) -> bool:
         """Return whether a name is that of a table of the summary, and of no event."""
         is_word = isinstance(name, str) and "." not in name and name not in self.counts
-        return is_word and name in overview.cells().table_names()
+        return is_word and name in _table_names()
 
     def _matching(self, pattern: str, columns: Sequence[str] | None) -> pl.DataFrame:
         """Return the `frame` of a pattern."""
@@ -933,6 +937,19 @@ def opened_result(given: Any) -> Any:
     if isinstance(given, str | PathLike) and is_experiment(expanded(fspath(given))):
         return saved_sweeps.load(given)
     return opened(given)
+
+
+def frames_by_guess() -> dict[str, str]:
+    """Return the expression for each table of a run, by the names that users may guess for it."""
+    from foundation_lab.summary.tables import frames  # noqa: PLC0415  (a higher layer)
+
+    return frames.frames_by_guess()
+
+
+def _table_names() -> tuple[str, ...]:
+    from foundation_lab.summary.tables import frames  # noqa: PLC0415  (a higher layer)
+
+    return frames.table_names()
 
 
 def _one(frames: list[pl.LazyFrame]) -> pl.LazyFrame:

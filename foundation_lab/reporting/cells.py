@@ -13,12 +13,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
-import polars as pl
-
 from foundation_lab.analytics.replays.episodes import Occurrence
 from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.formatting import (
-    count_text,
     duration_text,
     event_text,
     length_text,
@@ -26,47 +23,31 @@ from foundation_lab.formatting import (
     printable,
     share_text,
 )
-from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.cells import sentence_cell, with_frame
 from foundation_lab.recording import overview
 from foundation_lab.reporting.answer import Answer, answer
-from foundation_lab.reporting.frames import (
-    expression_of,
-    frame_named,
-    frames_by_guess,
-    table_named,
-    table_names,
-)
 from foundation_lab.reporting.impact.faults import named_with_times
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
 from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.palette import GREEN, GREY, RED
-from foundation_lab.reporting.tables import Table, chosen_tables, tables
+from foundation_lab.reporting.tables import Table, chosen_tables, displayed_tables, tables
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
 from foundation_lab.summary.description import Column, cell_text
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL
 from foundation_lab.summary.summary import lazy_summary, service_kinds
+from foundation_lab.summary.tables.frames import (
+    expression_of,
+    table_named,
+)
+from foundation_lab.summary.tables.streams import periods_table
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
 
-    from foundation_lab.alerting.history import AlertHistory
     from foundation_lab.clock import Clock
     from foundation_lab.recording.recording import Recording
     from foundation_lab.summary.summary import Summary
-
-__all__ = [
-    "alerts_cell",
-    "frame_named",
-    "frames_by_guess",
-    "recording_cell",
-    "summary_cell",
-    "table_names",
-    "without_advice",
-]
-"""What lower layers reach through `recording.overview.cells`, and what reports use."""
 
 MOST_EVENTS: Final = 150_000
 """The answer and the tables cost 3 to 7 µs for each event of a simulation, which can be as much as
@@ -99,7 +80,7 @@ _MAIN_ROWS: Final = 5
 _MAIN_COLUMNS: Final = {
     "objectives": None,
     "routes": ("route", "service", "requests", "error rate", "p50", "p99"),
-    "clients": ("client", "finished", "success", "per second", "p50", "p99"),
+    "clients": ("client", "finished", "success", "throughput", "p50", "p99"),
 }
 """The tables that a recording shows, with their columns; ``None`` for all of them."""
 
@@ -164,23 +145,6 @@ def comparison_cell(
     return f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
 
 
-def alerts_cell(history: AlertHistory) -> str:
-    """Return the alerts that fired as HTML, with the notes on their rules."""
-    fired = history.episodes.drop_nulls("firing_at")
-    period = history.clock.period(history.start, history.until)
-    caption = (
-        f"{count_text(len(fired), 'alert')} of {count_text(len(history.rules), 'rule')} fired "
-        f"({period})."
-    )
-    notes = "".join(map(_note, history.failures))
-    if fired.is_empty():
-        return sentence_cell(caption) + notes
-    alerts = fired.select("rule", "key", "severity", "state").with_columns(
-        began=pl.Series(map(history.clock.text, fired["firing_at"])), duration=fired["duration"]
-    )
-    return with_frame(Card(caption), alerts, {"duration": "seconds"}).html() + notes
-
-
 def summary_cell(summary: Summary) -> str:
     """Return the figures of a summary as HTML, and its tables folded."""
     shown = with_known_outcomes(tables(summary), summary)
@@ -224,7 +188,7 @@ def _findings(recording: Recording) -> list[str]:
     figures = [
         _figures(summary, has_outcomes=are_known),
         _figures_of_agents(recording, summary),
-        *_main_tables(summary),
+        *_main_tables(recording, summary),
     ]
     return [
         _answer(found, colour),
@@ -252,7 +216,7 @@ def _quick_findings(recording: Recording) -> list[str]:
         if not recording.facts.files:
             has_few_messages = len(recording) <= MOST_EVENTS_OF_AGENTS
             parts.append(_figures_of_agents(recording, summary) if has_few_messages else "")
-            parts += _main_tables(summary, ("objectives", "clients"))
+            parts += _main_tables(recording, summary, ("objectives", "clients"))
             # A request that only publishes succeeds at once, whatever becomes of its message.
             queues = chosen_tables(summary, lambda name: name == "queues")
             parts += [_table(table, _QUICK_COLUMNS_OF_QUEUES) for table in queues]
@@ -287,7 +251,7 @@ def _figures(summary: Summary, *, has_outcomes: bool) -> str:
     figures = {
         "requests": number_text(judged),
         "succeeded": share_text(requests.success) if has_outcomes else "unknown",
-        "per second": number_text(requests.throughput),
+        "successes per second" if has_outcomes else "per second": number_text(requests.goodput),
     }
     if requests.latency.p50 is not None:
         figures["p50"] = duration_text(requests.latency.p50)
@@ -310,9 +274,11 @@ def _tiles(figures: dict[str, str]) -> str:
     return f"<div>{tiles}</div>"
 
 
-def _main_tables(summary: Summary, names: Collection[str] = _MAIN_COLUMNS.keys()) -> list[str]:
+def _main_tables(
+    recording: Recording, summary: Summary, names: Collection[str] = _MAIN_COLUMNS.keys()
+) -> list[str]:
     """Return the objectives, and the routes and the clients if there are several."""
-    main = chosen_tables(summary, lambda name: name in names)
+    main = displayed_tables(recording, summary, lambda name: name in names)
     return [
         _table(table, _MAIN_COLUMNS[table.name])
         for table in with_known_outcomes(main, summary)
@@ -322,9 +288,9 @@ def _main_tables(summary: Summary, names: Collection[str] = _MAIN_COLUMNS.keys()
 
 def _folded_tables(recording: Recording, summary: Summary) -> list[str]:
     """Return the periods, the errors and the tables of the services, each with its frame's name."""
-    names = ["periods"] if summary.faults else []
-    names += ["errors"] if summary.failures.groups or summary.protocols else []
-    own = [table_named(recording, name) for name in names]
+    own = [periods_table(recording)] if summary.faults else []
+    if summary.failures.groups or summary.protocols:
+        own.append(table_named(recording, "errors"))
     # Where the workers of servers waited follows from all calls, which costs as much as the rest.
     of_services = chosen_tables(summary, lambda name: name in service_kinds() and name != "servers")
     folded = []

@@ -29,7 +29,7 @@ from foundation_lab._interface.suggestions import (
     unknown_attribute,
 )
 from foundation_lab.analytics.runs import Sweep
-from foundation_lab.recording.recording import opened_result
+from foundation_lab.recording.recording import frames_by_guess, opened_result
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.of_recordings import (
     agents,
@@ -104,10 +104,12 @@ waterfall = as_figure(waterfall_chart.waterfall)
 __dir__ = __all__.copy  # completion offers only these
 
 _NEIGHBOURS = "reporting.views lab analytics"
-refuse_calls_of_modules(globals(), _NEIGHBOURS)
+refuse_calls_of_modules(globals(), _NEIGHBOURS, frames_by_guess)
 
 if not TYPE_CHECKING:  # a type checker would then accept any name
 
     def __getattr__(name: str) -> object:
         """Refuse an unknown name, with the call that works."""
-        raise unknown_attribute(f"module {__name__!r}", name, __all__, packages=_NEIGHBOURS)
+        raise unknown_attribute(
+            f"module {__name__!r}", name, __all__, packages=_NEIGHBOURS, expressions=frames_by_guess
+        )

@@ -5,7 +5,6 @@ Files have no clients, and their readers do not know the events in which a recor
 
 from __future__ import annotations
 
-from itertools import compress
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.formatting import event_text
@@ -57,13 +56,12 @@ def with_known_outcomes(tables: Iterable[Table], summary: Summary) -> list[Table
 
 
 def _without_outcomes(table: Table) -> Table:
-    kept = [
-        name not in _OF_OUTCOMES
-        and (name not in _OF_FAILURES or any(row[at] for row in table.rows))
-        for at, (name, _) in enumerate(table.columns)
-    ]
-    rows = tuple(tuple(compress(row, kept)) for row in table.rows)
-    return table._replace(columns=tuple(compress(table.columns, kept)), rows=rows)
+    unused = {
+        name
+        for place, (name, _) in enumerate(table.columns)
+        if not any(row[place] for row in table.rows)
+    }
+    return table.without(_OF_OUTCOMES | (_OF_FAILURES & unused))
 
 
 def _of_receivers(clients: Table) -> Table:

@@ -43,7 +43,7 @@ from foundation_lab.reporting.answer.work import USUAL_FAILURES
 from foundation_lab.reporting.imported_tables import for_imports
 from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.of_agents.tables import for_agents
-from foundation_lab.reporting.tables import MAX_ROWS, cell_text, tables
+from foundation_lab.reporting.tables import MAX_ROWS, cell_text, displayed_tables
 from foundation_lab.reporting.workbook import workbook
 from foundation_lab.summary.judge import LEAST_SUCCESS
 from foundation_lab.summary.summary import service_kinds, summarise
@@ -402,7 +402,9 @@ def _basis(
 
 def _tables(recording: Recording, summary: Summary) -> tuple[list[Table], list[Table]]:
     """Return the main tables, and those of components and events, which form the appendix."""
-    every = for_imports(tables(summary), summary) if recording.facts.files else tables(summary)
+    every = list(displayed_tables(recording, summary))
+    if recording.facts.files:
+        every = for_imports(every, summary)
     every = for_agents(every, recording, summary)
     folded = {"services", *service_kinds(), "notifiers", "events"}
     return (
@@ -418,7 +420,7 @@ def _tables_of_page(evidence: Evidence, summary: Summary) -> tuple[list[Table], 
     if len(summary.clients) == 1:  # the key figures say the same
         folded.add("clients")
     if evidence.work is not None and evidence.work[0] != REQUESTS:  # they may only publish
-        folded |= {"clients", "periods"}
+        folded.add("clients")
     return (
         [each for each in main if each.name not in folded],
         [*(each for each in main if each.name in folded), *components],

@@ -2,38 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from operator import attrgetter
-from typing import Any, NamedTuple
+from typing import Any
 
+from foundation_lab.formatting import count_text
 from foundation_lab.recording.dataframes import is_pandas
-from foundation_lab.summary.description import Column, cell_text, columns_of, figures
+from foundation_lab.recording.recording import Recording
+from foundation_lab.summary.description import Column, Table, cell_text, figures, table_of_entries
 from foundation_lab.summary.incidents import fault_plans
+from foundation_lab.summary.requests import Client
 from foundation_lab.summary.simpy_models import model_stores
 from foundation_lab.summary.summary import Summary, service_kinds
+from foundation_lab.summary.tables.streams import SUCCESSES_ONLY, periods_table
 
 __all__ = ["Column", "Table", "cell_text", "descriptions", "table_of", "tables"]
 
 MAX_ROWS = 200
 """The largest number of rows that a page shows of a table."""
 
-
-class Table(NamedTuple):
-    """A table.
-
-    Attributes:
-        name: The name of the sheet in a workbook, and of the anchor in a report.
-        title: The heading.
-        columns: The columns.
-        rows: The rows, with values of type str, int, float or ``None``.
-        note: An explanation for the reader.
-    """
-
-    name: str
-    title: str
-    columns: tuple[Column, ...]
-    rows: tuple[tuple[Any, ...], ...]
-    note: str = ""
+_BEFORE_PERIODS = {"objectives", "clients", "routes"}
 
 
 def tables(summary: Summary) -> tuple[Table, ...]:
@@ -49,13 +37,52 @@ def tables(summary: Summary) -> tuple[Table, ...]:
     return chosen_tables(summary, lambda _: True)
 
 
+def displayed_tables(
+    recording: Recording, summary: Summary, is_wanted: Callable[[str], bool] = lambda _: True
+) -> tuple[Table, ...]:
+    """Return the tables that cells and reports display, with the standard metric definitions.
+
+    The summary differs for the sake of the programs that read it: it counts requests in the period
+    in which they ended, and its throughput includes failures.
+    """
+    first = chosen_tables(summary, lambda name: is_wanted(name) and name in _BEFORE_PERIODS)
+    periods = [periods_table(recording)] if is_wanted("periods") else []
+    others = chosen_tables(
+        summary, lambda name: is_wanted(name) and name not in {*_BEFORE_PERIODS, "periods"}
+    )
+    return tuple(
+        _with_throughput(table, summary) if table.name == "clients" else table
+        for table in (*first, *periods, *others)
+        if table.rows
+    )
+
+
+def _with_throughput(clients: Table, summary: Summary) -> Table:
+    """Return the table of clients with successes per second in place of requests per second."""
+    place = clients.columns.index(Column("per second", "number"))
+    columns = list(clients.columns)
+    columns[place] = Column("throughput", "number")
+    rows = tuple(
+        (*row[:place], client.goodput, *row[place + 1 :])
+        for row, client in zip(clients.rows, _clients_and_total(summary), strict=True)
+    )
+    note = SUCCESSES_ONLY
+    if late := summary.requests.late:
+        note += f" Latency includes {count_text(late, 'request')} that succeeded after the run."
+    return clients._replace(columns=tuple(columns), rows=rows, note=note)
+
+
+def _clients_and_total(summary: Summary) -> tuple[Client, ...]:
+    return (*summary.clients, summary.requests) if len(summary.clients) > 1 else summary.clients
+
+
 def chosen_tables(summary: Summary, is_wanted: Callable[[str], bool]) -> tuple[Table, ...]:
     """Return the `tables` whose names are wanted, without the cost of the others."""
     # Only the wanted fields are read, because the summary may be a lazy one.
     fields = {name: attrgetter(name) for name in Summary.__struct_fields__}
     entries: dict[str, Callable[[Summary], tuple[Any, ...]]] = {
         "objectives": fields["objectives"],
-        "clients": lambda of: (*of.clients, of.requests) if len(of.clients) > 1 else of.clients,
+        "clients": _clients_and_total,
         "routes": fields["routes"],
         "model_resources": fields["model_resources"],
         "model_stores": lambda of: model_stores(of.model_resources),
@@ -77,7 +104,7 @@ def chosen_tables(summary: Summary, is_wanted: Callable[[str], bool]) -> tuple[T
         last = (*others, summary.failures.other_count, None, None)
         found = [t._replace(rows=(*t.rows, last)) if t.name == "errors" else t for t in found]
     if summary.run.is_imported and not summary.requests.started:
-        found = [_without_starts(t) if t.name == "clients" else t for t in found]
+        found = [t.without({"started", "in flight"}) if t.name == "clients" else t for t in found]
     if summary.events and is_wanted("events"):
         columns = (Column("event", "text"), Column("count", "count"))
         found.append(Table("events", "Events", columns, tuple(summary.events.items())))
@@ -97,21 +124,6 @@ def table_of(frame: Any, name: str) -> Table:
         " ".join(map(str, each)) if isinstance(each, tuple) else each for each in frame.columns
     ]
     return Table(name, name, tuple(Column(str(each).strip(), "text") for each in labels), rows)
-
-
-def table_of_entries(name: str, entry_type: Any, entries: Sequence[Any]) -> Table:
-    """Return entries of a summary as the table that the `about` of their type describes."""
-    about = entry_type.about
-    columns = columns_of(entry_type, about.columns)
-    rows = tuple(tuple(get(entry) for _, get in columns) for entry in entries)
-    return Table(name, about.title, tuple(column for column, _ in columns), rows, about.note)
-
-
-def _without_starts(table: Table) -> Table:
-    """Return the table of clients without the columns that need the starts of requests."""
-    kept = [n for n, each in enumerate(table.columns) if each.name not in {"started", "in flight"}]
-    rows = tuple(tuple(row[place] for place in kept) for row in table.rows)
-    return table._replace(columns=tuple(table.columns[place] for place in kept), rows=rows)
 
 
 def descriptions(summary: Summary) -> dict[tuple[str, str], tuple[str | None, list[str]]]:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache
+from itertools import compress
 from types import NoneType
 from typing import (
     Annotated,
@@ -60,6 +61,38 @@ class Column(NamedTuple):
 
     name: str
     kind: Kind
+
+
+class Table(NamedTuple):
+    """A table.
+
+    Attributes:
+        name: The name of the sheet in a workbook, and of the anchor in a report.
+        title: The heading.
+        columns: The columns.
+        rows: The rows, with values of type str, int, float or ``None``.
+        note: An explanation for the reader.
+    """
+
+    name: str
+    title: str
+    columns: tuple[Column, ...]
+    rows: tuple[tuple[Any, ...], ...]
+    note: str = ""
+
+    def without(self, headings: Collection[str]) -> Table:
+        """Return the table without the columns that have these headings."""
+        is_kept = [column.name not in headings for column in self.columns]
+        rows = tuple(tuple(compress(row, is_kept)) for row in self.rows)
+        return self._replace(columns=tuple(compress(self.columns, is_kept)), rows=rows)
+
+
+def table_of_entries(name: str, entry_type: Any, entries: Sequence[Any]) -> Table:
+    """Return entries of a summary as the table that the `about` of their type describes."""
+    about = entry_type.about
+    columns = columns_of(entry_type, about.columns)
+    rows = tuple(tuple(get(entry) for _, get in columns) for entry in entries)
+    return Table(name, about.title, tuple(column for column, _ in columns), rows, about.note)
 
 
 def columns_of(entry: type, columns: str) -> list[tuple[Column, Callable[[Any], Any]]]:

@@ -10,17 +10,17 @@ import polars as pl
 
 from foundation_lab.instants import passed
 from foundation_lab.recording.calls import finished_requests
-from foundation_lab.recording.excerpt import is_period
 from foundation_lab.summary.description import Description, Share, Time
+from foundation_lab.summary.fault_names import fault_labels, name_faults
 from foundation_lab.summary.incidents import fault_plans, faults as fault_occurrences
 from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL, clients
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Iterator, Sequence
 
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.summary.incidents import Fault
+    from foundation_lab.summary.incidents import Fault, FaultPlan
     from foundation_lab.summary.objectives import Verdict
 
 MOST_SPANS: Final = 4
@@ -38,6 +38,8 @@ class Period(msgspec.Struct, frozen=True):
     to its last. A workload is short if another one runs more than twice as long. More than
     `MOST_SPANS` such spans are merged into one period, named ``during``.
 
+    Reports and `Recording.periods` count work in the period in which it started instead.
+
     Attributes:
         client: The client.
         name: ``before``, ``between``, ``after``, or what was active, such as ``outage db``.
@@ -49,7 +51,7 @@ class Period(msgspec.Struct, frozen=True):
     """
 
     about: ClassVar = Description(
-        "Requests by period",
+        "Requests by the period in which they ended",
         "client, period = name, from = start, to = end, finished, success, p50 = latency.p50, "
         "p95 = latency.p95, p99 = latency.p99",
         note=ONLY_SUCCESSFUL,
@@ -69,14 +71,9 @@ def periods(
 ) -> tuple[Period, ...]:
     """Return the requests by client and period; nothing if the whole run is one period."""
     begin, end = recording.horizon
-    short = [] if recording.facts.files else _short_workloads(recording)
-    spans = [*_of_faults(faults), *short]
-    known = {(span.start, span.end) for span in spans} | {(begin, end)}
-    wanted = {
-        (begin if each.start is None else each.start, end if each.until is None else each.until)
-        for each in objectives
-    }
-    spans += [_Span("objective", *times) for times in sorted(wanted - known)]
+    short = _short_workloads(recording)
+    spans = [*map(_of_fault, fault_plans(faults)), *short]
+    spans += _of_objectives(objectives, spans, begin, end)
     by_period = {
         part: {client.name: client for client in clients(recording, part.start, part.end)}
         for part in _parts(spans, begin, end)
@@ -92,30 +89,49 @@ def periods(
 
 
 class Part(NamedTuple):
-    """A part of a run: ``before``, ``during``, ``between`` or ``after`` faults, or ``all``."""
+    """A part of a run, and the faults that were active in it.
+
+    Its `period` is ``before``, ``during``, ``between``, ``after``, ``all`` or a workload's name.
+    """
 
     period: str
-    fault: str | None
     start: float
     end: float
+    faults: tuple[FaultPlan, ...] = ()
+
+    @property
+    def fault_names(self) -> str:
+        """The faults as they are displayed."""
+        return name_faults((plan.kind, plan.service) for plan in self.faults)
+
+    @property
+    def label(self) -> str | None:
+        """The value in the column `fault` of `Recording.periods`."""
+        same: dict[tuple[str, int], list[tuple[str, str]]] = {}
+        for plan in self.faults:
+            same.setdefault((plan.kind, plan.times), []).append((plan.kind, plan.service))
+        labels = (fault_labels(faults)[0] + _repeats(times) for (_, times), faults in same.items())
+        return ", ".join(labels) or None
 
 
-def parts_by_fault(recording: Recording, words: Callable[[str, str], str]) -> list[Part]:
-    """Return the parts into which the faults divide a run, as they do for `Period`.
+def parts_by_fault(recording: Recording) -> list[Part]:
+    """Return the parts into which the faults divide a run, as they do for `Period`."""
+    plans = fault_plans(fault_occurrences(recording))
+    parts = []
+    for name, start, end in _parts([*map(_of_fault, plans)], *recording.horizon):
+        if name in _WITHOUT_FAULTS:
+            parts.append(Part(name, start, end))
+        else:
+            active = tuple(plan for plan in plans if plan.start < (start + end) / 2 < plan.end)
+            parts.append(Part("during", start, end, plans if name == _MERGED else active))
+    return parts or [Part("during" if plans else "all", *recording.horizon, plans)]
 
-    `words` names a fault, given its kind and its target.
-    """
-    begin, end = recording.horizon
-    end = recording.facts.until if is_period(recording) else end  # its work may end later
-    spans = list(_of_faults(fault_occurrences(recording), words))
-    names = ", ".join(dict.fromkeys(span.name for span in spans)) or None
-    parts = [
-        Part(name, None, start, until)
-        if name in _WITHOUT_FAULTS
-        else Part("during", names if name == _MERGED else name, start, until)
-        for name, start, until in _parts(spans, begin, end)
-    ]
-    return parts or [Part("during" if spans else "all", names, begin, end)]
+
+def parts_by_workload(recording: Recording, objectives: Sequence[Verdict]) -> list[Part]:
+    """Return the parts into which short workloads and objectives divide a run, if they do."""
+    spans = _short_workloads(recording)
+    spans += _of_objectives(objectives, spans, *recording.horizon)
+    return [Part(*span) for span in _parts(spans, *recording.horizon)]
 
 
 class _Span(NamedTuple):
@@ -124,16 +140,30 @@ class _Span(NamedTuple):
     end: float
 
 
-def _of_faults(
-    faults: Sequence[Fault], words: Callable[[str, str], str] = "{} {}".format
-) -> Iterator[_Span]:
-    for plan in fault_plans(faults):
-        repeated = f" ({plan.times:,} times)" if plan.times > 1 else ""
-        yield _Span(f"{words(plan.kind, plan.service)}{repeated}", plan.start, plan.end)
+def _of_fault(plan: FaultPlan) -> _Span:
+    return _Span(f"{plan.kind} {plan.service}{_repeats(plan.times)}", plan.start, plan.end)
+
+
+def _repeats(times: int) -> str:
+    return f" ({times:,} times)" if times > 1 else ""
+
+
+def _of_objectives(
+    objectives: Sequence[Verdict], others: Sequence[_Span], begin: float, end: float
+) -> list[_Span]:
+    """Return the periods of objectives that differ from the whole run and from other spans."""
+    known = {(span.start, span.end) for span in others} | {(begin, end)}
+    wanted = {
+        (begin if each.start is None else each.start, end if each.until is None else each.until)
+        for each in objectives
+    }
+    return [_Span("objective", *times) for times in sorted(wanted - known)]
 
 
 def _short_workloads(recording: Recording) -> list[_Span]:
-    """Return the clients that were active for less than half as long as another one."""
+    """Return the simulated clients that were active for less than half as long as another one."""
+    if recording.facts.files:
+        return []
     finished = finished_requests(recording, ["time", "client", "duration"])
     time, length = pl.col("time"), pl.col("end") - pl.col("start")
     active = finished.group_by("client", maintain_order=True).agg(

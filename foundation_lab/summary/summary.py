@@ -16,7 +16,7 @@ from foundation_lab.analytics.usage.bottleneck import Bottleneck
 from foundation_lab.analytics.usage.reading import overview
 from foundation_lab.formatting import length_text
 from foundation_lab.recording.calls import finished_requests, imported_calls
-from foundation_lab.recording.overview import cells, understood
+from foundation_lab.recording.overview import understood
 from foundation_lab.recording.recording import opened
 from foundation_lab.recording.sessions.table import (
     NO_PROTOCOL,
@@ -195,7 +195,9 @@ class Summary(msgspec.Struct, frozen=True):
     bottleneck: Bottleneck = msgspec.field(default_factory=Bottleneck)
 
     def _repr_html_(self) -> str:
-        return str(cells().summary_cell(self))
+        from foundation_lab.reporting.cells import summary_cell  # noqa: PLC0415  (a higher layer)
+
+        return summary_cell(self)
 
 
 def summarise(recording: Recording | str | Path) -> Summary:

@@ -18,7 +18,8 @@ from foundation_lab import (
     inject,
     lab,
 )
-from foundation_lab.reporting import cells, frames, summarise
+from foundation_lab.reporting import cells, summarise
+from foundation_lab.summary.tables import frames
 from tests.food_delivery import food_delivery
 
 PAYMENTS_FAIL, CY_IS_DOWN = (30, 50), (70, 100)

@@ -11,7 +11,6 @@ from foundation_lab.analytics.frames import require_recording
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.incidents import fault_name
 from foundation_lab.reporting.drawing.marks import Bars, Line
 from foundation_lab.reporting.drawing.texts import LONGEST_ROW_NAME, shortened, span_text
 from foundation_lab.reporting.drawing.timeline import Timeline
@@ -21,6 +20,7 @@ from foundation_lab.reporting.palette import (
     SERIES_COLOURS,
     STATE_COLOURS,
 )
+from foundation_lab.summary.fault_names import fault_labels
 from foundation_lab.summary.spans import alert_spans, breaker_spans, fault_spans
 
 if TYPE_CHECKING:
@@ -73,11 +73,8 @@ def incidents(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     require_recording(recording)
     title = "Faults and alerts"
     occurrences = fault_spans(recording)
-    what = pl.lit(
-        pl.Series(
-            list(map(fault_name, occurrences["kind"], occurrences["service"])), dtype=pl.String
-        )
-    )
+    labels = [fault_labels([fault])[0] for fault in occurrences["kind", "service"].iter_rows()]
+    what = pl.lit(pl.Series(labels, dtype=pl.String))
     several = pl.col("plan").n_unique().over("kind", "service") > 1
     own_part = pl.col("plan").str.strip_prefix(pl.format("{}:{}:", "kind", "service"))
     faults = occurrences.select(

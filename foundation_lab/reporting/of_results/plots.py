@@ -38,7 +38,6 @@ from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.drawing.marks import Points
 from foundation_lab.reporting.drawing.texts import LONGEST_TOOLTIP, shortened
-from foundation_lab.reporting.frames import TABLE_OF_A_RUN
 from foundation_lab.reporting.impact.result import Impact
 from foundation_lab.reporting.of_recordings.comparison import comparison
 from foundation_lab.reporting.of_recordings.impact_chart import impact_chart
@@ -61,6 +60,7 @@ from foundation_lab.reporting.of_results import (
 from foundation_lab.reporting.of_results.analysis_plots import analysis_chart
 from foundation_lab.reporting.of_results.parts import uncovered
 from foundation_lab.reporting.sequence_diagram import chart_of_request
+from foundation_lab.summary.tables.frames import TABLE_OF_A_RUN
 from foundation_lab.telemetry import events
 
 Rows = TypeVar("Rows", pl.DataFrame, pl.DataFrame | None)

@@ -8,11 +8,9 @@ from __future__ import annotations
 
 import re
 from functools import cache
-from itertools import product
 from typing import TYPE_CHECKING, Any, Final, get_args
 
 import msgspec
-import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.display import About, described
@@ -23,13 +21,10 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.recording.traces.failures import with_roots_of_messages
 from foundation_lab.recording.work.kinds import MESSAGES, Work, work_named
-from foundation_lab.reporting.drawing.incidents import fault_name
-from foundation_lab.reporting.tables import Table, table_of_entries
-from foundation_lab.summary.description import Column, columns_of
+from foundation_lab.summary.description import Column, Table, columns_of, table_of_entries
 from foundation_lab.summary.incidents import FaultPlan, fault_plans
-from foundation_lab.summary.measures import QUANTILES
-from foundation_lab.summary.periods import parts_by_fault
 from foundation_lab.summary.summary import Summary, lazy_summary, service_kinds
+from foundation_lab.summary.tables.streams import periods_for_frame
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
@@ -38,22 +33,6 @@ if TYPE_CHECKING:
 TABLE_OF_A_RUN: Final = "table"
 """The `About.analysis` of these frames."""
 
-_PERIODS: Final[dict[str, Kind]] = {
-    "stream": "text",
-    "period": "text",
-    "fault": "text",
-    "start": "time",
-    "end": "time",
-    "count": "count",
-    "failed": "count",
-    "overdue": "count",
-    "success": "share",
-    "per second": "number",
-    "mean": "seconds",
-    "p50": "seconds",
-    "p95": "seconds",
-    "p99": "seconds",
-}
 _ERRORS: Final[dict[str, Kind]] = {
     "stream": "text",
     "outcome": "text",
@@ -71,12 +50,6 @@ _GROUPS: Final = {
     "errors": ("stream", "outcome", "error", "root_error", "root_service"),
 }
 """The columns that tell the rows of a table apart, if the first does not."""
-
-_NO_WORK: Final = (0, 0, 0, None, None, None, None)
-"""The count, the failed and the overdue work, the mean and the quantiles of an empty period."""
-
-_DECIMALS: Final = 9
-"""A start is an end minus a duration. Rounding keeps one that is on an edge from slipping."""
 
 _HEADINGS: Final = {"from": "start", "to": "end"}
 """The headings of reports that other frames of a recording have another name for."""
@@ -117,7 +90,7 @@ def frame_named(recording: Recording, name: str) -> pl.DataFrame:
     notes = [table.note] if table.note else []
     if is_period(recording):
         period = recording.clock.period(recording.facts.since, recording.facts.until)
-        notes.append(f"only the work that began in {period} counts, not what was left from before")
+        notes.append(f"only work that started in {period} is counted")
     about = About(
         TABLE_OF_A_RUN,
         table.title,
@@ -134,7 +107,7 @@ def frame_named(recording: Recording, name: str) -> pl.DataFrame:
 def table_named(recording: Recording, name: str) -> Table:
     """Return one of the `table_names`; it has its columns also if it has no rows."""
     if name == "periods":
-        return _periods(recording)
+        return periods_for_frame(recording)
     if name == "errors":
         return _errors(recording)
     entries = getattr(lazy_summary(recording), name)
@@ -163,49 +136,6 @@ def _works(recording: Recording) -> list[tuple[Work, dict[str, str]]]:
     for stream in streams_of(recording):
         names.setdefault(stream.kind.name, {})[stream.group] = stream.name
     return [(work_named(recording, kind), of_groups) for kind, of_groups in names.items()]
-
-
-def _periods(recording: Recording) -> Table:
-    parts, rows = parts_by_fault(recording, fault_name), []
-    for work, names in _works(recording):
-        figures = _figures_by_part(work, [part.start for part in parts[1:]])
-        for (group, name), (number, part) in product(names.items(), enumerate(parts)):
-            count, failed, overdue, *durations = figures.get((group, number), _NO_WORK)
-            success = 1 - (failed + overdue) / count if count else None
-            outcomes = (failed, overdue, success) if work.has_outcomes else (None, overdue, None)
-            rate = count / (part.end - part.start) if part.end > part.start else None
-            rows.append((name, *part, count, *outcomes, rate, *durations))
-    note = (
-        "Work counts in the period in which it began; a sentence on a fault also counts the work "
-        "that was already under way. Durations are those of successful work."
-    )
-    return Table("periods", "Work by stream and period", _columns(_PERIODS), tuple(rows), note)
-
-
-def _figures_by_part(work: Work, edges: list[float]) -> dict[tuple[str, int], tuple[Any, ...]]:
-    """Return figures like `_NO_WORK` by group, and by the number of edges before their start."""
-    outcome, duration = pl.col("outcome"), pl.col("duration")
-    overdue = pl.DataFrame([work.groups_of(work.overdue), work.overdue["start"]])
-    pieces = [
-        work.timings.with_columns(start=pl.col("time") - duration.fill_null(0)),
-        overdue.with_columns(outcome=pl.lit("overdue")),
-        work.late.with_columns(outcome=pl.lit("late")),  # as in the summary, only durations count
-    ]
-    rows = pl.concat(pieces, how="diagonal_relaxed")
-    part = np.searchsorted(edges, rows["start"].to_numpy().round(_DECIMALS), side="right")
-    successful = duration.filter(outcome.is_in(["ok", "late"]))
-    figures = (
-        rows.with_columns(part=part)
-        .group_by("group", "part")
-        .agg(
-            count=outcome.ne_missing("late").sum(),
-            failed=(~outcome.is_in(["ok", "late", "overdue"])).sum(),
-            overdue=outcome.eq_missing("overdue").sum(),
-            mean=successful.mean(),
-            **{f"p{q}": successful.quantile(q, "linear") for q in QUANTILES},
-        )
-    )
-    return {row[:2]: row[2:] for row in figures.iter_rows()}
 
 
 def _errors(recording: Recording) -> Table:
@@ -240,8 +170,5 @@ def _errors(recording: Recording) -> Table:
             .rows()
         )
     notes.append("A failed call that its request survived, as by a retry, is only in run.calls.")
-    return Table("errors", "Failures by origin", _columns(_ERRORS), tuple(rows), " ".join(notes))
-
-
-def _columns(kinds: dict[str, Kind]) -> tuple[Column, ...]:
-    return tuple(Column(*column) for column in kinds.items())
+    columns = tuple(Column(*column) for column in _ERRORS.items())
+    return Table("errors", "Failures by origin", columns, tuple(rows), " ".join(notes))

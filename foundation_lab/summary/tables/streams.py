@@ -1,0 +1,110 @@
+"""Tables of the metrics in `analytics.metrics.definitions`, by stream and by period."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.analytics.metrics.definitions import Metrics, measure
+from foundation_lab.analytics.metrics.streams import streams_of
+from foundation_lab.presentation.prose import plain
+from foundation_lab.recording.work.kinds import work_named
+from foundation_lab.summary.description import Column, Table
+from foundation_lab.summary.periods import Part, parts_by_fault, parts_by_workload
+from foundation_lab.summary.summary import lazy_summary
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.summary.description import Kind
+
+_KINDS: Final[dict[str, Kind]] = {
+    **dict.fromkeys(("stream", "period", "fault"), "text"),
+    **dict.fromkeys(("from", "to"), "time"),
+    **dict.fromkeys(("count", "failed", "overdue", "in flight"), "count"),
+    **dict.fromkeys(("success", "error rate"), "share"),
+    **dict.fromkeys(("per second", "throughput"), "number"),
+    **dict.fromkeys(("mean", "p50", "p95", "p99"), "seconds"),
+}
+_PERIOD: Final = ("stream", "period", "fault", "from", "to")
+_LATENCIES: Final = ("p50", "p95", "p99")
+_DISPLAYED: Final = ("count", "error rate", "throughput", *_LATENCIES)
+_IN_FRAME: Final = ("count", "failed", "overdue", "success", "per second", "mean", *_LATENCIES)
+
+_TITLE: Final = "Streams by period"
+_BY_START: Final = "Work counts in the period in which it started."
+SUCCESSES_ONLY: Final = "Throughput (per second) and latency exclude failures."
+
+
+def periods_for_frame(recording: Recording) -> Table:
+    """Return the table behind `Recording.periods`."""
+    parts = parts_by_fault(recording)
+    rows = [row | {"fault": part.label} for part, row in _measured(recording, parts)]
+    note = f"{_BY_START} Latency excludes failures; per_second includes them."
+    return _table("periods", _TITLE, (*_PERIOD, *_IN_FRAME), rows, note)
+
+
+def periods_table(recording: Recording) -> Table:
+    """Return the periods for display; there are no rows if nothing divides the run.
+
+    They are those of `Recording.periods`. A run without faults is divided by its short workloads
+    and the periods of its objectives instead.
+    """
+    summary = lazy_summary(recording)
+    if summary.faults:
+        parts = parts_by_fault(recording)
+    else:
+        parts = parts_by_workload(recording, summary.objectives)
+    rows = [row for _, row in _measured(recording, parts)] if len(parts) > 1 else []
+    table = _table(
+        "periods", _TITLE, (*_PERIOD, *_DISPLAYED), rows, f"{_BY_START} {SUCCESSES_ONLY}"
+    )
+    return table if summary.faults else table.without({"fault"})
+
+
+def streams_table(recording: Recording) -> Table:
+    """Return the metrics of each stream over the whole run."""
+    rows = [row for _, row in _measured(recording, [Part("all", *recording.horizon)])]
+    return _table("streams", "Streams", ("stream", *_DISPLAYED, "in flight"), rows, SUCCESSES_ONLY)
+
+
+def _measured(recording: Recording, parts: Sequence[Part]) -> Iterator[tuple[Part, dict[str, Any]]]:
+    """Yield a row with all columns for each stream and part."""
+    for stream in streams_of(recording):
+        has_outcomes = work_named(recording, stream.kind.name).has_outcomes
+        for part in parts:
+            metrics = measure(stream.pieces, recording.horizon, part.start, part.end)
+            row = {"stream": stream.name, **_row(part, metrics)}
+            if not has_outcomes:
+                row |= dict.fromkeys(("failed", "success", "error rate"))
+            yield part, row
+
+
+def _row(part: Part, metrics: Metrics) -> dict[str, Any]:
+    seconds = part.end - part.start
+    numbers = {
+        "from": part.start,
+        "to": part.end,
+        "count": metrics.total,
+        "failed": metrics.failed - metrics.stuck,
+        "overdue": metrics.stuck,
+        "in flight": metrics.in_flight,
+        "error rate": metrics.error_rate,
+        "success": 1 - metrics.error_rate,
+        "per second": metrics.total / seconds if seconds > 0 else math.nan,
+        **{name: getattr(metrics, name) for name in ("throughput", "mean", *_LATENCIES)},
+    }
+    return {
+        "period": part.period,
+        "fault": plain(part.fault_names) or None,
+        **{name: None if math.isnan(value) else value for name, value in numbers.items()},
+    }
+
+
+def _table(
+    name: str, title: str, headings: Sequence[str], rows: Sequence[dict[str, Any]], note: str
+) -> Table:
+    columns = tuple(Column(heading, _KINDS[heading]) for heading in headings)
+    values = tuple(tuple(row[heading] for heading in headings) for row in rows)
+    return Table(name, title, columns, values, note)
