@@ -35,6 +35,7 @@ from foundation_lab.recording.sessions.table import are_sessions
 from foundation_lab.recording.traces.placed import working_calls
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.rows import TIME_UNIT
+from foundation_lab.recording.work.service_calls import listed_service_calls
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
@@ -151,6 +152,21 @@ def messages_instead(
     return cast("Frame", _chosen(source, main.ended)) if is_of_messages else source
 
 
+def service_calls_instead(
+    source: Rows[Frame], by: str | Iterable[str], column: str | None = None
+) -> Rows[Frame]:
+    """Return all calls of each service, if a simulation is grouped by service; else the source."""
+    names = _names(by) | {column}
+    is_by_service = bool(names & {"service", "kind"}) and "attempt" not in names
+    if not is_by_service or not isinstance(source, Recording):
+        return source
+    if source.facts.files or source.calls.is_empty():
+        return source
+    return cast(
+        "Frame", _chosen(source, listed_service_calls(source, with_transits="kind" in names))
+    )
+
+
 def unmixed(source: Any, by: str | Sequence[str] = (), *, with_peers: bool = False) -> Any:
     """Return the rows of a recording of which none is part of another one in its group.
 
@@ -162,7 +178,7 @@ def unmixed(source: Any, by: str | Sequence[str] = (), *, with_peers: bool = Fal
         ValueError: The recording has no work.
     """
     require_calls(source)
-    source = messages_instead(source, by)
+    source = service_calls_instead(messages_instead(source, by), by)
     if not isinstance(source, Recording):
         return source
     if _names(by) & _LEVELS or source.calls.is_empty():

@@ -71,14 +71,17 @@ _ALWAYS_FREE: Final = 100e6
 """For fewer bytes, the system is not asked."""
 
 
-def calls_of(recording: Recording) -> pl.DataFrame:
-    """Return the calls of a recording; see `Recording.calls`."""
+def calls_of(recording: Recording, all_of: dict[str, CallPart] | None = None) -> pl.DataFrame:
+    """Return the calls of a recording; see `Recording.calls`.
+
+    Given `all_of` some events, return their calls, including those that passed a gate at once.
+    """
     if _imported(recording):
         _require_memory(imported_calls(recording))
         return lazy_calls_of(recording).collect()
-    parts = call_parts(recording)
+    parts = all_of or call_parts(recording)
     frames = [
-        frame
+        frame if all_of else _traced(frame, part)
         for name, part in parts.items()
         if part.completes
         for frame in _completed_by(recording, name, part)
@@ -113,7 +116,11 @@ def calls_without_clients(recording: Recording) -> pl.DataFrame:
     parts = {name: part for name, part in call_parts(recording).items() if name not in _OF_CLIENTS}
     if not recording.facts.exact_parents or any(part.place != "whole" for part in parts.values()):
         return recording.calls.filter(~has_role("client", recording))
-    frames = (rows for name, part in parts.items() for rows in _completed_by(recording, name, part))
+    frames = (
+        _traced(rows, part)
+        for name, part in parts.items()
+        for rows in _completed_by(recording, name, part)
+    )
     return pl.concat([pl.DataFrame(schema=SCHEMA), *frames])
 
 
@@ -341,11 +348,15 @@ def _completed(rows: pl.LazyFrame, part: CallPart) -> pl.LazyFrame:
         given.setdefault("duration", pl.lit(0.0))
     given["kind"] = pl.lit(part.kind.name)
     absent = SCHEMA.keys() - given.keys() - {"sequence", "time", "correlation_id"}
-    calls = (
+    return (
         rows.with_columns(**given, **dict.fromkeys(absent))
         .select(_typed())
         .with_columns(start=pl.col("time") - pl.col("duration"))
     )
+
+
+def _traced(calls: pl.DataFrame, part: CallPart) -> pl.DataFrame:
+    """Return the calls without those that passed a gate at once, which would clutter a trace."""
     if part.kind.role == "gate":
         return calls.filter((pl.col("duration") > 0) | (pl.col("outcome") != "ok"))
     return calls

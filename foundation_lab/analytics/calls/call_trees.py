@@ -23,6 +23,7 @@ from foundation_lab.analytics.arguments import (
     require_unused_names,
 )
 from foundation_lab.analytics.calls.groups import (
+    BALANCER,
     balancers,
     sessions_within,
     with_replicas_folded,
@@ -53,6 +54,8 @@ from foundation_lab.recording.traces.placed import placed_calls, served_calls
 from foundation_lab.recording.traces.skew import remove_skew
 from foundation_lab.recording.traces.times import measure_own_times
 from foundation_lab.recording.traces.trees import Trees, find_parents
+from foundation_lab.recording.work.service_calls import listed_service_calls
+from foundation_lab.telemetry.events.backend import TRANSITS
 
 _NEEDED = ("sequence", "parent", "start", "time", "kind", "service", "outcome", "duration")
 
@@ -263,10 +266,11 @@ def service_map(calls: Rows[Frame], pools: Any = None) -> Frame:
     Returns:
         One row per pair: `caller` and `service` (``kind:name``; the caller of outermost calls is
         null), `count`, `errors` (share of calls whose outcome is not ``ok``), and the columns
-        `mean`, `p50`, `p90`, `p99` of the duration of calls that were ``ok``, in seconds. The calls
-        of a connection pool are the checkouts that had to wait. Counts of a sample of traces are
-        not scaled up; a warning and the chart say so. A call is left out if its caller is part of
-        a simulated request that has not ended.
+        `mean`, `p50`, `p90`, `p99` of the duration of calls that were ``ok``, in seconds. A pool
+        is timed until the checkout, and a retry over all attempts; in a frame of calls, these have
+        only the checkouts that waited, and a row per attempt. Counts of a sample of traces are
+        not scaled up; a warning and the chart say so. A call is left out if its simulated caller
+        has not ended.
 
     Raises:
         ValueError: A column is missing.
@@ -281,9 +285,11 @@ def service_map(calls: Rows[Frame], pools: Any = None) -> Frame:
     is_traced = isinstance(calls, Recording) and calls.facts.files and not given.is_empty()
     if is_traced:
         given = served_calls(cast("Recording", calls)).filter(~pl.col("is_setup"))
+    elif isinstance(calls, Recording) and not given.is_empty():
+        given = listed_service_calls(calls, with_transits=True)
     rows, _ = _calls(given)
     warn_of_sample(sample_rate_of(calls))
-    result = _pairs(_without_unfinished(rows), rows)
+    result = _pairs(_without_unfinished(rows), _callers(calls, rows))
     if pools is not None:
         pools, _ = as_polars(pools)
         require_columns(pools, "pools", ["service", "utilisation"])
@@ -335,6 +341,8 @@ def _as_drawn(recording: Recording, rows: pl.DataFrame, result: pl.DataFrame) ->
 
     The plot cannot fold the rows of the result, because medians cannot be merged.
     """
+    if has_transits := TRANSITS.name in rows["kind"]:  # these share an arrow with their backend
+        rows = listed_service_calls(recording)
     replicas = balancers(recording, rows)
     sessions, teams = work_of_agents(recording, rows)
     remarks = {f"{group.kind}:{group.name}": [group.size] for group in replicas + teams}
@@ -343,11 +351,16 @@ def _as_drawn(recording: Recording, rows: pl.DataFrame, result: pl.DataFrame) ->
     for queue in overview(recording)[0] if "queue" in rows["kind"] else ():
         if queue["kind"] == "consumers" and queue["max_queue"]:
             remarks[f"queue:{queue['service']}"] = [f"up to {queue['max_queue']:,} waiting"]
-    if not replicas and not teams:
+    if not (replicas or teams or has_transits):
         return {"remarks": remarks}
 
+    # The folded replicas stand for the calls that their balancer passed on.
+    is_folded = (pl.col("kind") == BALANCER) & pl.col("service").is_in(
+        [each.name for each in replicas]
+    )
+    rows = rows.filter(~is_folded | pl.col("sequence").is_in(recording.calls["sequence"].implode()))
     folded = with_replicas_folded(recording, rows.select(sessions.columns), replicas)
-    pairs = _pairs(pl.concat([_without_unfinished(folded), sessions]), folded)
+    pairs = _pairs(pl.concat([_without_unfinished(folded), sessions]), _callers(recording, folded))
     if "utilisation" in result.columns:  # a balancer gets the mean of its replicas
         balancer_of = {
             f"server:{member}": f"{group.kind}:{group.name}"
@@ -360,12 +373,24 @@ def _as_drawn(recording: Recording, rows: pl.DataFrame, result: pl.DataFrame) ->
     return {"pairs": pairs.sort("caller", "service"), "remarks": remarks}
 
 
+def _callers(source: object, rows: pl.DataFrame) -> pl.DataFrame:
+    """Return the possible parents of some calls, including the attempts of a retry in flight."""
+    if not isinstance(source, Recording) or source.facts.files:
+        return rows
+    return pl.concat([rows.select(TREE), source.calls.select(TREE)]).unique(
+        "sequence", keep="first"
+    )
+
+
 def _without_unfinished(rows: pl.DataFrame) -> pl.DataFrame:
-    """Return the calls without those that are outermost only because their request is open."""
+    """Return the calls without those that are outermost only because their caller is in flight."""
     if not {"client", "correlation_id"} <= {*rows.columns} or "client" not in rows["kind"]:
         return rows
     ended = requests_among(rows)
     has_ended = pl.col("correlation_id").is_in(ended["correlation_id"].implode())
+    # A consumer or an abandoned call outlives its request, which is a simulated client's only root.
+    of_clients = ended.filter(kind="client")["correlation_id"].implode()
+    has_ended &= (pl.col("kind") == "client") | ~pl.col("correlation_id").is_in(of_clients)
     is_open = pl.col("parent").is_null() & pl.col("client").is_not_null() & ~has_ended
     return rows.filter(~is_open.fill_null(value=False))
 

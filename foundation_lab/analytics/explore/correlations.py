@@ -21,6 +21,7 @@ from foundation_lab.analytics.named_series.of_work import RATE
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.relations import compared_series
 from foundation_lab.analytics.relations.correlation_matrix import compare_all
+from foundation_lab.analytics.relations.dependencies import direct_pairs
 from foundation_lab.analytics.relations.evidence import LATENCIES, Evidence
 from foundation_lab.analytics.relations.origins import count_origins
 from foundation_lab.analytics.relations.pooling import pooled
@@ -132,8 +133,9 @@ def _of_streams(source: Source, subjects: dict[str, Subject], *, with_metrics: b
         if (one := subjects[name]).work.is_failed.any()
     }
     omitted = evidence.omitted + len(selected.difference(kept)) * len(LATENCIES)
+    direct = direct_pairs(data, evidence, lambda name: subjects[name].label.key[0])
     return Examined(
-        replace(evidence, origins=origins, omitted=omitted),
+        replace(evidence, origins=origins, direct=direct, omitted=omitted),
         {name: subjects[name].label for name in kept},
         (grid.edges[:-1] + grid.edges[1:]) / 2,
         length,

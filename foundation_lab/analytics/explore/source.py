@@ -24,11 +24,13 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.presentation.prose import code
 from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
 from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
+from foundation_lab.recording.work.service_calls import service_calls
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 STREAM: Final = "stream"
@@ -154,9 +156,7 @@ def _of_run(run: Recording, query: Query) -> Source:
     keys, groups = (STREAM, *query.groups), query.groups
     whole = [stream for stream in streams if groups in ([], [stream.kind.group_noun])]
     if _CALL_COLUMNS.intersection(groups):
-        calls = _with_attributes(run, as_polars(unmixed(run, groups))[0], query)
-        label = Label((), "call", has_outcomes=not run.facts.unknown_outcomes)
-        keys, found = tuple(groups), _of_work(calls, query, label)
+        keys, found = tuple(groups), _of_services(run, query)
         cautions += _stuck_work(streams)
     elif whole and query.column in {None, "duration"}:
         keys, found = tuple(groups) or keys, [subjects.of_stream(stream) for stream in whole]
@@ -172,6 +172,28 @@ def _of_run(run: Recording, query: Query) -> Source:
     seed = None if run.facts.files else run.facts.seed
     scope = Scope(keys, (first, last), write, seed, cautions=tuple(filter(None, cautions)))
     return Source(run, query, scope, found)
+
+
+def _of_services(run: Recording, query: Query) -> list[Subject]:
+    """Return the calls that each service received. Clients are streams, not services."""
+    if run.facts.files or run.calls.is_empty() or "attempt" in {*query.groups, query.column}:
+        calls = as_polars(unmixed(run, query.groups))[0]
+    else:
+        calls = service_calls(run).filter(~has_role("client", run))
+        if calls.is_empty():
+            raise ValueError("no call to a service has ended; omit `by` to analyse the streams")
+    calls = _with_attributes(run, calls, query)
+    found = _of_work(calls, query, Label((), "call", has_outcomes=not run.facts.unknown_outcomes))
+    return found if run.facts.files else list(map(_without_partial_outcomes, found))
+
+
+def _without_partial_outcomes(subject: Subject) -> Subject:
+    """Count all calls of a service, but state no error rate if some outcomes are not recorded."""
+    if not subject.work.is_open.any():
+        return subject
+    none = subject.work.is_open & False
+    work = replace(subject.work, is_open=none, is_failed=none, is_timed=none)
+    return replace(subject, label=subject.label._replace(has_outcomes=False), work=work)
 
 
 def _subdivided(run: Recording, streams: Sequence[Stream], query: Query) -> list[Subject]:

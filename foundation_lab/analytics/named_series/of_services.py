@@ -14,14 +14,14 @@ import polars as pl
 from foundation_lab.analytics.named_series.grid import SERVICE, Grid, Measured
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.presentation.values import NUMBER, PER_SECOND, SECONDS, SHARE
-from foundation_lab.recording.call_roles import kinds_with_role
+from foundation_lab.recording.call_roles import call_parts, kinds_with_role
 from foundation_lab.recording.calls import calls_without_clients, incoming_among
 from foundation_lab.recording.traces.failures import fatal_sessions
 from foundation_lab.recording.traces.placed import working_calls
 from foundation_lab.recording.traces.times import measure_own_times
 from foundation_lab.recording.traces.trees import NO_ROW, find_parents, rows_of
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS, work_of
-from foundation_lab.telemetry.events import backend, event_loop
+from foundation_lab.telemetry.events import backend, cache, event_loop, rate_limiter
 from foundation_lab.telemetry.resource_facts import HOLDING
 
 if TYPE_CHECKING:
@@ -123,15 +123,31 @@ def _simulated_calls(recording: Recording, history: History) -> pl.DataFrame:
         fatal_sessions(recording, calls)["parent"].implode()
     )
     rows = _with_outcomes(calls, parents).with_columns(pl.col("is_excused") | failed_by_agents)
-    return rows.select(
+    rows = rows.select(
         *_OF_CALLS,
         "time",
         own_time=own_times.clip(lower_bound=0),
         works=pl.col("kind").is_in(kinds_with_role(recording, "server", "consumer", "task")),
         is_transit=pl.col("kind") == backend.TRANSITS.name,
-        is_refusal=is_unanswered & ~is_lost & ~_have_children(parents, len(calls)),
+        is_refusal=is_unanswered & ~is_lost & _never_started(recording),
         is_lost=is_lost,
     )
+    if rate_limiter.Denied.event_name not in recording.counts:
+        return rows
+    denials = recording.frame(rate_limiter.Denied).select(
+        "time", service="service_id", works=False, is_refusal=True
+    )
+    return pl.concat([rows, denials], how="diagonal")
+
+
+def _never_started(recording: Recording) -> pl.Expr:
+    """Return whether a service answered a call without passing it on, other than from a cache."""
+    sequences = [
+        recording.frame(name, ["sequence"])["sequence"]
+        for name, part in call_parts(recording).items()
+        if part.place == "whole" and part.kind.role != "server" and name != cache.Hit.event_name
+    ]
+    return pl.col("sequence").is_in(pl.concat([pl.Series(dtype=pl.Int64), *sequences]).implode())
 
 
 def _of_simulated_calls(
@@ -140,10 +156,11 @@ def _of_simulated_calls(
     with_queues = {resource.service for resource in history.resources}
     for name, own in _by_service(rows, names).items():
         working, passing = own.filter("works"), own.filter(~pl.col("works"))
+        is_delayed = passing["own_time"] > _ROUNDING
         if len(working):
             spans = own.filter(pl.col("works") | pl.col("is_transit"))
             yield from _of_server(name, working, spans, grid)
-        elif name not in with_queues and 2 * (passing["own_time"] > _ROUNDING).sum() > len(passing):
+        elif name not in with_queues and 2 * is_delayed.sum() > is_delayed.count():
             # It delays most of its calls, as a network does. The rare own time of other wrappers
             # is the backoff of a retry within them.
             yield _own_time(name, passing, passing, grid)

@@ -20,6 +20,7 @@ from foundation_lab.analytics.relations import compared_series
 from foundation_lab.analytics.relations.best_lags import best_lags
 from foundation_lab.analytics.relations.compared_series import Compared
 from foundation_lab.analytics.relations.correlation_significance import clear_lags, p_values
+from foundation_lab.analytics.relations.dependencies import direct_pairs
 from foundation_lab.analytics.relations.evidence import Evidence, Series
 from foundation_lab.analytics.relations.origins import origins_of_streams
 from foundation_lab.analytics.relations.pairs import PAIRS, table_of_pairs
@@ -90,7 +91,8 @@ def correlations(
     series correlate strongly at some lag. A p-value below 0.05 indicates that the two series move
     together. For skewed values and rare events, the p-value comes from an approximate permutation
     test. An incident that happens once moves many series at once, and may not be significant. A
-    strong correlation is then undecided; see `conclusion`.
+    strong correlation is then undecided, unless the recording shows that the stream waited for
+    that service; see `conclusion`.
 
     Args:
         frame: Rows in any order; a frame of polars or pandas.
@@ -187,7 +189,8 @@ def compare(
     steps = _steps(max_lag, table.window, len(times))
     evidence = compare_streams(table.rows, table.window, most=_MOST_TARGETS, steps=steps)
     streams = {evidence.series[name].subject for name in evidence.degradations}
-    evidence = replace(evidence, origins=origins_of_streams(frame, streams, times[0]))
+    origins = origins_of_streams(frame, streams, times[0])
+    evidence = replace(evidence, origins=origins, direct=direct_pairs(frame, evidence))
     return Comparison(evidence, table.used_by("correlations", "Correlations of streams"), times)
 
 

@@ -89,6 +89,7 @@ class Evidence:
         degradations: By name, how much each stream metric degraded. Empty if there are no streams,
             so that all pairs are compared.
         origins: For each stream, its failures by where they began; ``None`` stands for unknown.
+        direct: The pairs that need no test; see `dependencies`.
         relays: The series that only repeat others, such as the latency of a retry.
         omitted: The stream metrics that were not compared, because there are too many.
     """
@@ -97,6 +98,7 @@ class Evidence:
     pairs: pl.DataFrame
     degradations: Mapping[str, float] = field(default_factory=dict)
     origins: Mapping[str, Counter[str | None]] = field(default_factory=dict)
+    direct: Collection[tuple[str, str]] = ()
     relays: Collection[str] = ()
     omitted: int = 0
 

@@ -128,6 +128,7 @@ def findings_of(runs: Sequence[Evidence], pairs: pl.DataFrame) -> list[Finding]:
         finding = _explain(target, _candidates(target, pairs, series), runs)
         by_quantity.setdefault((target.subject, target.metric == "error_rate"), []).append(finding)
     best = [min(findings, key=_preference) for findings in by_quantity.values()]
+    best = [_before_victims(finding, best, pairs, series) for finding in best]
     return sorted(best, key=lambda finding: finding.rank)
 
 
@@ -161,6 +162,27 @@ def _among_all_pairs(
 def _preference(finding: Finding) -> tuple[float, ...]:
     """Of a stream's latency metrics, prefer the one that degraded most and is explained."""
     return finding.degradation < _DEGRADED, _ORDER.index(finding.outcome), *finding.rank
+
+
+def _before_victims(
+    finding: Finding, others: Sequence[Finding], pairs: pl.DataFrame, series: Mapping[str, Series]
+) -> Finding:
+    """Rank a stream that a slow service delays just before those that only queue behind it."""
+    if finding.degradation < _DEGRADED or not _is_led_by(finding, "self_time"):
+        return finding
+    incident = {one.name for one in [finding.target, *finding.related] if one}
+    victims = [
+        math.nextafter(other.degradation, math.inf)
+        for other in others
+        if other.target and _is_led_by(other, "queue_length")
+        for link in _links_of(other.target, pairs, series)
+        if link.related.name in incident and link.r > 0 and is_large_correlation(link.r)
+    ]
+    return finding._replace(degradation=max([finding.degradation, *victims]))
+
+
+def _is_led_by(finding: Finding, metric: str) -> bool:
+    return not finding.origins and any(link.related.metric == metric for link in finding.links[:1])
 
 
 def _link(row: Mapping[str, Any], series: Mapping[str, Series]) -> Link:
@@ -200,6 +222,13 @@ def _explain(target: Series, candidates: list[Link], runs: Sequence[Evidence]) -
     if target.metric == "error_rate":
         counts = sum((run.origins.get(target.subject, Counter()) for run in runs), counts)
     origins = _origins(counts, candidates)
+    direct = {first for run in runs for first, second in run.direct if second == target.name}
+    candidates = [
+        link._replace(outcome=Outcome.FOUND)
+        if link.outcome == Outcome.UNDECIDED and link.related.name in direct
+        else link
+        for link in candidates
+    ]
     notable = [
         link
         for link in candidates

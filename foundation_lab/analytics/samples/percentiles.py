@@ -44,6 +44,7 @@ from foundation_lab.analytics.subjects import (
     failures,
     messages_instead,
     mixes_requests,
+    service_calls_instead,
     with_overdue_as_caution,
 )
 from foundation_lab.analytics.wording.percentiles import listed
@@ -118,7 +119,7 @@ def percentiles(
         confidence = require_confidence(confidence)
     if column == "duration" and not by and (held := series_instead(frame, [column], None)):
         return cast("Frame", _of_series(frame, held[1], q, confidence))
-    given = messages_instead(frame, by, column)
+    given = service_calls_instead(messages_instead(frame, by, column), by, column)
     rows, column, back = values_of(given, column)
     groups = group_columns(rows, by, reserved=["count", "mean", "min", "max", *names], given=given)
     whole = _table(rows, column, groups, q, confidence)

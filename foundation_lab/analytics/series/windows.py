@@ -30,7 +30,12 @@ from foundation_lab.analytics.selection import (
     selects_rows,
     selects_values,
 )
-from foundation_lab.analytics.subjects import messages_instead, unmixed, warn_of_rows
+from foundation_lab.analytics.subjects import (
+    messages_instead,
+    service_calls_instead,
+    unmixed,
+    warn_of_rows,
+)
 from foundation_lab.clock import Moment
 from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.quantities import seconds
@@ -127,7 +132,7 @@ def tumbling(
             time=time,
         )
         return cast("Frame", of_runs)
-    frame = messages_instead(frame, by, column)
+    frame = service_calls_instead(messages_instead(frame, by, column), by, column)
     chooses = window is None
     timed: Timed[Frame] = Timed.of(
         unmixed(frame, by) if chooses else frame, time, _column_or_series(frame, column)
@@ -354,7 +359,7 @@ def align(
         >>> align(events, window=1.0).rows()
         [(0.0, 1, 1), (1.0, 1, 0), (2.0, 1, 0)]
     """
-    frame = messages_instead(frame, by, column)
+    frame = service_calls_instead(messages_instead(frame, by, column), by, column)
     chooses = window is None
     timed: Timed[Frame] = Timed.of(
         unmixed(frame, by) if chooses else frame, time, _column_or_series(frame, column)
@@ -419,7 +424,7 @@ def red_metrics(
 
     Only successful calls count for the durations: calls that are rejected at once would make an
     outage look fast. Connection pools are left out, because `recording.calls` lists only the
-    checkouts that had to wait; pass `calls.filter(kind="connection")` to measure these waits. In
+    checkouts that had to wait; `lab.percentiles(run, by="service")` covers all checkouts. In
     traces, only `incoming` spans count, unless `by` includes `kind` or `operation`.
 
     Args:
@@ -465,7 +470,7 @@ def red_metrics(
         return cast("Frame", of_runs)
     length = window_length(window)
     warn_of_sample(dataframes.sample_rate_of(frame))
-    frame = messages_instead(frame, by, column)
+    frame = service_calls_instead(messages_instead(frame, by, column), by, column)
     timed = Timed.of(frame, time, column).on_calendar(length)
     column, outcome = timed.column, dataframes.column_name(outcome)
     require_columns(timed.rows, "outcome", [outcome])

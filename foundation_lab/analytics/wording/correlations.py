@@ -45,7 +45,7 @@ def caption(finding: Finding, *, in_model_time: bool) -> str:
         return headline(finding, in_model_time=in_model_time)
     traced = sum(origin.failures for origin in finding.origins)
     name = plain(code(finding.target.name))
-    return f"the {name} ({traced:,} of {finding.failures:,}) trace back to {_origins(finding)}"
+    return f"the {name} ({traced:,} of {finding.failures:,}) {_trace_back(finding)}"
 
 
 def series_name(series: Series, quantity: str = LATENCY) -> str:
@@ -93,7 +93,11 @@ def _traced(finding: Finding, stream: str) -> str:
     if total == 1:
         return f"the only {stream} failure traces back to {_origins(finding)}"
     share = "all" if traced == total else f"{traced:,} of"
-    clause = f"{share} {total:,} {stream} failures trace back to {_origins(finding)}"
+    return f"{share} {total:,} {stream} failures {_trace_back(finding)}"
+
+
+def _trace_back(finding: Finding) -> str:
+    clause = f"trace back to {_origins(finding)}"
     if finding.links and len(finding.origins) == 1:
         clause += f", and correlate with {_related(finding)} (r = {finding.links[0].r:.2f})"
     return clause
