@@ -49,7 +49,7 @@ class ClockOutliers(NamedTuple):
 
 def clock_outliers_of(recording: Recording) -> ClockOutliers | None:
     """Return the outliers of an import, if it has any; no column is loaded whole."""
-    first, last = recording.horizon
+    first, last = recording._extent
     if not recording.facts.files or last - first < _SHORTEST:
         return None
     names = [name for name in IMPORTED if name in recording.counts]

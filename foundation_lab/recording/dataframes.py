@@ -262,7 +262,7 @@ def backdrop_of(source: Any) -> Backdrop | None:
         return None
     if source not in _BACKDROPS:
         _BACKDROPS[source] = Backdrop(
-            source.horizon,
+            source._extent,
             bool(source.facts.files),
             _rows_of(source, fault.Injected.event_name, FAULT_COLUMNS),
             _rows_of(source, fault.Cleared.event_name, FAULT_COLUMNS[:3]),

@@ -48,7 +48,7 @@ def dated(given: Frame, clock: Clock, columns: Sequence[str]) -> Frame:
 
 def indexed(calls: pl.DataFrame, recording: Recording) -> pd.DataFrame:
     """Return calls for pandas, with dates or else timedeltas; see `Recording.to_pandas`."""
-    clock, (since, until) = recording.clock, recording.horizon
+    clock, (since, until) = recording.clock, recording._extent
     year = 1970 if clock.start is None else clock.start.year
     fits_nanoseconds = year >= _FIRST_YEAR and year + until / _YEAR < _LAST_YEAR
     unit: Unit = "ns" if fits_nanoseconds else "us"

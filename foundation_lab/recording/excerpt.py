@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, cast
-from weakref import WeakKeyDictionary, WeakSet
+from weakref import WeakKeyDictionary
 
 import msgspec
 import polars as pl
@@ -29,7 +29,6 @@ _GOLDEN: Final = 0.6180339887498949
 """Its multiples spread evenly, so a sample is in step with no periodic pattern of requests."""
 
 _WHOLE_RUNS: Final[WeakKeyDictionary[Recording, Recording]] = WeakKeyDictionary()
-_PERIODS: Final[WeakSet[Recording]] = WeakSet()
 
 
 def excerpt(
@@ -64,7 +63,7 @@ def is_in_sample(number: pl.Expr, share: float) -> pl.Expr:
 
 
 def between(recording: Recording, start: float, end: float, share: float = 1) -> Recording:
-    """Return the events of a period, with a share of its requests; see `Recording.between`."""
+    """Return the events of a period of an import, with a share of its requests."""
     time, trace, event = pl.col("time"), pl.col("correlation_id"), pl.col("event")
     sequence = pl.col("sequence")
     near = recording.lazy().filter(time.is_between(start, end + LONGEST_TRACE))
@@ -88,9 +87,18 @@ def between(recording: Recording, start: float, end: float, share: float = 1) ->
             .otherwise(wanted)
         )
     rows = near.filter(wanted | ((event == SAMPLE) & begins_inside))
-    if _REPLICA in recording.counts:
-        rows = pl.concat([recording.lazy().filter(time < start, event == _REPLICA), rows])
     spine = rows.collect(engine="streaming").sort("sequence")
+    return with_events(recording, spine, start, end, share)
+
+
+def with_events(
+    recording: Recording, spine: pl.DataFrame, start: float, end: float, share: float = 1
+) -> Recording:
+    """Return some rows of `Recording.events` as the recording of a period."""
+    if _REPLICA in recording.counts:
+        earlier = recording.lazy().filter(pl.col("time") < start, event=_REPLICA)
+        spine = pl.concat([earlier.collect(engine="streaming"), spine])
+        spine = spine.unique("sequence").sort("sequence")
     rate = (recording.facts.sample_rate or 1) * share
     only = f"only {recording.clock.period(start, end, date=True)}"
     facts = msgspec.structs.replace(
@@ -99,28 +107,19 @@ def between(recording: Recording, start: float, end: float, share: float = 1) ->
         until=end,
         scenario=None,  # it would not give these events again
         sample_rate=rate if rate < 1 else None,
-        estimates=recording.facts.estimates if end >= recording.facts.until else (),
-        has_looked_ahead=recording.facts.has_looked_ahead and end >= recording.facts.until,
-        later_work=recording.facts.later_work if end >= recording.facts.until else (),
     )
     sample = f"; counts and rates are those of {sample_text(facts)}" if rate < 1 else ""
     facts = msgspec.structs.replace(
         facts, notes=(*facts.doubts, only + sample, *facts.unknown_outcomes)
     )
     part = type(recording)([_Excerpt(recording, spine)] if len(spine) else [], facts)
-    _PERIODS.add(part)
-    if recording.facts.resources or _STATE_OF_BREAKER in recording.counts:
+    if not recording.facts.files or _STATE_OF_BREAKER in recording.counts:
         _WHOLE_RUNS[part] = whole_run(recording)
     return part
 
 
-def is_period(recording: Recording) -> bool:
-    """Return whether a recording is a result of `between`."""
-    return recording in _PERIODS
-
-
 def whole_run(recording: Recording) -> Recording:
-    """Return the run of services of which a recording is a period; otherwise the recording."""
+    """Return the simulated run of which a recording is a period; otherwise the recording."""
     return _WHOLE_RUNS.get(recording, recording)
 
 

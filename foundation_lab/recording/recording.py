@@ -27,7 +27,6 @@ from foundation_lab.recording.calls import (
     requests_of,
 )
 from foundation_lab.recording.dates import dated, indexed
-from foundation_lab.recording.excerpt import between
 from foundation_lab.recording.schema import STAMPS, Facts, TableFacts
 from foundation_lab.recording.sessions.table import are_sessions, ended_sessions, open_sessions
 from foundation_lab.recording.storage.batches import ROWS, batches_of
@@ -44,6 +43,7 @@ from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, stream_named
+from foundation_lab.recording.work.period import period_between
 from foundation_lab.telemetry.event import catalogue, fields_of, is_dotted
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import dotted, matcher, resolve
@@ -484,9 +484,10 @@ class Recording:
     def between(self, start: Moment | None = None, end: Moment | None = None) -> Recording:
         """Return a period as a recording; only that period is loaded.
 
-        It has the requests and the sessions that began in the period, with their events of up to
-        five minutes after it, and the other events of the period. The messages of a queue go with
-        the requests that published them. Times stay as they are, and events get new numbers.
+        It lasts from `start` to `end`. It has the requests, queue messages and sessions that
+        started in that time, with all their events and with the outcomes that they had in the whole
+        run, and the other events of the period. The requests of an import are followed for five
+        minutes after `end`. Times stay as they are, and events get new numbers.
 
         Args:
             start: Seconds, ``"5m"``, or with a wall clock ``"12:05"`` or a `datetime`.
@@ -507,7 +508,7 @@ class Recording:
         if stop <= first:
             whole = self.clock.period(begin, last, date=True)
             raise ValueError(f"start={start!r}, end={end!r}: give a period within {whole}")
-        return between(self, first, stop)
+        return period_between(self, first, stop)
 
     def open_requests(self) -> pl.DataFrame:
         """Return the requests that had started and not ended when the recording ended.
@@ -699,15 +700,26 @@ class Recording:
         """The start and end in virtual seconds.
 
         The start is `facts.since` or the first event, whichever is earlier; the end is
-        `facts.until` or the last event, whichever is later.
+        `facts.until` or the last event, whichever is later. A result of `between` spans exactly
+        its period, although its work may end later.
         """
+        whole = self.facts.whole_run
+        return (
+            self._extent
+            if whole is None
+            else (self.facts.since, min(self.facts.until, whole.until))
+        )
+
+    @cached_property
+    def _extent(self) -> tuple[float, float]:
+        """The `horizon`, extended to the last event: the range of a time axis."""
         since, end = self.facts.since, self.facts.until
         begin = since if len(self) else min(since, end)
         rows = self._in_memory
         batches = (batch["time"].to_numpy() for batch in self.batches(columns=["time"]))
         for times in batches if rows is None else [rows.times]:
             begin, end = float(times.min(initial=begin)), float(times.max(initial=end))
-        return begin, end
+        return begin if self.facts.whole_run is None else since, end
 
     @property
     def clock(self) -> Clock:

@@ -123,7 +123,7 @@ class LaterWork(msgspec.Struct, frozen=True):
         standstill: The time from which none of this work ended any more, if it stood still.
         late: The start and the duration of each piece that was unusually old, and succeeded.
         too_long: The starts of those that needed more than the length of the run to succeed.
-        cut_off: The starts of the other pieces that are not overdue; empty if none is overdue.
+        cut_off: The starts of the other pieces that are not overdue; optional if none is overdue.
     """
 
     kind: str
@@ -159,6 +159,22 @@ DOES_NOT_FIT: Final = "does not fit:"
 """The beginning of the notes that are `Facts.doubts`."""
 
 
+class WholeRun(msgspec.Struct, frozen=True):
+    """What a period must know about its run, and cannot tell from its own events.
+
+    Attributes:
+        until: The end of the run.
+        kinds: The kinds of work in a simulation, the main one first.
+        unread_queues: The dead-letter queues that no consumer read.
+        has_clients: Whether clients sent its requests.
+    """
+
+    until: float
+    kinds: tuple[str, ...] = ()
+    unread_queues: tuple[str, ...] = ()
+    has_clients: bool = False
+
+
 class Facts(msgspec.Struct, frozen=True):
     """Facts about a run, saved in the recording's manifest.
 
@@ -182,6 +198,7 @@ class Facts(msgspec.Struct, frozen=True):
         sample_rate: The share of all traces that the recording has, if it is known to be below 1.
         revision: The `REVISION` of the events of a run; 0 if the recording does not state it.
         since: The time at which a result of `Recording.between` begins, in seconds.
+        whole_run: The run from which such a result was taken.
         warm_up: The time from which the figures of SimPy resources or of an experiment count.
         keep_fields: The fields that an import was told to keep; pages show their values.
         function: The call of the model function that made the run, if one did.
@@ -229,6 +246,7 @@ class Facts(msgspec.Struct, frozen=True):
     later_work: tuple[LaterWork, ...] = ()
     has_looked_ahead: bool = False
     estimates: tuple[Estimate, ...] = ()
+    whole_run: WholeRun | None = None
 
     @property
     def parameters(self) -> dict[str, Any]:

@@ -535,7 +535,7 @@ def _drawn(anchor: str, chart: Chart, evidence: Evidence, clock: Clock) -> Secti
     if not chart.marks:
         return Section(anchor, chart.title, "<p>There is no data.</p>")
     incidents = evidence.unusual_spans if evidence.is_searched else []
-    view = inline(chart, evidence.recording.horizon, clock, incidents)
+    view = inline(chart, evidence.recording._extent, clock, incidents)
     notes = [note for note in chart.notes if not note.startswith("downsampled")]
     return Section(anchor, chart.title, view.fragment(), replace(chart, notes=notes).subtitle)
 

@@ -58,7 +58,7 @@ def alert_spans(recording: Recording) -> pl.DataFrame:
         ),
         recording.frame(events.alert.Resolved, ["time", "rule", "alert_id", "key"]),
         ["rule", "alert_id", "key"],
-        recording.horizon[1],
+        recording._extent[1],
     )
 
 
@@ -73,7 +73,7 @@ def down_spans(recording: Recording) -> pl.DataFrame:
         recording.frame(events.service.Stopped, ["time", *key]),
         recording.frame(events.service.Restarted, ["time", *key]),
         key,
-        recording.horizon[1],
+        recording._extent[1],
     )
     kinds = recording.frame(events.service.Started, key).unique(maintain_order=True)
     # A fault names its service without the kind; a breaker may have the name of its backend.
@@ -91,7 +91,7 @@ def breaker_spans(recording: Recording) -> pl.DataFrame:
     state is the one that the first change leaves, or ``closed`` without changes. The state is
     ``down`` while the service is down, and ``closed`` after a restart. A duration may be 0.
     """
-    begin, until = recording.horizon
+    begin, until = recording._extent
     changes = recording.frame(
         events.circuit_breaker.StateChange, ["sequence", "time", "service_id", "from", "to"]
     )
@@ -266,7 +266,7 @@ def time_average(levels: pl.DataFrame, until: float) -> float | None:
     """
     if levels.is_empty():
         return None
-    times = levels["time"].to_numpy()
+    times = levels["time"].to_numpy().clip(max=until)
     areas = pl.Series(np.diff(times, append=until) * levels["level"].to_numpy())
     passed = until - float(times[0])
     return float(areas.sum()) / passed if passed > 0 else None

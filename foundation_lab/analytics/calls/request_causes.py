@@ -99,7 +99,7 @@ def explain_call(recording: Recording, sequence: int) -> Account:
 
 def _explain_open(recording: Recording, request: Row) -> Account:
     """Explain a request that had not ended when the run did."""
-    clock, end = recording.clock, float(recording.horizon[1])
+    clock, end = recording.clock, float(recording._extent[1])
     correlation_id = request["correlation_id"]
     own = recording.lazy().filter(correlation_id=correlation_id).collect()
     span = {"correlation_id": correlation_id, "start": request["since"], "time": end}

@@ -107,7 +107,7 @@ def explain(recording: Recording, session: Row) -> Explanation:
     """Return the explanation of a row of `Sessions.all`."""
     every = sessions_of(recording)
     if session["outcome"] is None:
-        end = float(recording.horizon[1])
+        end = float(recording._extent[1])
         session = session | {"time": end, "duration": end - session["start"]}
         session["sequence"] = len(recording)
     messages = every.messages.filter(number=session["number"])

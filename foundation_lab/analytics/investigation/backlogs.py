@@ -206,7 +206,7 @@ def _describe_unhandled(
         handled = handled.filter(pl.col("subscription").is_in(names.implode()))
         consumer = f"{service} ({'; '.join(names)})"
         which = " of this subscription" if len(names) == 1 else " of these subscriptions"
-    period = Period(overdue["start"][0], recording.horizon[1])
+    period = Period(overdue["start"][0], recording._extent[1])
     symptom = (
         f"{MESSAGES.counted(len(overdue))} for {consumer} {'were' if len(overdue) > 1 else 'was'} "
         f"sent but not handled; the oldest had waited {duration_text(period.length)} when the "

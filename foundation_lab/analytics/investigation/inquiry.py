@@ -65,7 +65,7 @@ class Inquiry:
     @cached_property
     def table(self) -> Table:
         """The series of all sources."""
-        table = Table(*self.recording.horizon)
+        table = Table(*self.recording._extent)
         if not self.requests.is_empty():
             self._add_calls(table)
         elif self.logs is not None:
@@ -192,7 +192,7 @@ class Inquiry:
 
     def _judge(self, period: Period, *, has_suspects: bool = True) -> Verdict:
         ranking = self._find_in_calls(period) if has_suspects else None
-        compared = _prefer_earlier(period, self.recording.horizon)
+        compared = _prefer_earlier(period, self.recording._extent)
         clues: list[Clue] = []
         judged: list[Source] = []
         for source in self.others:

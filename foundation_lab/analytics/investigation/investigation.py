@@ -197,7 +197,7 @@ def investigate(
 
 def _has_overdue_work(recording: Recording, asked: Period | None) -> bool:
     """Return whether overdue work began before the end of the period that was asked about."""
-    end = recording.horizon[1] if asked is None else asked.end
+    end = recording._extent[1] if asked is None else asked.end
     return any((work.overdue["start"] <= end).any() for work in work_of(recording))
 
 
@@ -232,7 +232,7 @@ def _investigate_calls(
         loaded = survey.load_around(asked or next(iter(survey.periods), None))
         if asked is None:
             scope.append(f"All {imported_calls(recording):,} calls were searched.")
-        scope.append(f"The details cover only {recording.clock.period(*loaded.horizon)}.")
+        scope.append(f"The details cover only {recording.clock.period(*loaded._extent)}.")
     inquiry = Inquiry(loaded)
     if inquiry.weight != 1:
         sample = sample_text(loaded.facts)

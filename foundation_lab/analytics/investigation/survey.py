@@ -61,7 +61,7 @@ class Survey:
     def __init__(self, recording: Recording) -> None:
         self._recording, self.weight = recording, 1 / (recording.facts.sample_rate or 1)
         outliers = clock_outliers_of(recording)
-        self._begin, self._end = (outliers.start, outliers.end) if outliers else recording.horizon
+        self._begin, self._end = (outliers.start, outliers.end) if outliers else recording._extent
         self._width = (self._end - self._begin) / _PARTS or 1.0
         self.table = Table(self._begin, self._end)
         if _REQUEST in recording.counts:

@@ -17,15 +17,14 @@ from foundation_lab.recording.work.kinds import (
     SESSIONS,
     Kind,
     Work,
+    kinds_of_whole_run,
     work_named,
     work_of,
 )
+from foundation_lab.recording.work.rows import ROUNDING as ROUNDING  # noqa: PLC0414
 
 _DECIMALS: Final = 9
 """Times are rounded to nanoseconds, because a start that is computed from an end is not exact."""
-
-ROUNDING: Final = 2 * 10.0**-_DECIMALS
-"""Two rounded times that differ by no more than this are equal."""
 
 
 @dataclass(frozen=True)
@@ -157,7 +156,7 @@ def ledger_of(run: Recording, only: str | None = None) -> Ledger:
     every = {work.kind.name: work for work in work_of(run)}
     if only is not None:
         every = {only: work_named(run, only)} if only in every or only in KINDS else {}
-    elif SESSIONS.name in every:
+    elif SESSIONS.name in (kinds_of_whole_run(run) or every):
         every.pop(AGENT_MESSAGES.name, None)
     return Ledger(
         {name: work.kind for name, work in every.items()},

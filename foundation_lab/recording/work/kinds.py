@@ -219,10 +219,17 @@ def work_of(recording: Recording) -> tuple[Work, ...]:
     """
     if recording not in _KINDS_FOUND:
         kinds = list(_kinds_in(recording))
-        if MESSAGES in kinds and kinds[0] == REQUESTS and _requests_only_publish(recording):
+        if of_whole_run := kinds_of_whole_run(recording):
+            kinds = [kind for name in of_whole_run for kind in kinds if kind.name == name]
+        elif MESSAGES in kinds and kinds[0] == REQUESTS and _requests_only_publish(recording):
             kinds.insert(0, kinds.pop(kinds.index(MESSAGES)))
         _KINDS_FOUND[recording] = kinds
     return tuple(Work(kind, recording) for kind in _KINDS_FOUND[recording])
+
+
+def kinds_of_whole_run(period: Recording) -> tuple[str, ...]:
+    """Return the kinds of work in the simulation that a period is part of; otherwise nothing."""
+    return () if period.facts.whole_run is None else period.facts.whole_run.kinds
 
 
 def main_work(recording: Recording) -> Work | None:
@@ -432,7 +439,8 @@ def _kinds_in(recording: Recording) -> Iterator[Kind]:
             yield _sessions_of(protocols)
     if model.Call.event_name in counts:
         yield MODEL_CALLS
-    if queue.Published.event_name in counts or (imported_calls(recording) and has_rows(MESSAGES)):
+    may_have_messages = imported_calls(recording) or MESSAGES.name in kinds_of_whole_run(recording)
+    if queue.Published.event_name in counts or (may_have_messages and has_rows(MESSAGES)):
         yield MESSAGES
     of_model = [kind for kind in OF_SIMPY_MODELS if is_of_model and has_rows(kind)]
     first = [kind for kind in of_model if not _is_only_at_stores(kind, recording)]
@@ -453,6 +461,8 @@ def _has_requests(recording: Recording) -> bool:
     """Return whether there are clients or calls, if possible without loading the calls."""
     if has_clients(recording) or imported_calls(recording):
         return True
+    if recording.facts.whole_run is not None and recording.facts.whole_run.has_clients:
+        return False  # the calls are those of consumers or agents
     has_ends = any(part.completes for part in call_parts(recording).values())
     return has_ends and not recording.calls.is_empty()
 

@@ -29,6 +29,9 @@ CORE: Final = {
 }
 """The columns that every kind of work has; `Recording.work` describes them."""
 
+ROUNDING: Final = 2e-9
+"""Starts that differ by no more than this are equal; one computed from an end is inexact."""
+
 TIME_UNIT: Final = "time_unit"
 """The column that only the work of a SimPy model has, whose times are not seconds."""
 
@@ -114,8 +117,8 @@ def messages(recording: Recording) -> pl.DataFrame:
     shared = ["sequence", "time", "correlation_id", "service_id"]
     timed = [*shared, "message_id", "age"]
     acknowledged = recording.frame(queue.Acknowledged, [*timed, "consumer"])
-    dead = recording.frame(queue.DeadLettered, [*timed, "reason", "to"])
-    given_up = pl.concat([dead.drop("to"), recording.frame(queue.Dropped, [*timed, "reason"])])
+    dead = recording.frame(queue.DeadLettered, [*timed, "reason"])
+    given_up = pl.concat([dead, recording.frame(queue.Dropped, [*timed, "reason"])])
     refused = recording.frame(queue.Refused, [*shared, "outcome", "error", "duration"])
     has_expired = pl.col("error") == "expired"
     ends = [
@@ -131,18 +134,28 @@ def messages(recording: Recording) -> pl.DataFrame:
     published = recording.frame(queue.Published, [*shared, "message_id"]).drop("sequence")
     waiting = published.join(gone, on="message_id", how="anti", maintain_order="left")
 
-    delivered = recording.frame(queue.Delivered, ["service_id", "message_id", "wait"])
+    delivered = recording.frame(queue.Delivered, ["message_id", "wait"])
     deliveries = delivered.group_by("message_id").agg(
         deliveries=pl.len().cast(pl.Int64), wait=pl.sum("wait")
     )
-    unread = set(dead["to"].unique()) - set(delivered["service_id"].unique())
     return (
         pl.concat([ended, waiting.rename({"time": "start"})], how="diagonal")
-        .filter(~pl.col("service_id").is_in(sorted(unread)))
+        .filter(~pl.col("service_id").is_in(unread_queues(recording)))
         .join(deliveries, on="message_id", how="left", maintain_order="left")
         .with_columns(pl.col("deliveries").fill_null(0))
         .rename({"service_id": "service"})
     )
+
+
+def unread_queues(recording: Recording) -> tuple[str, ...]:
+    """Return the dead-letter queues that no consumer read."""
+    if recording.facts.whole_run is not None and not recording.facts.files:
+        return recording.facts.whole_run.unread_queues
+    if queue.DeadLettered.event_name not in recording.counts:
+        return ()
+    targets = recording.frame(queue.DeadLettered, ["to"]).to_series().unique()
+    read = recording.frame(queue.Delivered, ["service_id"]).to_series().unique()
+    return tuple(sorted(set(targets) - set(read)))
 
 
 def model_calls(recording: Recording) -> pl.DataFrame:

@@ -55,7 +55,9 @@ def as_changes_of_slots(changes: pl.DataFrame, recording: Recording) -> pl.DataF
         return changes
     is_get = pl.col("resource").is_in(pools) & (pl.col("action") == "get")
     loans = stays_of(recording.facts.stores).filter(
-        pl.col("get") > 0, pl.col("done") <= recording.facts.until, role=POOL
+        pl.col("get") > 0,
+        pl.col("done") <= (recording.facts.whole_run or recording.facts).until,
+        role=POOL,
     )
     releases = _with_sequence(loans.rename({"done": "time"}), "put_back", changes).select(
         "sequence", "time", "resource", request="get", change=pl.lit("released")
@@ -71,10 +73,10 @@ def queued_items(recording: Recording) -> pl.DataFrame:
     """Return the items of queues after the warm-up, each from its put until it was taken."""
     first, last = recording.horizon
     first = max(first, recording.facts.warm_up or -math.inf)
-    stays = stays_of(recording.facts.stores).filter(
-        pl.col("entered").is_between(first, last), role=QUEUE
-    )
-    has_left = pl.col("left").is_finite() & (pl.col("left") <= last)
+    until = last if recording.facts.whole_run is None else recording.facts.whole_run.until
+    is_inside = pl.col("entered").is_between(first, last, "left" if last < until else "both")
+    stays = stays_of(recording.facts.stores).filter(is_inside, role=QUEUE)
+    has_left = pl.col("left").is_finite() & (pl.col("left") <= until)
     changes = recording.frame(
         simpy.ResourceChanged, ["sequence", "time", "resource", "change", "request"]
     )

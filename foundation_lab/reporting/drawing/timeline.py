@@ -40,7 +40,7 @@ class Timeline:
 
     def __init__(self, recording: Recording, *, wall_clock: bool | None = None) -> None:
         self.recording = recording
-        self.begin, self.end = recording.horizon
+        self.begin, self.end = recording._extent
         self.backdrop = backdrop_of(recording)
         self._start = _instant(recording.facts.start) if wall_clock else None
         if wall_clock is None:

@@ -81,7 +81,7 @@ class Example(NamedTuple):
 
 def windows_of(recording: Recording) -> Windows:
     """Return the windows of `explore`: few enough for each to have one of the `EXAMPLES`."""
-    return Windows(recording.horizon, recording.clock, _MOST_WINDOWS)
+    return Windows(recording._extent, recording.clock, _MOST_WINDOWS)
 
 
 def chosen(requests: pl.DataFrame, windows: Windows, most: int) -> pl.DataFrame:

@@ -50,7 +50,7 @@ def timeline(evidence: Evidence, clock: Clock, *, has_strip: bool = False) -> Vi
     incidents, others = evidence.incidents, evidence.found.other_changes
     if incidents.is_empty() and others.is_empty():
         return None
-    windows = Windows(evidence.recording.horizon, clock)
+    windows = Windows(evidence.recording._extent, clock)
     serious, harmless = (each.head(_MOST_ROWS).to_dicts() for each in (incidents, others))
     parts = [_draw_strip([*serious, *harmless], windows)] if has_strip else []
     if serious:

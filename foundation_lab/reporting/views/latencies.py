@@ -174,7 +174,7 @@ def explore_of(
     if top is not None:
         figure, height = top.body + figure, top.height + height
     data = {
-        "edges": [*windows.bounds[:-1].tolist(), recording.horizon[1]],
+        "edges": [*windows.bounds[:-1].tolist(), recording._extent[1]],
         "clock": [windows.text(edge) for edge in windows.edges],
         "total": total.tolist(),
         "failed": failed.tolist(),

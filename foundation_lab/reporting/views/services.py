@@ -152,7 +152,7 @@ def playback(recording: Recording | str | Path, at: Moment | None = None) -> Vie
     if at is None:
         return playback_of(recording, recording.calls)
     time = recording.clock.seconds(at, "at")
-    begin, end = recording.horizon
+    begin, end = recording._extent
     if not begin <= time <= end:
         whole = recording.clock.period(begin, end)
         raise ValueError(f"at={at!r} is outside the recording; give a time from {whole}")
@@ -186,7 +186,7 @@ def playback_of(
     kept = {fault["service"] for fault in faults} | ({suspect} if suspect else set())
     found = with_groups(recording, found, calls, teams, kept)
     add_states(recording, found.services, faults, windows)
-    now = _worst_window(found, windows, period or recording.horizon)
+    now = _worst_window(found, windows, period or recording._extent)
 
     shown = _shown(found, suspect)
     numbers = {each: _levels(found.services[each]) for each in shown.lanes}
@@ -234,7 +234,7 @@ def _windows(recording: Recording, calls: pl.DataFrame) -> Windows:
     services = calls["service"].n_unique()
     by_size = next(most for limit, most in _MOST_WINDOWS if services <= limit)
     by_calls = max(len(calls) // services // _CALLS_PER_WINDOW, _ENOUGH_WINDOWS)
-    return Windows(recording.horizon, recording.clock, min(by_size, by_calls))
+    return Windows(recording._extent, recording.clock, min(by_size, by_calls))
 
 
 def _worst_window(found: Activity, windows: Windows, period: tuple[float, float]) -> int:

@@ -16,7 +16,6 @@ import polars as pl
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.recording.dataframes import with_facts_of
-from foundation_lab.recording.excerpt import is_period
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.recording.traces.failures import with_roots_of_messages
@@ -88,7 +87,7 @@ def frame_named(recording: Recording, name: str) -> pl.DataFrame:
     schema = {column: _TYPES.get(kind, pl.Float64) for column, kind in kinds.items()}
     rows = pl.DataFrame(table.rows, schema, orient="row", strict=False)
     notes = [table.note] if table.note else []
-    if is_period(recording):
+    if recording.facts.whole_run is not None:
         period = recording.clock.period(recording.facts.since, recording.facts.until)
         notes.append(f"only work that started in {period} is counted")
     about = About(
