@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 
-from foundation_lab.formatting import printable
 from foundation_lab.presentation import markup
-from foundation_lab.presentation.prose import sentence, sentences, statements_of
+from foundation_lab.presentation.prose import sentence, sentences, statements_of, wrapped
 from foundation_lab.presentation.table import TextTable
 
 
@@ -45,16 +46,17 @@ class Card:
             details=statements_of(self.details),
         )
 
-    def text(self) -> str:
-        """Return the card for a terminal."""
+    def text(self, width: float = math.inf) -> str:
+        """Return the card for a terminal, wrapped to fit into `width`."""
+        fit = partial(wrapped, width=width)
         notes = [
             *map(sentence, self.findings),
             *(f"Caution: {sentence(text)}" for text in self.cautions),
             self.footer_line,
         ]
-        ending = "\n".join(map(printable, filter(None, notes)))
-        opening = "\n".join(map(printable, filter(None, [self.headline, sentences(self.details)])))
-        return "\n\n".join(filter(None, [opening, self.table.text(), ending]))
+        ending = "\n".join(map(fit, filter(None, notes)))
+        opening = "\n".join(map(fit, filter(None, [self.headline, sentences(self.details)])))
+        return "\n\n".join(filter(None, [opening, self.table.text(width), ending]))
 
     def html(self) -> str:
         """Return the card for a notebook or a report."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import textwrap
 from collections.abc import Iterable
 from typing import Final, Self
 
@@ -66,6 +67,12 @@ def code(name: object) -> str:
 def plain(text: str) -> str:
     """Return a sentence without markup, for a plot or a workbook."""
     return CODE.sub(r"\1", text)
+
+
+def wrapped(text: str, width: float) -> str:
+    """Return any text as printable lines of at most `width` characters."""
+    text = printable(text)
+    return text if len(text) <= width else textwrap.fill(text, int(width), break_on_hyphens=False)
 
 
 def sentence(clause: str) -> str:

@@ -2,11 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+import math
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
+from itertools import zip_longest
+from operator import call
+from textwrap import indent
+from typing import Final
 
 from foundation_lab.formatting import printable
 from foundation_lab.presentation.markup import escaped
+from foundation_lab.presentation.prose import wrapped
+
+_GAP: Final = "  "
+_NARROWEST: Final = 10
+"""A text column is not wrapped to fewer characters."""
 
 
 class Strong(str):
@@ -32,19 +42,28 @@ class TextTable:
     numeric: Collection[str] = ()
     is_grouped: bool = False
 
-    def text(self) -> str:
-        """Return the table for a terminal; nothing if it has no rows."""
+    def text(self, width: float = math.inf) -> str:
+        """Return the table for a terminal; nothing if it has no rows.
+
+        To fit into `width`, the widest text columns are wrapped. Numbers never are.
+
+        >>> print(TextTable(["note", "p99"], [["slow at first", "95 ms"]], {"p99"}).text(17))
+        note          p99
+        slow at     95 ms
+        first
+        """
         if not self.rows:
             return ""
-        if self.is_grouped:
-            return self._grouped_text()
-        columns = []
-        for column in zip(self.headings, *self.rows, strict=True):
-            cells = [printable(cell) for cell in column]
-            pad = str.rjust if column[0] in self.numeric else str.ljust
-            width = max(map(len, cells))
-            columns.append([pad(cell, width) for cell in cells])
-        return "\n".join("  ".join(line).rstrip() for line in zip(*columns, strict=True))
+        if not self.is_grouped:
+            return "\n".join(self._text_rows(width))
+        cells = [row[1:] for row in self.rows]
+        inner = replace(self, headings=self.headings[1:], rows=cells)._text_rows(width - len(_GAP))
+        groups = ["", *(wrapped(row[0], width) for row in self.rows)]
+        return "\n".join(
+            line
+            for group, row in zip(groups, inner, strict=True)
+            for line in filter(None, [group, indent(row, _GAP)])
+        )
 
     def html(self) -> str:
         """Return the table for a notebook or a report; nothing if it has no rows."""
@@ -56,14 +75,27 @@ class TextTable:
             f"<thead>{self._row('th', self.headings)}</thead><tbody>{body}</tbody></table></div>"
         )
 
-    def _grouped_text(self) -> str:
-        cells = [row[1:] for row in self.rows]
-        inner = replace(self, headings=self.headings[1:], rows=cells, is_grouped=False)
-        groups = ["", *(printable(row[0]) for row in self.rows)]
-        return "\n".join(
-            f"{group}\n  {line}" if group else f"  {line}"
-            for group, line in zip(groups, inner.text().split("\n"), strict=True)
-        )
+    def _text_rows(self, width: float) -> Iterator[str]:
+        """Yield the headings and each row, which may take several lines."""
+        sizes = self._column_widths(width)
+        pads = [str.rjust if heading in self.numeric else str.ljust for heading in self.headings]
+        for row in (self.headings, *self.rows):
+            columns = [wrapped(*cell).split("\n") for cell in zip(row, sizes, strict=True)]
+            yield "\n".join(
+                _GAP.join(map(call, pads, line, sizes)).rstrip()
+                for line in zip_longest(*columns, fillvalue="")
+            )
+
+    def _column_widths(self, width: float) -> list[int]:
+        columns = zip(self.headings, *self.rows, strict=True)
+        sizes = [max(len(printable(cell)) for cell in column) for column in columns]
+        texts = [place for place, name in enumerate(self.headings) if name not in self.numeric]
+        while texts and sum(sizes) + len(_GAP) * (len(sizes) - 1) > width:
+            widest = max(texts, key=sizes.__getitem__)
+            if sizes[widest] <= _NARROWEST:
+                break
+            sizes[widest] -= 1
+        return sizes
 
     def _row(self, tag: str, texts: Sequence[str]) -> str:
         cells = []

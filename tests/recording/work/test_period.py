@@ -21,6 +21,7 @@ from foundation_lab import (
     formats,
     inject,
     lab,
+    timestamps,
 )
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts, summarise
@@ -42,7 +43,7 @@ def pipeline():
         yield from jobs.publish("file")
 
     Consumer(sim, "worker", jobs, lambda _: db.request())
-    Workload(sim, "web", range(1, 31), upload)
+    Workload(sim, "web", timestamps(list(range(1, 31))), upload)
     inject(sim, db, Outage(start=570, duration=100))
     return lab.run(sim, until=1000)
 
@@ -59,7 +60,7 @@ def hanging():
         yield 500
 
     Workload(sim, "web", constant_rate(1), answer)
-    Workload(sim, "exports", [10, 20, 30], export)
+    Workload(sim, "exports", timestamps([10, 20, 30]), export)
     return lab.run(sim, until=1000)
 
 
