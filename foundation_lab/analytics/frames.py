@@ -20,12 +20,12 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.display import About, about_of, described, statistics_of
 from foundation_lab.analytics.subjects import (
     are_samples,
+    counts_of,
     failures,
     in_model_time,
     note_on_timing,
     refuse_several,
     rows_of,
-    rows_text,
     warn_of_metrics,
     warn_of_rows,
 )
@@ -160,11 +160,13 @@ def describe(
     notes += note_on_timing(rows) if column == "duration" else []
     is_mixed = column == "duration" and "outcome" not in groups and 0 < failures(rows) < len(rows)
     if is_mixed and analysis not in _BY_OUTCOME:
-        notes.insert(0, Note("latency includes failures", "filter by `outcome` to exclude them"))
+        notes.insert(0, Note("the table includes failures", "filter by `outcome` to exclude them"))
+    counts = counts_of(rows, groups)
     return About(
         analysis,
         title.replace("{}", column) + by,
-        rows_text(rows, groups),
+        ", ".join(counts),
+        population=counts[0],
         column=column,
         groups=tuple(groups),
         start=dataframes.start_of(given),

@@ -35,6 +35,7 @@ from foundation_lab.analytics.usage.of_simpy import (
 from foundation_lab.analytics.usage.reading import Usage
 from foundation_lab.clock import Moment
 from foundation_lab.formatting import count_text
+from foundation_lab.presentation.prose import Note
 from foundation_lab.recording.dataframes import backdrop_of, in_seconds
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
@@ -187,8 +188,8 @@ def resource_usage(
         return described(back(rows), replace(about, groups=("resource",), main_columns=()))
     rows = _of_groups(usage, changes, groups) if groups else _of_resources(usage)
     shown = about.main_columns and (*about.main_columns, *_with_losses(rows))
-    notes = (*_on_bottleneck(usage), *about.notes)
-    return described(back(rows), replace(about, notes=notes, main_columns=shown))
+    lead = tuple(_on_bottleneck(usage))
+    return described(back(rows), replace(about, lead=lead, main_columns=shown))
 
 
 def _of_resources(usage: Usage) -> pl.DataFrame:
@@ -327,14 +328,19 @@ def _on_stores(usage: Usage) -> tuple[str, ...]:
         return ("the gets of a queue are idle workers, and its jobs wait for mean_item_wait",)
     if any(store.role is None and not store.lost for store in stores):
         remedy = "give the recording" if usage.recording is None else "record the model again"
-        return (f"the waits of a store are those of its gets; for those of its items, {remedy}",)
+        return (
+            Note("the waits of a store are those of its gets", f"for those of its items, {remedy}"),
+        )
     return ()
 
 
 def _on_bottleneck(usage: Usage) -> list[str]:
     found = usage.bottleneck
     if found.resource is not None:
-        return ["; ".join([f"the bottleneck is {found.resource}", *found.clauses])]
+        return [
+            f"the bottleneck is {found.resource}",
+            *(f"note that {text}" for text in found.clauses),
+        ]
     if found.clauses:
         return [f"the bottleneck is unknown, because {found.clauses[0]}"]
     has_limits = np.isfinite(usage.figures_by_role["utilisation"]).any()

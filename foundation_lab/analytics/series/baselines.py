@@ -18,6 +18,7 @@ from foundation_lab.analytics.frames import Frame, Rows, Timed, per_group
 from foundation_lab.analytics.quantiles import VALUE, measured
 from foundation_lab.analytics.selection import Selection, selects_values
 from foundation_lab.analytics.subjects import messages_instead, unmixed
+from foundation_lab.presentation.prose import Note
 
 _DAY = 86_400
 
@@ -98,17 +99,22 @@ def baseline(
     timed = timed.used_by("baseline", "Usual range of {}", groups, window=length)
     if len(rows) and not found["expected"].count():
         timed = timed.noting(
-            f"no window has values in two periods of {timed.length_text(cycle)}, so there is no "
-            "range; "
-            "give a shorter period, or use anomalies"
+            Note(
+                f"no window has values in two periods of {timed.length_text(cycle)}, so there is "
+                "no range",
+                "give a shorter period, or use anomalies",
+            )
         )
     elif lacking := found["expected"].count() - found["low"].count():
         which = "there is no range" if lacking == len(rows) else f"{lacking:,} rows have no range"
         timed = timed.noting(
-            f"{which}, since the history is too short: a window needs values in {_FEWEST_PERIODS} "
-            f"periods of {timed.length_text(cycle)}, and a coverage of {coverage:g} needs "
-            f"{_fewest_windows(coverage):,} such windows in the other periods; give more data, or "
-            "a shorter period or window"
+            Note(
+                f"{which}, since the history is too short: a window needs values in "
+                f"{_FEWEST_PERIODS} periods of {timed.length_text(cycle)}, and a coverage of "
+                f"{coverage:g} needs {_fewest_windows(coverage):,} such windows in the other "
+                "periods",
+                "give more data, or a shorter period or window",
+            )
         )
     bounds = found.select("expected", "low", "high")
     return timed.restored(rows.hstack(bounds), *bounds.columns)

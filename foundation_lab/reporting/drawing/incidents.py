@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.replays.episodes import Occurrence
+from foundation_lab.presentation.prose import plain
 from foundation_lab.reporting.drawing.chart import Alert, Axis, Fault
 from foundation_lab.reporting.drawing.marks import Label, Marker, Points, Position, Share, period
 from foundation_lab.reporting.drawing.texts import (
@@ -20,7 +20,6 @@ from foundation_lab.reporting.drawing.texts import (
     some_names,
     text_width,
 )
-from foundation_lab.reporting.impact.faults import named
 from foundation_lab.reporting.palette import (
     ALERT_COLOUR,
     BLACK,
@@ -28,6 +27,7 @@ from foundation_lab.reporting.palette import (
     RESOLVED_COLOUR,
     translucent,
 )
+from foundation_lab.summary.fault_names import name_faults
 from foundation_lab.summary.spans import alert_spans, fault_spans, merge_spans
 
 if TYPE_CHECKING:
@@ -103,14 +103,19 @@ def alerts_of(timeline: Timeline) -> tuple[list[Alert], list[str]]:
     return alerts, []
 
 
-def fault_name(kind: str, *targets: str) -> str:
-    """Return the words that sentences have for a fault, without the article.
+def fault_name(kind: str, target: str) -> str:
+    """Return the name of a fault without markup.
 
     >>> fault_name("error_rate", "payments")
-    'errors of payments'
+    'payments errors'
     """
-    faults = [Occurrence("", kind, target, 0, 0, is_open=False) for target in targets]
-    return named(faults).removeprefix("the ")
+    return plain(name_faults([(kind, target)]))
+
+
+def label_of(faults: Sequence[Fault]) -> str:
+    """Return one line on some faults, in which each kind is named once."""
+    pairs = ((fault.kind, shortened(fault.service, LONGEST_ROW_NAME)) for fault in faults)
+    return shortened(plain(name_faults(pairs)), LONGEST_TITLE)
 
 
 def with_incidents_drawn(chart: Chart) -> Chart:
@@ -153,7 +158,7 @@ def _bands(chart: Chart) -> list[_Band]:
     at_once: dict[tuple[Value, Value], list[Fault]] = {}
     for fault in chart.faults:
         at_once.setdefault((fault.start, fault.end), []).append(fault)
-    names = [_name_of(faults) for faults in at_once.values()]
+    names = [label_of(faults) for faults in at_once.values()]
     numbers = {name: str(number) for number, name in enumerate(dict.fromkeys(names), 1)}
     boxes = [period(*span, FAULT_FILL, outline=_FAULT_OUTLINE, panel=None) for span in at_once]
     starts = [start for start, _ in at_once]
@@ -169,14 +174,6 @@ def _bands(chart: Chart) -> list[_Band]:
         _Band(replace(box, name=key), label)
         for box, key, label in zip(boxes, keys, labels, strict=True)
     ]
-
-
-def _name_of(faults: Sequence[Fault]) -> str:
-    targets: dict[str, list[str]] = {}
-    for fault in faults:
-        targets.setdefault(fault.kind, []).append(shortened(fault.service, LONGEST_ROW_NAME))
-    names = some_names(fault_name(kind, *own) for kind, own in targets.items())
-    return shortened(names, LONGEST_TITLE)
 
 
 def _in_one_line(chart: Chart, starts: Sequence[Value], texts: Sequence[str]) -> list[Label]:

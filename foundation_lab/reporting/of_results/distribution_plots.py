@@ -261,7 +261,7 @@ def _by_stream(rows: pl.DataFrame, about: About) -> tuple[pl.DataFrame, About]:
         return rows, about
     named = dict(about.parts)
     if rows["count"][0] not in [part["count"][0] for part in named.values()]:
-        named[f"all {about.rows.partition(', ')[0]}"] = rows
+        named[f"all {about.population}"] = rows
     table = pl.concat(part.with_columns(stream=pl.lit(name)) for name, part in named.items())
     return table, replace(about, groups=("stream",))
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 import numpy as np
 
-from foundation_lab.reporting.drawing.incidents import fault_name
+from foundation_lab.reporting.drawing.incidents import label_of
 from foundation_lab.reporting.drawing.marks import Bars, Line, Points, Steps
 from foundation_lab.reporting.drawing.texts import some_names
 from foundation_lab.reporting.palette import (
@@ -53,6 +53,10 @@ _WIDTH: Final = 1000
 _SINGLE_HEIGHT: Final = 170
 _STACKED_HEIGHT: Final = 110
 _ROW_HEIGHT: Final = 28
+_HEADING_HEIGHT: Final = 28
+
+_PRINTED_HEIGHT: Final = 800
+"""The pixels of a page that a chart may fill, leaving room for its title, axis and legend."""
 
 Span: TypeAlias = tuple[float, float]
 
@@ -100,7 +104,7 @@ def inline(
             if not panel.x.is_timeline:
                 rows.append(f'<span></span><small class="x-title">{safe(panel.x.title)}</small>')
     legend = _legend(chart, has_incidents=bool(bands))
-    body = f'<div class="chart themed">{"".join(rows)}</div>{legend}'
+    body = f'<div class="chart themed"{_fit_to_page(chart, plots)}>{"".join(rows)}</div>{legend}'
     if any(plot.x is not plots[0].x for plot in plots):  # the script zooms a single axis
         return View(chart.title, body, chart.height)
     is_timeline = plots[0].x.axis.is_timeline
@@ -137,9 +141,7 @@ def _panel(chart: Chart, number: int, plot: Plot, bands: str) -> str:
     """Return the cells of the grid for a panel: its heading, its vertical axis and its content."""
     panel = chart.panels[number]
     ticks = plot.y.ticks(_TICKS)
-    height = _SINGLE_HEIGHT if len(chart.panels) == 1 else _STACKED_HEIGHT
-    if _has_rows(panel):
-        height = _ROW_HEIGHT * max(len(ticks), 1)
+    height = _height(chart, panel, plot)
     frame = Frame(plot, _WIDTH, height)
     guides = [guide for guide in chart.guides if guide.panel in {number, None}]
     drawn = frame.grid((), ticks) + frame.content(guides) + frame.remarks(guides)
@@ -151,6 +153,19 @@ def _panel(chart: Chart, number: int, plot: Plot, bands: str) -> str:
         + f'<div tabindex="0" class="panel values" style="height:{height}px">'
         + f'<div class="zoom"><div>{incidents}<svg>{drawn}</svg></div></div></div>'
     )
+
+
+def _height(chart: Chart, panel: Panel, plot: Plot) -> int:
+    if _has_rows(panel):
+        return _ROW_HEIGHT * max(len(plot.y.ticks(_TICKS)), 1)
+    return _SINGLE_HEIGHT if len(chart.panels) == 1 else _STACKED_HEIGHT
+
+
+def _fit_to_page(chart: Chart, plots: Sequence[Plot]) -> str:
+    """Return the attribute that shrinks a tall chart in print, so that it is not split."""
+    drawn = (pair for pair in zip(chart.panels, plots, strict=True) if pair[1].marks)
+    height = sum(_height(chart, *pair) + _HEADING_HEIGHT for pair in drawn)
+    return f' style="--fit:{_PRINTED_HEIGHT / height:.2f}"' if height > _PRINTED_HEIGHT else ""
 
 
 def _has_rows(panel: Panel) -> bool:
@@ -167,18 +182,14 @@ def _incidents(chart: Chart, scale: Scale) -> str:
             first_in_percent.setdefault(int(100 * at), stripe(at, at, tip, style))
         return list(first_in_percent.values())
 
-    at_once: dict[tuple[float, float], list[str]] = {}  # their bands would add up to a dark one
+    at_once: dict[Span, list[Fault]] = {}
     for fault in chart.faults:
         span = scale.share(fault.start), scale.share(fault.end)
-        at_once.setdefault(span, []).append(_fault_text(fault))
-    bands = [stripe(*span, some_names(texts)) for span, texts in at_once.items()]
+        at_once.setdefault(span, []).append(fault)
+    bands = [stripe(*span, label_of(faults)) for span, faults in at_once.items()]
     fired = [(alert.start, alert.description) for alert in chart.alerts]
     resolved = [(alert.end, alert.description) for alert in chart.alerts if alert.end is not None]
     return "".join([*bands, *lines("fires", fired), *lines("resolved", resolved)])
-
-
-def _fault_text(fault: Fault) -> str:
-    return fault_name(fault.kind, fault.service)
 
 
 # -- Legend ----------------------------------------------------------------------------------------
@@ -194,8 +205,7 @@ def _legend(chart: Chart, *, has_incidents: bool) -> str:
     if any(alert.end is not None for alert in chart.alerts):
         keys.append(Key(_dotted(RESOLVED_COLOUR), "alert resolved"))
     if chart.faults:
-        faults = some_names(map(_fault_text, chart.faults))
-        keys.append(Key(_BAND, f"fault on: {faults}"))
+        keys.append(Key(_BAND, f"fault on: {label_of(chart.faults)}"))
     box = f"{-KEY_WIDTH / 2:g} -6 {KEY_WIDTH} 12"
     entries = (
         f'<span><svg viewBox="{box}">{key.shape}</svg>{safe(key.text, 200)}</span>' for key in keys
