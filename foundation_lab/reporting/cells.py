@@ -13,8 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
-from foundation_lab.analytics.replays.episodes import Occurrence
-from foundation_lab.analytics.replays.spans import fault_spans
+from foundation_lab.analytics.explore.api import percentiles
 from foundation_lab.formatting import (
     duration_text,
     event_text,
@@ -23,9 +22,10 @@ from foundation_lab.formatting import (
     printable,
     share_text,
 )
+from foundation_lab.presentation import markup
+from foundation_lab.presentation.card import Card
 from foundation_lab.recording import overview
-from foundation_lab.reporting.answer import Answer, answer
-from foundation_lab.reporting.impact.faults import named_with_times
+from foundation_lab.reporting.answer import answer
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
 from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.palette import GREEN, GREY, RED
@@ -49,21 +49,20 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.summary.summary import Summary
 
-MOST_EVENTS: Final = 150_000
-"""The answer and the tables cost 3 to 7 µs for each event of a simulation, which can be as much as
-simulating it. This limit keeps them within a second. A larger run shows the quick figures."""
+MOST_EVENTS: Final = 5_000_000
+"""The answer on a simulation with more events takes several seconds."""
+
+MOST_DETAILED_EVENTS: Final = 150_000
+"""The folded tables cost about as much as the simulation. This limit keeps them within a second."""
 
 MOST_REPEATED_EVENTS: Final = 40_000
-"""The same limit for repeating a scenario without its faults, which adds 7 to 17 µs an event."""
+"""The same limit for rerunning a scenario without its faults, which adds 7 to 17 µs an event."""
 
 MOST_IMPORTED_EVENTS: Final = 1_000_000
 """The limit for imports, whose investigation is the reason to show them, and may take longer."""
 
 MOST_CHANGES: Final = 3_000_000
 """The limit for a SimPy model, which needs no investigation."""
-
-MOST_EVENTS_OF_AGENTS: Final = 1_000_000
-"""The figures of sessions cost 1 µs an event, and need all messages in memory."""
 
 MOST_REQUESTS: Final = 5_000_000
 """The figures of more requests take seconds, and hundreds of megabytes."""
@@ -76,6 +75,8 @@ _ADVICE = re.compile(
 _MOST_ROWS: Final = 24
 """Of a longer frame, the first and the last rows are shown."""
 
+_FRAMES: Final = "`run.periods`, `run.errors`, `run.retries`, `run.breakers` and `run.queues`"
+
 _MAIN_ROWS: Final = 5
 _MAIN_COLUMNS: Final = {
     "objectives": None,
@@ -83,10 +84,6 @@ _MAIN_COLUMNS: Final = {
     "clients": ("client", "finished", "success", "throughput", "p50", "p99"),
 }
 """The tables that a recording shows, with their columns; ``None`` for all of them."""
-
-_QUICK_COLUMNS_OF_QUEUES: Final = (
-    "queue", "published", "acknowledged", "dead lettered", "dropped", "depth", "age p95",
-)  # fmt: skip
 
 _MOMENTS: Final = (
     "time",
@@ -185,17 +182,28 @@ def _findings(recording: Recording) -> list[str]:
     colour = (
         RED if found.is_trouble else GREY if evidence.faults.obstacle or not are_known else GREEN
     )
-    figures = [
-        _figures(summary, has_outcomes=are_known),
-        _figures_of_agents(recording, summary),
-        *_main_tables(recording, summary),
-    ]
+    parts = [_answer(found.card, colour)]
+    if evidence.is_searched:
+        parts += [_figures(summary, has_outcomes=are_known), *_main_tables(recording, summary)]
+        return [*parts, _figures_of_agents(recording, summary), *_folded_tables(recording, summary)]
+    parts += [_whole_run(evidence, summary), *_main_tables(recording, summary, ["objectives"])]
+    parts += _resources(recording, summary)
+    if len(recording) > MOST_DETAILED_EVENTS and not summary.run.is_simpy_model:
+        return [*parts, markup.small_print(f"Further tables are in {_FRAMES}.")]
     return [
-        _answer(found, colour),
-        *figures,
-        *_resources(recording, summary),
+        *parts,
+        *_main_tables(recording, summary, ["routes"]),
         *_folded_tables(recording, summary),
     ]
+
+
+def _whole_run(evidence: Evidence, summary: Summary) -> str:
+    """Return the metrics of each stream, unless the answer has them already."""
+    is_shown = not evidence.faults.findings and not summary.run.is_simpy_model
+    if is_shown or evidence.work is None:
+        return ""
+    card = evidence.analysis(percentiles)._card
+    return Card("Whole run", card.table, [summary.run.estimate or ""]).html()
 
 
 def _most_events(recording: Recording) -> int:
@@ -205,26 +213,14 @@ def _most_events(recording: Recording) -> int:
 
 
 def _quick_findings(recording: Recording) -> list[str]:
-    """Return the defects, the faults, the figures of the requests, and where the others are."""
-    parts = [_answer(Answer(found.text, is_trouble=True), RED) for found in recording.facts.defects]
-    spans = fault_spans(recording).select("plan", "kind", "service", "start", "end", "open")
-    if faults := [Occurrence(*row) for row in spans.iter_rows()]:
-        parts.append(_paragraph(f"The run includes {named_with_times(faults, recording.clock)}."))
+    """Return the defects, the figures of the requests, and where the others are."""
+    parts = [_answer(Card(found.text), RED) for found in recording.facts.defects]
     if recording.counts.get("foundation.request.finished", 0) <= MOST_REQUESTS:
-        summary, are_known = lazy_summary(recording), not recording.facts.unknown_outcomes
-        parts.append(_figures(summary, has_outcomes=are_known))
-        if not recording.facts.files:
-            has_few_messages = len(recording) <= MOST_EVENTS_OF_AGENTS
-            parts.append(_figures_of_agents(recording, summary) if has_few_messages else "")
-            parts += _main_tables(recording, summary, ("objectives", "clients"))
-            # A request that only publishes succeeds at once, whatever becomes of its message.
-            queues = chosen_tables(summary, lambda name: name == "queues")
-            parts += [_table(table, _QUICK_COLUMNS_OF_QUEUES) for table in queues]
-    hint = f"With {len(recording):,} events, the answer takes a while: "
-    if recording.facts.files:
-        return [*parts, _note(f"{hint}lab.investigate(recording) gives it.")]
-    frames = "run.periods, run.errors, run.retries, run.breakers and run.queues"
-    return [*parts, _note(f"{hint}lab.report(run, path) gives it. The tables are in {frames}.")]
+        are_known = not recording.facts.unknown_outcomes
+        parts.append(_figures(lazy_summary(recording), has_outcomes=are_known))
+    call = "lab.investigate(recording)" if recording.facts.files else "lab.report(run, path)"
+    hint = f"With {len(recording):,} events, the answer takes a while: `{call}` gives it."
+    return [*parts, markup.small_print(hint)]
 
 
 def _resources(recording: Recording, summary: Summary) -> list[str]:
@@ -233,14 +229,9 @@ def _resources(recording: Recording, summary: Summary) -> list[str]:
     return [] if view is None else [view.output(), *map(_note, summary.imported)]
 
 
-def _answer(found: Answer, colour: str) -> str:
-    bar = f"border-left:4px solid {colour}"
-    style = f"{bar};padding:2px 10px;margin:8px 0;max-width:60em;font-size:110%"
-    text = f'<div style="{style}">{"<br>".join(map(_safe, found.lines))}</div>'
-    if not found.table:
-        return text
-    headings, *rows = found.table
-    return text + _grid([Column(each, "text") for each in headings], rows, set(), longest=None)
+def _answer(card: Card, colour: str) -> str:
+    style = f"border-left:4px solid {colour};padding:2px 10px;margin:8px 0"
+    return f'<div style="{style}">{card.html()}</div>'
 
 
 def _figures(summary: Summary, *, has_outcomes: bool) -> str:

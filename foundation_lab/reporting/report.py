@@ -25,7 +25,7 @@ from foundation_lab.output.ownership import REPORT
 from foundation_lab.output.pages import write_page
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.presentation import markup
-from foundation_lab.presentation.prose import sentence
+from foundation_lab.presentation.prose import plain, sentence
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording, opened_result
@@ -38,12 +38,13 @@ from foundation_lab.recording.work.kinds import (
     work_named,
 )
 from foundation_lab.reporting.answer import answer, reasons
-from foundation_lab.reporting.answer.trouble import timed_work
+from foundation_lab.reporting.answer.problems import timed_work
 from foundation_lab.reporting.answer.work import USUAL_FAILURES
+from foundation_lab.reporting.impact.table import fault_frame
 from foundation_lab.reporting.imported_tables import for_imports
 from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.of_agents.tables import for_agents
-from foundation_lab.reporting.tables import MAX_ROWS, cell_text, displayed_tables
+from foundation_lab.reporting.tables import MAX_ROWS, cell_text, displayed_tables, table_of
 from foundation_lab.reporting.workbook import workbook
 from foundation_lab.summary.judge import LEAST_SUCCESS
 from foundation_lab.summary.summary import service_kinds, summarise
@@ -119,8 +120,8 @@ def write_report(
     The report of a sweep, or of the result of `analytics.what_changed`, begins with a verdict in
     plain words. That of a simulation, which may be partial or empty, opens with its defects and
     with what its faults did. To measure that, it repeats a short run once without any fault, and
-    thus calls its model function; otherwise it gives the figures during the faults. Without a
-    fault, it gives the figures and the slowest period. The report of an import opens with the worst
+    thus calls its model function; otherwise it compares with the time before the faults. Without a
+    fault, it gives the metrics of each stream. The report of an import opens with the worst
     incident that `analytics.investigate` finds. Both name further trouble, such as failures,
     hanging requests, failed agent sessions, missed objectives and alerts.
 
@@ -148,13 +149,6 @@ def write_report(
     be written, the file holds HTML or stays the earlier PDF, and a warning names the remedy.
 
     The file is replaced atomically. Only an earlier report is overwritten, no other file.
-
-    The slowest period is the peak of the mean latency, and lasts while the latency is nearer to
-    that peak than to the median. The trend is that of the typical latency (the mean of the middle
-    half of the values), tested at 99.9 % confidence. It leaves out faults with their effects, and
-    incidents that began and ended within the recording. Correlations compare the mean durations of
-    the eight busiest services, without clients and wrappers such as retries. One is named if it is
-    significant and at least 0.5, unless one of the two services calls the other.
 
     Args:
         recording: The subject: a recording, the results of a sweep, a comparison, the result of
@@ -322,9 +316,12 @@ def _workbook(
         cautions.append("This recording is partial.")
     analyses = [(heading, card.without_advice()) for heading, card in patterns(evidence)]
     rows = [
-        ("What went wrong" if found.is_trouble else "What happened", found.text),
+        (
+            "What went wrong" if found.is_trouble else "What happened",
+            text_without_table(found.card),
+        ),
         *(("Caution", text) for text in cautions),
-        *reasons(evidence, summary),
+        *((heading, plain(text)) for heading, text in reasons(evidence, summary)),
         *((each.name, f"{each.value} ({each.detail})") for each in _cards(evidence, summary)),
         *((heading, text_without_table(card)) for heading, card in analyses),
         *texts,
@@ -336,7 +333,12 @@ def _workbook(
     main_tables, appendix = _tables(recording, summary)
     lists = {"answer": rows, "run": list(msgspec.to_builtins(summary.run).items())}
     of_analyses = [sheet_of(heading, card) for heading, card in analyses if card.table.rows]
-    return workbook(lists, [*own_tables, *main_tables, *of_analyses, *appendix], is_report=True)
+    effects = (
+        [table_of(fault_frame(evidence.faults.rows), "impact")] if evidence.faults.rows else []
+    )
+    return workbook(
+        lists, [*own_tables, *main_tables, *effects, *of_analyses, *appendix], is_report=True
+    )
 
 
 def _view_of(subject: object, title: str | None) -> View:

@@ -3,5 +3,5 @@
 `systems` draws a system from a number, with `teams` of agents and planted `defects`; so does
 `mild_systems`. The `oracle` reads from the raw events what happened. `judging` and `comparing` give
 a `case` to each entry point, and hold its verdicts against the oracle. `reading` does the same for
-each figure in its `sentences`. Start with `test_random_systems`.
+each field of its tables and findings. Start with `test_random_systems`.
 """

@@ -4,13 +4,10 @@ from __future__ import annotations
 
 import re
 
-from tests.verdicts.case import NAMES, Case, command
+from foundation_lab.reporting.views.evidence import Evidence
+from tests.verdicts.case import Case, command
 from tests.verdicts.oracle import CALM
 
-CLAIMS_RECOVERY = re.compile(r"\brecovered")
-DENIES_RECOVERY = re.compile(
-    r"(not|never) (yet |fully )?recover|lasted until the run ended|were lost for good"
-)
 DENIES_CHANGE = re.compile(
     r"(?i)nothing changed|no group|no difference stands out|is undecided|exactly as before"
 )
@@ -34,11 +31,6 @@ def check_agreement(case: Case) -> None:
     harmed = {harm.pair.kind.noun for finding in impact.episodes for harm in finding.episode.harms}
     worse = {change.noun for change in changes.regressions}
     case.expect("what_changed and impact name the same harms", harmed == worse, impact, changes)
-    for text, is_clear in zip(impact.sentences, impact.frame["is_clear"], strict=True):
-        is_at_odds = is_clear and "no clear harm" in text and len(impact.episodes) == 1
-        case.expect("the words of impact agree with is_clear", not is_at_odds, impact)
-    is_denied = "Because of" in str(impact) and DENIES_CHANGE.search(str(changes))
-    case.expect("what_changed denies no harm that impact states", not is_denied, impact, changes)
 
 
 def faults_have_ended(case: Case) -> bool:
@@ -71,9 +63,10 @@ def _check_harm(case: Case, impact) -> None:
     run, expect = case.faulty, case.expect
     for kind, truth in run.truths.items():
         if truth.is_harmed:
-            for teller, text in {"the answer": run.answer.text, "impact": str(impact)}.items():
-                is_named = re.search(NAMES[kind], text)
-                expect(f"{teller} names the harmed work", is_named, kind, run, text)
+            is_listed = any(
+                row.is_harmed and row.kind.name == kind for row in run.evidence.faults.rows
+            )
+            expect("the fault table has the harmed work", is_listed, kind, run, run.answer.text)
     if run.is_untouched:
         # One fault may shield the work from another, and then each of them has an effect.
         has_effect = len(impact.frame) == 1 and impact.frame["is_clear"].item()
@@ -84,17 +77,19 @@ def _check_harm(case: Case, impact) -> None:
 def _check_recovery(case: Case, impact) -> None:
     run, expect = case.faulty, case.expect
     has_recovered = impact.frame["recovered"].null_count() == 0
-    texts = {"the answer": run.answer.text, "impact": str(impact)}
-    if case.is_thorough:
-        texts["the cell"] = run.cell
+    alone = Evidence(run.recording, most_repeated_events=0)
+    outcomes = {
+        teller: {row.outcome for row in evidence.faults.rows if row.is_harmed}
+        for teller, evidence in {"the rerun": run.evidence, "the run alone": alone}.items()
+    }
     if any(truth.stays_broken or truth.hung for truth in run.truths.values()):
         expect("impact has no time of a false recovery", not has_recovered, run, impact)
-        for teller, text in texts.items():
+        for teller, said in outcomes.items():
             # An earlier episode, or another kind of work, may have ended well.
-            is_honest = DENIES_RECOVERY.search(text) or not CLAIMS_RECOVERY.search(text)
-            expect(f"{teller} claims no false recovery", is_honest, run, text)
+            expect(f"{teller} shows no false recovery", said != {"recovered"}, run, impact)
     elif faults_have_ended(case) and all(truth.ends_well for truth in run.truths.values()):
         if not any(truth.stops_after_failures for truth in run.truths.values()):
             expect("impact has the time of a true recovery", has_recovered, run, impact)
-        for teller, text in texts.items():
-            expect(f"{teller} denies no true recovery", not DENIES_RECOVERY.search(text), run, text)
+        for teller, said in outcomes.items():
+            denials = said & {"not recovered", "left stuck work"}
+            expect(f"{teller} denies no true recovery", not denials, run, impact)

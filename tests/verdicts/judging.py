@@ -7,11 +7,12 @@ import re
 import warnings
 
 from foundation_lab import Aggregates, Recording, lab, reporting
+from foundation_lab.reporting.answer.problems import problems_of
 from tests.verdicts.case import LIMITS, NAMES, PERIODS, Case, Run, command, words
 from tests.verdicts.defects import DEFECTS
 from tests.verdicts.oracle import ENOUGH, LIMIT, LONG, UNTIL
 
-STANDSTILL = "stood still"
+STANDSTILL = "stalled at"
 
 
 def check_judgements(case: Case) -> None:
@@ -128,18 +129,18 @@ def _check_answer(run: Run) -> None:
         expect("the answer reports trouble", run.answer.is_trouble, run, text)
     elif run.is_untouched and all(each.is_only_cut_off and not each.lost for each in truths):
         expect("the answer is calm without trouble", not run.answer.is_trouble, run, text)
+    stalls = [each for each in problems_of(run.evidence, run.summary) if each.symptom == "stalled"]
     if all(truth.stands_still for truth in truths):
-        opening = re.split(r"\.\s", text)[0]
-        expect("the answer opens with a standstill", STANDSTILL in opening, run, text)
+        expect("the answer states a standstill", stalls and STANDSTILL in text, run, text)
     elif all(each.age < LONG / 3 for truth in truths for each in truth.open):
-        expect("no standstill is invented", STANDSTILL not in text, run, text)
+        expect("no standstill is invented", not stalls, run, text)
 
 
 def _check_page_and_cell(run: Run) -> None:
     expect, answer = run.case.expect, run.answer
     page = lab.report(run.recording, run.case.folder / "report.html").read_text(encoding="utf-8")
     heading = "What went wrong" if answer.is_trouble else "What happened"
-    is_shown = " ".join([heading, *answer.sentence.split()]) in words(page)
+    is_shown = f"{heading} {words(answer.card.html())}" in words(page)
     expect("the page shows the answer", is_shown, answer)
     if "requests" in run.truths:
         shown = float(re.search(r"Success rate</span><b[^>]*>([\d.]+)", page)[1])

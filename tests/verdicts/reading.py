@@ -1,64 +1,95 @@
-"""Gives the texts of each entry point to the checks of their sentences."""
+"""Gives the tables, problems and findings of each entry point to their checks."""
 
 from __future__ import annotations
 
+from contextlib import contextmanager
+from itertools import groupby
+
+from foundation_lab.presentation.prose import plain
+from foundation_lab.reporting.answer.problems import problems_of
+from foundation_lab.reporting.answer.trouble import other_trouble
+from foundation_lab.reporting.views.evidence import Evidence
 from tests.verdicts.case import PERIODS, Case, Run
-from tests.verdicts.sentences.of_cells import untruths_of_cell
+from tests.verdicts.cell_tables import untruths_of_cell
+from tests.verdicts.fault_rows import Episode, check_no_stream_is_left_out, check_row
+from tests.verdicts.oracle import EVENTS
+from tests.verdicts.problems import check_problem
+from tests.verdicts.reactions import check_reaction
+from tests.verdicts.sentences.figures import UntrueError, require
+from tests.verdicts.sentences.of_resources import check_backlog_of_calls
 from tests.verdicts.sentences.reader import Scene, untruths
 
 
 def check_texts(case: Case) -> None:
-    """Hold all that is said of a system against its events."""
+    """Hold all that is shown of a system against its events."""
     healthy, faulty = case.healthy, case.faulty
     runs = [faulty, *([case.changed] if case.system.change else [])]
     for run in [*runs, *([healthy] if case.is_thorough else [])]:
-        _expect_truth(run, "the cell", cell_of(run))
-        _expect_truth(run, "the report", read(report_of(run), scene_of(run)))
-    _expect_truth(faulty, "impact", read(str(faulty.impact), scene_of(faulty)))
-    for run in runs:
-        _expect_truth(run, "what_changed", comparison_of(healthy, run))
-    _expect_truth(faulty, "what_changed, swapped", comparison_of(faulty, healthy))
+        with _checking(run, "the cell"):
+            found = untruths_of_cell(run.recording._repr_html_(), scene_of(run))
+            require(not found, str(found))
+        with _checking(run, text := findings_of(run)):
+            require(not (found := untruths(text, scene_of(run))), str(found))
+        _check_problems(run, run.evidence)
+
+    alone = Evidence(faulty.recording, most_repeated_events=0)
+    _check_problems(faulty, alone)
+    _check_table(faulty, alone.faults.rows)
+    _check_table(faulty, faulty.impact._rows)
+    joint = [row for row in faulty.impact._rows if row.compared_with == "no faults"]
+    agrees = repr(joint) == repr(faulty.evidence.faults.rows)  # NaN does not equal itself
+    case.expect("the report has the rows of impact", agrees, faulty.impact, faulty.answer.text)
+    for finding in faulty.impact.episodes:
+        period = finding.episode.period.start, finding.episode.end
+        for reaction in finding.reactions:
+            with _checking(faulty, reaction):
+                check_reaction(reaction, period, faulty.events, healthy.events)
 
 
-def scene_of(run: Run, usual: Run | None = None) -> Scene:
-    case = run.case
-    services = case.system.services
+def scene_of(run: Run) -> Scene:
+    services = run.case.system.services
     if run.name == "changed":
-        service, setting, value = case.system.change
+        service, setting, value = run.case.system.change
         services = services | {service: services[service] | {setting: value}}
-    return Scene(
-        run.events,
-        (usual or case.healthy).events if usual or run is case.faulty else None,
-        services,
-        without=lambda faults: case.without(faults).events,
-        objectives=(None, *PERIODS),
-        seed=case.seed,
-    )
+    return Scene(run.events, services, objectives=(None, *PERIODS))
 
 
-def read(text: str, scene: Scene) -> list[str]:
-    found = untruths(" ".join(text.split()), scene)
-    return [*found, f"in: {text}"] if found else []
+def findings_of(run: Run) -> str:
+    """Return the parts of a report that exist only as sentences."""
+    trouble = [f"{clause}." for clause in other_trouble(run.evidence, run.summary)]
+    findings = [text for heading, text in run.findings if heading != "Reactions"]
+    return " ".join(plain(" ".join([*trouble, *findings])).split())
 
 
-def report_of(run: Run) -> str:
-    """Return the answer and the findings."""
-    return "\n".join([run.answer.text, *(text for _, text in run.findings)])
+def _check_table(run: Run, rows) -> None:
+    named = {fault for row in rows for fault in row.faults}
+    run.case.expect("each fault has a row", len(named) == len(run.events.faults), rows)
+    for (faults, compared_with), group in groupby(rows, lambda r: (r.faults, r.compared_with)):
+        is_marginal, own = compared_with == "other faults", list(group)
+        usual = run.case.without(faults) if is_marginal else run.case.healthy
+        episode = Episode(faults, run.events, usual.events, is_marginal=is_marginal)
+        for row in own:
+            with _checking(run, (row, row.outcome)):
+                check_row(row, episode)
+        if compared_with != "before":
+            with _checking(run, ("the streams", own)):
+                check_no_stream_is_left_out(own, episode)
 
 
-def cell_of(run: Run) -> list[str]:
-    scene = scene_of(run)
-    if run.case.system.is_function:  # a cell does not call the user's function
-        scene.usual = None
-    found = untruths_of_cell(run.recording._repr_html_(), scene)
-    return [*found, f"in: {run.cell[:600]}"] if found else []
+def _check_problems(run: Run, evidence: Evidence) -> None:
+    for problem in problems_of(evidence, run.summary):
+        with _checking(run, problem):
+            if problem.kind.name in EVENTS:
+                check_problem(problem, evidence.faults.rows, run.events, run.case.healthy.events)
+            else:
+                check_backlog_of_calls(scene_of(run), problem)
 
 
-def comparison_of(before: Run, after: Run) -> list[str]:
-    scene = scene_of(after, usual=before)
-    found = read(str(before.changes_to(after)), scene)
-    return found or [f"the table lacks {work}" for work in scene.unlisted]
-
-
-def _expect_truth(run: Run, teller: str, found: list[str]) -> None:
-    run.case.expect(f"{teller} of the {run.name} run is true", not found, "\n  ".join(["", *found]))
+@contextmanager
+def _checking(run: Run, subject: object):
+    error = None
+    try:
+        yield
+    except UntrueError as caught:
+        error = caught
+    run.case.expect(f"what is shown of the {run.name} run is true", not error, error, subject)

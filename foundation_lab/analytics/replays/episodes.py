@@ -281,6 +281,12 @@ def overlapping(faults: Iterable[Occurrence]) -> list[list[Occurrence]]:
     return groups
 
 
+def lateness(effect: Effect) -> tuple[bool, float]:
+    """Return a key that sorts effects by their recovery; an unknown one is later than any time."""
+    time = effect.recovery.time
+    return effect.recovery.is_lasting, math.inf if time is None else time
+
+
 def _recur(faults: Sequence[Occurrence], until: float) -> bool:
     """Return whether the calm at the end is no longer than the pauses of a recurring fault."""
     last = max(faults, key=lambda each: each.start)
@@ -343,10 +349,6 @@ def _of_kind(period: Period, whole: Effect, *groups: Effect) -> Effect:
     harms = [each for each in (whole, *groups) if each.harmed]
     if not harms:
         return whole
-
-    def lateness(effect: Effect) -> tuple[bool, float]:
-        time = effect.recovery.time
-        return effect.recovery.is_lasting, math.inf if time is None else time
 
     last = max(harms, key=lateness).recovery
 

@@ -1,4 +1,4 @@
-"""What can be said of faults without a repeat: the work during them, beside that of calm times."""
+"""What faults did, as one run shows it: the work during them, beside the work before them."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Final
 import numpy as np
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Ledger, Pieces
-from foundation_lab.analytics.replays.comparison import Measure, Pair, compare
+from foundation_lab.analytics.replays.comparison import TAIL, Measure, Pair, compare
 from foundation_lab.analytics.replays.episodes import (
     Effect,
     Episode,
@@ -19,16 +19,27 @@ from foundation_lab.analytics.replays.episodes import (
     period_of,
 )
 from foundation_lab.analytics.replays.recovery import Period, Recovery
-from foundation_lab.analytics.replays.rule import DEVIATIONS, is_much_slower
+from foundation_lab.analytics.replays.rule import (
+    DEVIATIONS,
+    FEW,
+    NO_BAD_LUCK,
+    TOLERANCE,
+    WHOLE_RUN,
+    is_much_slower,
+    is_worse,
+)
 
-_MEASURES: tuple[Measure, ...] = ("errors", "unfinished", "wait")
+_LOSSES: tuple[Measure, ...] = ("errors", "unfinished")
+
+_FEWEST: Final = 3
+"""Fewer failures or successes may be luck."""
 
 _ENDING: Final = 0.1
 """The last share of a run, by which it is judged whether harm lasted."""
 
 
 def episodes_within(ledger: Ledger, faults: Sequence[Occurrence]) -> list[Episode]:
-    """Return the episodes as one run shows them; it cannot show a recovery.
+    """Return the episodes as one run shows them.
 
     The `usual` work of each effect is that which ended before the first fault, since all later work
     may still suffer from one.
@@ -41,7 +52,11 @@ def episodes_within(ledger: Ledger, faults: Sequence[Occurrence]) -> list[Episod
         period = period_of(own, min(later, default=ledger.horizon[1]))
         spans = observed_spans(own, period.until)
         effects = [_effect(stream, period, spans, first) for stream in streams]
+        if all(effect.harmed in {(), ("rate",)} for effect in effects):
+            # Load varies by itself, so a drop counts only beside other harm.
+            effects = [effect.changed(harmed=(), recovery=Recovery(None)) for effect in effects]
         episodes.append(Episode(own, period, by_kind(effects, period)))
+        episodes[-1].of_pairs = tuple(effects)
     return episodes
 
 
@@ -62,56 +77,84 @@ def overlaps_any(
     return overlaps
 
 
-def failing_spans(effect: Effect, episode: Episode) -> list[tuple[float, float]]:
-    """Return the times after the faults of an episode in which some work still failed as in them.
-
-    An open breaker, or a queue of doomed work, outlasts its fault. Each span begins when a fault
-    ends, and has the work that began and ended within it.
-    """
-    if "errors" not in effect.harmed:
-        return []
-    pieces, groups = effect.pair.whole.after, overlapping(episode.faults)
-    usual_share = effect.usual.is_failed.mean() if len(effect.usual) else 0
-    halfway = (usual_share + effect.affected.is_failed.mean()) / 2
-    spans, is_within = [], np.zeros(len(pieces), dtype=bool)
-    next_starts = [*(group[0].start for group in groups[1:]), episode.period.until]
-    for group, next_start in zip(groups, next_starts, strict=True):
-        end = max(fault.end for fault in group)
-        is_later = ~pieces.is_open & (pieces.start >= end - ROUNDING) & (pieces.end < next_start)
-        order = np.argsort(pieces.end[is_later], kind="stable")
-        # The failures are over where their sum is furthest above a share halfway back to usual.
-        excess = np.cumsum(pieces.is_failed[is_later][order] - halfway)
-        if excess.max(initial=0) > 0:
-            last = float(pieces.end[is_later][order][np.argmax(excess)])
-            spans.append((end, last))
-            is_within |= is_later & (pieces.end <= last)
-    is_worse = spans and "errors" in _worse_measures(effect.pair, effect.usual, pieces[is_within])
-    return spans if is_worse else []
+def grossly_worse(whole: Pair, usual: Pieces, later: Pieces) -> tuple[Measure, ...]:
+    """Return the measures by which some work is worse than usual, ignoring stray failures."""
+    are_stray = later.is_failed.sum() < max(_FEWEST, NO_BAD_LUCK * len(later))
+    found = _worse_measures(whole, usual, later)
+    return tuple(measure for measure in found if not (measure == "errors" and are_stray))
 
 
 def _effect(
     whole: Pair, period: Period, spans: Sequence[tuple[float, float]], first_fault: float
 ) -> Effect:
-    pieces, (begin, end) = whole.after, whole.horizons[1]
+    pieces = whole.after
     usual = pieces[pieces.end < first_fault]
     is_older_trouble = pieces.is_overdue & (pieces.start < spans[0][0] - usual.wait.max(initial=0))
     during = pieces[overlaps_any(pieces.start, pieces.end, spans) & ~is_older_trouble]
     harmed = _worse_measures(whole, usual, during)
-    # No sentence states this. It ranks a collapse first, as the comparison with a repeat does.
-    ending = pieces[pieces.start >= max(end - _ENDING * (end - begin), period.last_change)]
-    is_lasting = bool(harmed and period.until == end and _worse_measures(whole, usual, ending))
-    return Effect(whole, harmed, Recovery(None, is_lasting), usual, during, whole)
+    if _starts_less_often(whole, first_fault, period.start, max(end for _, end in spans)):
+        harmed = (*harmed, "rate")
+    effect = Effect(whole, harmed, Recovery(None), usual, during, whole)
+    return effect.changed(recovery=_recovery(effect, period, first_fault)) if harmed else effect
+
+
+def _recovery(effect: Effect, period: Period, first_fault: float) -> Recovery:
+    """Return from when a stream was served as before the faults, if the run shows that."""
+    whole, usual = effect.pair, effect.usual
+    pieces, (begin, end) = whole.after, whole.horizons[1]
+    ending = pieces.begun_in(max(end - _ENDING * (end - begin), period.last_change), np.inf)
+    if period.until == end and grossly_worse(whole, usual, ending):
+        return Recovery(None, is_lasting=True)
+    if period.is_open or not len(usual) or "unfinished" in effect.harmed:
+        return Recovery(None)
+    later = pieces.begun_in(period.last_change - ROUNDING, period.until)
+    later = later if period.until == end else later.between(period.last_change, period.until)
+    lingering = _aftermath(effect, later)
+    rest = later[lingering:]
+    if rest.is_ok.sum() < max(_FEWEST, TOLERANCE * lingering) or grossly_worse(whole, usual, rest):
+        return Recovery(None)
+    time = float(rest.start[0]) if lingering or "rate" in effect.harmed else period.last_change
+    # Users who still wait, or who come back one by one, send less work.
+    checks = [*rest.start[FEW : 8 * FEW : FEW], period.until]
+    is_thin = any(_starts_less_often(whole, first_fault, time, until) for until in checks)
+    return Recovery(None if is_thin else time)
+
+
+def _aftermath(effect: Effect, later: Pieces) -> int:
+    """Return how many pieces after a fault still suffered, as from a breaker or a backlog."""
+    usual = effect.usual
+    slow = np.quantile(usual.wait, 1 - TAIL) + ROUNDING
+    before, during, after = (
+        work.is_failed | (work.wait > slow) for work in (usual, effect.affected, later)
+    )
+    peak = max(during.mean() if len(during) else 1, TOLERANCE)
+    # The harm is over where the count of bad work is furthest above a nearly usual rate (CUSUM).
+    level = before.mean() + TOLERANCE * (peak - before.mean())
+    excess = np.append(0, np.cumsum(after - level))
+    has_calmed = np.logical_or.accumulate(np.maximum.accumulate(excess) - excess > _FEWEST)
+    count = int(np.argmax(excess[~has_calmed]))
+    return count if _worse_measures(effect.pair, usual, later[:count]) else 0
+
+
+def _starts_less_often(whole: Pair, first_fault: float, start: float, end: float) -> bool:
+    calm = whole.horizons[1][0], first_fault
+    usual, later = whole.after.begun_in(*calm), whole.after.begun_in(start, end)
+    pair = Pair(whole.kind, whole.group, usual, later, (calm, (start, end)))
+    return len(usual) >= FEW and start < end and bool(is_worse(pair, "rate", *WHOLE_RUN))
 
 
 def _worse_measures(whole: Pair, usual: Pieces, later: Pieces) -> tuple[Measure, ...]:
     pair = Pair(whole.kind, whole.group, usual, later, whole.horizons)
 
-    def is_worse(measure: Measure) -> bool:
-        if measure == "wait" and not is_much_slower(later, usual):
-            return False
+    def rose(measure: Measure) -> bool:
         found = pair.overall(measure)
         if not found.before > 0:  # there was no such trouble before, or no work at all
             return bool(found.after > 0)
         return bool(found.after > found.before and found.is_clear(DEVIATIONS))
 
-    return tuple(filter(is_worse, _MEASURES))
+    losses = tuple(filter(rose, _LOSSES))
+    has_known_tail = usual.is_ok.sum() * TAIL >= 1
+    is_slower = (is_much_slower(later, usual) and rose("wait")) or (
+        has_known_tail and len(later) >= FEW and is_worse(pair, "tail", *WHOLE_RUN)
+    )
+    return (*losses, "wait") if is_slower else losses

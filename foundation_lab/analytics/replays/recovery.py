@@ -113,7 +113,9 @@ def recovery_of(pair: Pair, period: Period, harmed: tuple[Measure, ...]) -> Reco
     if has_evidence and has_held and not (period.is_open and looks_worse):
         return Recovery(time)
     enough = FEW if "wait" in harmed else _LEAST_EVIDENCE
-    ends_calmly = len(later) >= enough and not (looks_worse or period.is_open)
+    # Work that is still in flight may yet time out, so some of it must have succeeded.
+    is_served = len(later) >= enough and (later.is_ok.any() or not can_succeed)
+    ends_calmly = is_served and not (looks_worse or period.is_open)
     return Recovery(None, is_lasting=not (has_held or ends_calmly))
 
 

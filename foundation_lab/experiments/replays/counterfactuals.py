@@ -35,7 +35,7 @@ def counterfactual_for_report(run: Recording) -> Counterfactual | str:
     try:
         return counterfactual_without(run)
     except Exception as error:  # noqa: BLE001  (the user's model may raise anything)
-        return f"its repeat without faults failed with {type(error).__name__}"
+        return f"a rerun failed with {type(error).__name__}"
 
 
 def model_for_counterfactuals(run: Recording) -> Repeatable:

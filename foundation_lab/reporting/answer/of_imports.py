@@ -20,6 +20,8 @@ from foundation_lab.analytics.investigation.result import (
 from foundation_lab.analytics.investigation.sources.freezes import STOOD_STILL
 from foundation_lab.analytics.investigation.timeline import describe_cause
 from foundation_lab.formatting import count_text, share_text
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.prose import plain
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, Kind
 from foundation_lab.reporting.answer.of_metrics import course_of_metrics
@@ -53,13 +55,13 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     """Return what went wrong, when, and which service is probably the cause."""
     found = _of_search(evidence, summary)
     if evidence.recording.facts.unknown_outcomes:
-        return found._replace(sentence=f"{found.sentence} {UNKNOWN_OUTCOMES}")
+        return found._replace(card=Card(f"{found.sentence} {UNKNOWN_OUTCOMES}"))
     totals = None if len(evidence.requests) else totals_of(evidence.recording)
     if totals is None:
         return found
     if found.is_trouble:
-        return found._replace(sentence=f"{found.sentence} {as_sentence(totals.text)}")
-    return Answer(as_sentence(totals.text), totals.failed > USUAL_FAILURES * totals.requests)
+        return found._replace(card=Card(f"{found.sentence} {as_sentence(totals.text)}"))
+    return Answer(Card(as_sentence(totals.text)), totals.failed > USUAL_FAILURES * totals.requests)
 
 
 def reasons(evidence: Evidence) -> list[Line]:
@@ -99,11 +101,11 @@ def _without_requests(evidence: Evidence) -> str:
 
 
 def _of_search(evidence: Evidence, summary: Summary) -> Answer:
-    found, other = evidence.found, other_trouble(evidence, summary)
+    found, other = evidence.found, [*map(plain, other_trouble(evidence, summary))]
     if found.start is not None:
         further = [*_trouble_at_other_times(evidence), *other]
         also = f" Also: {'; '.join(further)}." if further else ""
-        return Answer(_change(evidence) + also, is_trouble=True)
+        return Answer(Card(_change(evidence) + also), is_trouble=True)
     slowdowns = rise(evidence)
     facts = []
     if len(evidence.requests):
@@ -127,7 +129,7 @@ def _of_search(evidence: Evidence, summary: Summary) -> Answer:
             "no period stands out" if has_doubts or not found.has_outcomes else "nothing unusual"
         )
         sentence = f"{verdict}: {'; '.join(facts)}"
-    return Answer(as_sentence(sentence), is_trouble or bool(other))
+    return Answer(Card(as_sentence(sentence)), is_trouble or bool(other))
 
 
 def _overall(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> str:

@@ -9,6 +9,7 @@ from foundation_lab.reporting.impact.faults import capitalised
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.series.latency_drift import Drift
+    from foundation_lab.presentation.card import Card
 
 LISTED: Final = 3
 """The names or findings that one sentence lists. It only counts the others, and so stays short."""
@@ -18,21 +19,20 @@ Line: TypeAlias = tuple[str, str]
 
 
 class Answer(NamedTuple):
-    """A few sentences, whether they report trouble, and perhaps a table with its headings."""
+    """The opening of a report, and whether it reports trouble."""
 
-    sentence: str
+    card: Card
     is_trouble: bool
-    table: tuple[tuple[str, ...], ...] = ()
 
     @property
-    def lines(self) -> list[str]:
-        """The lines of its sentences."""
-        return self.sentence.split("\n")
+    def sentence(self) -> str:
+        """The headline, which is the whole answer for an import."""
+        return self.card.headline
 
     @property
     def text(self) -> str:
-        """The whole answer as plain text, with a line for each row of the table."""
-        return "\n".join([self.sentence, *(": ".join(row) for row in self.table[1:])])
+        """The whole answer for a terminal."""
+        return self.card.text()
 
 
 def as_sentence(clause: str) -> str:

@@ -4,16 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.series.latency_drift import drift_of
 from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.traces.failures import with_root_errors
-from foundation_lab.recording.work.kinds import REQUESTS, work_named
-from foundation_lab.reporting.answer.streams import Subject, subjects_of, whole_of
+from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting.answer.wording import Line, drift_text, listed
 from foundation_lab.reporting.impact.faults import when
 
@@ -41,10 +38,6 @@ _FEWEST_FAILURES: Final = 10
 _MOST_TRACED: Final = 50_000
 """More failed requests keep their own errors; their calls would take hundreds of megabytes."""
 
-_BURST_SHARE: Final = 0.25
-"""Failures came in a burst if most of them are among this share of the work that ended between the
-first and the last. Ten failures at an even rate rarely crowd so."""
-
 FAILED: Final = pl.col("outcome").ne_missing("ok")
 
 
@@ -55,42 +48,20 @@ def has_failures(rows: pl.DataFrame) -> bool:
 
 def overall(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> str:
     """Return a clause on finished work: its failures if it has many, or else its latencies."""
-    subject = whole_of(evidence, kind)
     if not has_failures(rows):
         share = share_text(1 - rows.filter(FAILED).height / len(rows))
-        return f"{share} of {subject.counted(len(rows))} succeeded{latencies(rows)}"
+        return f"{share} of {kind.counted(len(rows))} succeeded{latencies(rows)}"
     route = failing_route(evidence) if kind == REQUESTS else None
-    text = failures(evidence, subject, rows)
+    text = _failures(evidence, kind, rows)
     return text if route is None else f"{text}; {route}"
 
 
-def failures_by_stream(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> list[str]:
-    """Return a clause on each stream of which much failed, or one on all of them together."""
-    together = [overall(evidence, kind, rows)] if has_failures(rows) else []
-    if kind.group not in rows.columns or not rows.filter(FAILED).height:
-        return together
-    work = work_named(evidence.recording, kind.name)
-    rows = rows.with_columns(stream=work.groups_of(rows))
-    counts = rows.group_by("stream").agg(failed=FAILED.sum(), total=pl.len())
-    failed, total = pl.col("failed"), pl.col("total")
-    # If little fails on the whole, one failure of a rare client is bad luck, and no trouble.
-    is_notable = (failed >= _FEWEST_FAILURES) | (failed > total / 2) | bool(together)
-    failing = counts.filter(failed > USUAL_FAILURES * total, is_notable)
-    names = failing.sort(1 - failed / total, "stream")["stream"].to_list()
-    subjects = subjects_of(evidence, work, names)
-    if len(counts) == 1 or any(subject.group is None for subject in subjects):
-        return together
-    return [failures(evidence, each, rows.filter(stream=each.group)) for each in subjects]
-
-
-def failures(evidence: Evidence, subject: Subject, rows: pl.DataFrame) -> str:
+def _failures(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> str:
     """Return a clause on how much of some work failed, when, and by which error."""
     failed, clock = rows.filter(FAILED), evidence.recording.clock
-    share, total = share_text(len(failed) / len(rows)), subject.counted(len(rows))
+    share, total = share_text(len(failed) / len(rows)), kind.counted(len(rows))
     text = f"{share} of {total} failed, {when(failed['time'], clock)}"
-    if not evidence.is_searched and len(burst := _burst(rows)):
-        text += f" ({len(burst):,} of the {len(failed):,} {when(burst, clock)})"
-    errors = _errors_of(evidence, subject.kind, failed).fill_null(failed["outcome"])
+    errors = _errors_of(evidence, kind, failed).fill_null(failed["outcome"])
     error = errors.mode().sort()[0]
     return text if error == "error" else f"{text}, most often with {error}"
 
@@ -114,13 +85,9 @@ def errors(evidence: Evidence, rows: pl.DataFrame) -> list[Line]:
     return [("Errors", f"{listed([f'{name} ({count:,})' for name, count in counts], ', ')}.")]
 
 
-def rise(evidence: Evidence, kind: Kind = REQUESTS) -> list[str]:
-    """Return clauses on the durations of requests, or of the main work, that rose over time."""
-    if kind == REQUESTS or evidence.work is None:
-        drifts = evidence.hidden_drifts or {"latency": evidence.drift}
-    else:
-        rows = evidence.at_usual_times(evidence.work[1])
-        drifts = {f"the duration of {whole_of(evidence, kind).words}": drift_of(rows)}
+def rise(evidence: Evidence) -> list[str]:
+    """Return clauses on the latency of imported requests, if it rose over time."""
+    drifts = evidence.hidden_drifts or {"latency": evidence.drift}
     return [f"{name} {drift_text(each)}" for name, each in drifts.items() if each and each.rises]
 
 
@@ -158,21 +125,6 @@ def described(example: Example, heading: str, clock: Clock) -> list[Line]:
     """Return where the time of a request went, if it took any."""
     took, end = duration_text(example.request["duration"]), clock.text(example.request["time"])
     return [(heading, f"{took}, ended at {end}: {example.spent}.")] if example.spent else []
-
-
-def _burst(rows: pl.DataFrame) -> pl.Series:
-    """Return the times of the failures in a short period that has most of them, if there is one."""
-    rows = rows.select("time", is_failed=FAILED).sort("time", maintain_order=True)
-    places = rows["is_failed"].arg_true()
-    rows = rows[places[0] : places[-1] + 1]
-    is_failed = rows["is_failed"].to_numpy()
-    # The period with the largest excess over the mean rate is the maximum subarray of the excesses.
-    excess = np.append(0, np.cumsum(is_failed - is_failed.mean()))
-    end = int(np.argmax(excess - np.minimum.accumulate(excess)))
-    period = rows[int(np.argmin(excess[: end + 1])) : end]
-    times = period.filter("is_failed")["time"]
-    has_most = len(times) >= _FEWEST_FAILURES and len(times) > len(places) / 2
-    return times if has_most and len(period) < _BURST_SHARE * len(rows) else times.clear()
 
 
 def _errors_of(evidence: Evidence, kind: Kind, failed: pl.DataFrame) -> pl.Series:

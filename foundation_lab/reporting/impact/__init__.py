@@ -1,7 +1,7 @@
-"""The words for what the faults of a run did. Start reading at `sentences`.
+"""What the faults of a run did. Start reading at `table`, which lays out the fault table.
 
-`faults` names the faults, `account` collects what a report knows of them, and `result` is what
-`lab.impact` returns, with an `effect` for each fault. The figures come from `analytics.replays`.
+`account` collects what a report knows of the faults, and `result` is what `lab.impact` returns,
+with an `effect` for each fault. The numbers come from `analytics.replays.fault_table`.
 """
 
 from foundation_lab._interface.former_modules import modules_on_first_use

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final, NamedTuple
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Final
 
 from foundation_lab._upward import repeats
 from foundation_lab.analytics.replays.episodes import Effect, Episode, period_of
-from foundation_lab.analytics.replays.periods import observed_spans
+from foundation_lab.analytics.replays.fault_table import FaultRow, fault_rows
 from foundation_lab.recording.recording import Recording
 from foundation_lab.summary.faults import Counterfactual, FaultEffects, Finding
 from foundation_lab.telemetry.events import fault
@@ -17,33 +19,34 @@ MOST_REPEATED_EVENTS: Final = 1_000_000
 seconds, which a user will wait for a report."""
 
 
-class Faults(NamedTuple):
+@dataclass(frozen=True)
+class Faults:
     """The episodes in order of time, and either the `counterfactual` or the `obstacle` to one."""
 
     findings: Sequence[Finding] = ()
     counterfactual: Counterfactual | None = None
     obstacle: str | None = None
 
-    @property
-    def worst_first(self) -> list[Finding]:
-        """The episodes by their `Episode.gravity`."""
-        return sorted(self.findings, key=lambda each: each.episode.gravity, reverse=True)
+    @cached_property
+    def rows(self) -> list[FaultRow]:
+        """The fault table."""
+        episodes = [finding.episode for finding in self.findings]
+        return fault_rows(episodes, "before" if self.counterfactual is None else "no faults")
 
     @property
     def harms(self) -> list[Effect]:
-        """The streams in trouble, beginning with the worst of the worst episode."""
-        effects = (effect for each in self.worst_first for effect in each.episode.harmed_streams)
-        return [each for each in effects if each.is_trouble]
+        """The streams in trouble, in the order of the table; a run's only stream needs no name."""
+        are_named = any(len(finding.episode.of_pairs) > 1 for finding in self.findings)
+        return [
+            row.effect.changed(group=row.group if are_named else row.effect.pair.group)
+            for row in self.rows
+            if row.is_trouble
+        ]
 
     @property
     def spans(self) -> list[tuple[float, float]]:
-        """The periods in which a harmful fault was on, or is known to have had an effect."""
-        harmful = [each.episode for each in self.findings if each.episode.harms]
-        if self.counterfactual is None:
-            return [
-                span for each in harmful for span in observed_spans(each.faults, each.period.until)
-            ]
-        return [(each.period.start, each.end) for each in harmful]
+        """The intervals in which some stream was harmed."""
+        return [(row.start, row.end) for row in self.rows if row.is_harmed]
 
 
 def faults_of(run: Recording, *, may_call_function: bool, most_events: int | None = None) -> Faults:
@@ -53,7 +56,7 @@ def faults_of(run: Recording, *, may_call_function: bool, most_events: int | Non
     measured = FaultEffects(run)
     counterfactual: Counterfactual | str
     if len(run) > (MOST_REPEATED_EVENTS if most_events is None else most_events):
-        counterfactual = "repeating it would take long"
+        counterfactual = "that would take long"
     elif run.facts.function is not None and not may_call_function:
         counterfactual = "only lab.impact and lab.report repeat a model function"
     else:
@@ -69,6 +72,6 @@ def faults_of(run: Recording, *, may_call_function: bool, most_events: int | Non
     if not measured.begins_like(counterfactual):
         return Faults(
             measured.without_counterfactual(),
-            obstacle="a repeat differs even before the first fault",
+            obstacle="a rerun differs even before the first fault",
         )
     return Faults(measured.jointly(counterfactual), counterfactual)

@@ -13,7 +13,7 @@ from foundation_lab.analytics.metrics.ledger import Pieces
 from foundation_lab.analytics.replays import episodes
 from foundation_lab.recording.work.kinds import Kind
 from foundation_lab.reporting.impact.faults import InjectedFault
-from foundation_lab.reporting.impact.sentences import reaction_clauses
+from foundation_lab.reporting.impact.wording import reactions
 from foundation_lab.summary.faults import Finding
 
 
@@ -59,7 +59,7 @@ class Effect(_Places):
         other = None
         if episode.harms and not main.excess.is_harm:
             other = _comparison(episode.harms[0], episode, recovered)
-        fault, amplifiers = InjectedFault.of(episode.faults), tuple(reaction_clauses(finding))
+        fault, amplifiers = InjectedFault.of(episode.faults), tuple(reactions(finding))
         effect = cls(fault, main, other, amplifiers, is_deterministic)
         effect.finding, effect.work, effect.recovered = finding, work, recovered
         return effect

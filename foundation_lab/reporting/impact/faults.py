@@ -1,12 +1,12 @@
-"""The names of faults in a sentence."""
+"""A fault as its author wrote it, and phrases for times."""
 
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab.analytics.replays.episodes import Occurrence, overlapping
-from foundation_lab.formatting import first_few, joined
+from foundation_lab.summary.fault_names import fault_labels
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -14,27 +14,6 @@ if TYPE_CHECKING:
     import polars as pl
 
     from foundation_lab.clock import Clock
-
-_PHRASES: Final = {
-    "latency": "the added latency of",
-    "error_rate": "the errors of",
-    "slow_down": "the slowdown of",
-    "slow_node": "the slow node of",
-    "connection_reset": "the connection resets of",
-    "lost_request": "the lost requests to",
-    "lost_response": "the lost responses of",
-    "duplication": "the duplicated messages to",
-    "cpu_stress": "the CPU stress on",
-    "cache_flush": "the flush of",
-    "queue_redrive": "the redrive of",
-}
-"""How a sentence names a kind of fault, where "the KIND of" is not natural."""
-
-_MOST_TIMED: Final = 2
-"""The kinds of fault whose times one sentence has room for. The picture shows all times."""
-
-_MOST_TARGETS: Final = 4
-"""The targets that the name of a fault lists. More would bury the sentence on its effect."""
 
 
 class InjectedFault(NamedTuple):
@@ -78,7 +57,8 @@ class InjectedFault(NamedTuple):
     @property
     def name(self) -> str:
         """Its name in a sentence, such as "the outage of db"."""
-        return _name(self.kind, list(self.targets))
+        (label,) = fault_labels((self.kind, target) for target in self.targets)
+        return f"the {label}"
 
     def text(self, clock: Clock) -> str:
         """Return its name with its times."""
@@ -91,26 +71,8 @@ class InjectedFault(NamedTuple):
 
 def named(faults: Sequence[Occurrence]) -> str:
     """Return words such as "the crash of a and b and the outage of db"."""
-    targets: dict[str, list[str]] = {}
-    for kind, target in dict.fromkeys((each.kind, each.target) for each in faults):
-        targets.setdefault(kind, []).append(target)
-    return joined([_name(kind, own) for kind, own in targets.items()])
-
-
-def named_with_times(faults: Sequence[Occurrence], clock: Clock) -> str:
-    """Return the names of some faults, and when they were on."""
-    kinds = list(dict.fromkeys(each.kind for each in faults))
-    are_simultaneous = len({(each.start, each.end) for each in faults}) == 1
-    if len(kinds) == 1 or are_simultaneous:
-        return f"{named(faults)} {_times(faults, clock)}"
-    if len(kinds) > _MOST_TIMED:
-        first, last = clock.text(faults[0].start), clock.text(max(fault.end for fault in faults))
-        # Later occurrences of the same faults may form another episode, so the end is needed.
-        has_end = first != last and not any(fault.is_open for fault in faults)
-        times = f"between {first} and {last}" if has_end else f"the first at {first}"
-        return f"{named(faults)} ({times})"
-    of_kinds = ([each for each in faults if each.kind == kind] for kind in kinds)
-    return joined([named_with_times(each, clock) for each in of_kinds])
+    labels = fault_labels((fault.kind, fault.target) for fault in faults)
+    return " and ".join(f"the {label}" for label in labels)
 
 
 def when(times: pl.Series, clock: Clock) -> str:
@@ -134,10 +96,3 @@ def _times(faults: Sequence[Occurrence], clock: Clock) -> str:
         return f"({times:,} times from {clock.period(start, end)})"
     is_open = any(each.is_open for each in faults)
     return f"from {clock.text(start)} on" if is_open else f"from {clock.period(start, end)}"
-
-
-def _name(kind: str, targets: list[str]) -> str:
-    are_few = len(targets) <= _MOST_TARGETS
-    names = joined(targets) if are_few else first_few(targets, _MOST_TARGETS - 1)
-    usual = f"the {kind.replace('_', ' ')} of"
-    return f"{_PHRASES.get(kind, usual)} {names}"

@@ -2,15 +2,25 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics.display import Redirecting, as_sentence
+from foundation_lab.analytics.display import Redirecting
+from foundation_lab.analytics.replays.fault_table import FaultRow, fault_rows
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.prose import sentence
 from foundation_lab.recording.recording import Recording
+from foundation_lab.reporting.impact import wording
 from foundation_lab.reporting.impact.effect import Effect
-from foundation_lab.reporting.impact.sentences import addition, reactions, statement
+from foundation_lab.reporting.impact.table import (
+    fault_card,
+    fault_frame,
+    formatter_of,
+    reaction_lines,
+)
 from foundation_lab.summary.faults import Finding
 
 _COLUMNS: Final = {
@@ -31,7 +41,7 @@ _COLUMNS: Final = {
 
 @dataclass(frozen=True, eq=False)
 class Impact(Redirecting):
-    """Result of `lab.impact`; it prints the joint effect first, and `lab.plot` draws it.
+    """Result of `lab.impact`; it shows a headline and the fault table, and `lab.plot` draws it.
 
     Attributes:
         recording: The run.
@@ -44,6 +54,34 @@ class Impact(Redirecting):
     effects: tuple[Effect, ...]
     episodes: tuple[Finding, ...] = ()
     caution: str = ""
+
+    @property
+    def headline(self) -> str:
+        """One sentence that restates the first row of the `table`."""
+        return self._card.headline
+
+    @property
+    def cautions(self) -> tuple[str, ...]:
+        """The reasons why this particular result may mislead, a sentence each."""
+        return tuple(map(sentence, self._card.cautions))
+
+    @property
+    def table(self) -> pl.DataFrame:
+        """One row for each fault and affected stream, the worst first; times are in seconds.
+
+        - `fault` and `stream`: faults that overlap, or strike before a recovery, share their rows.
+          A harmless fault has one row, for the stream that changed most.
+        - `start` and `end`: the metrics cover the work that started in this interval. It begins
+          with the fault, or with the earliest work that the fault interrupted.
+        - `count`, `failed`, `stuck`, `error_rate`, `p50`, `p99` and `throughput`: the metrics with
+          the fault. Stuck work counts as failed. `baseline_count` and so on are those without it.
+        - `recovered_at`: from when new work was served as in the baseline, if the run shows that.
+        - `outcome`: ``recovered``, ``left stuck work``, ``not recovered``, ``unknown`` or
+          ``no harm``.
+        - `compared_with`: ``no faults``; or ``other faults`` in the last rows, which show what
+          each of several overlapping faults added.
+        """
+        return fault_frame(self._rows)
 
     @property
     def frame(self) -> pl.DataFrame:
@@ -67,29 +105,38 @@ class Impact(Redirecting):
     @property
     def sentences(self) -> list[str]:
         """A text for each fault: what it did or, if there are others, what it added to them."""
-        if len(self.effects) == 1:
-            return [" ".join(self._joint_effect())]
-        return [addition(each.finding, self.recording.clock) for each in self.effects]
+        write = formatter_of(self.recording)
+        own = [[effect.finding] for effect in self.effects]
+        texts = []
+        for findings in [list(self.episodes)] if len(own) == 1 else own:
+            rows = fault_rows([finding.episode for finding in findings], "other faults")
+            clauses = [self.caution, *(wording.headline(row, findings, write) for row in rows)]
+            clauses += reaction_lines(findings, write)
+            texts.append(" ".join(map(sentence, filter(None, clauses))))
+        return texts
 
-    def _joint_effect(self) -> list[str]:
-        clock = self.recording.clock
-        lines = [f"{statement(each, clock)} {reactions(each)}".strip() for each in self.episodes]
-        return [self.caution, *lines] if self.caution else lines
+    @cached_property
+    def _rows(self) -> list[FaultRow]:
+        joint = [finding.episode for finding in self.episodes]
+        rows = fault_rows(joint, "no faults")
+        alone = {episode.faults for episode in joint}
+        for effect in self.effects if len(self.effects) > 1 else ():
+            if effect.finding.episode.faults not in alone:
+                rows += fault_rows([effect.finding.episode], "other faults")
+        return rows
+
+    @cached_property
+    def _card(self) -> Card:
+        card = fault_card(self.recording, self.episodes, self._rows)
+        reactions = reaction_lines(self.episodes, formatter_of(self.recording))
+        cautions = [*filter(None, [self.caution]), *card.cautions]
+        return replace(card, findings=[*card.findings, *reactions], cautions=cautions)
 
     def __repr__(self) -> str:
-        lines = self._joint_effect()
-        alone = {each.episode.faults for each in self.episodes}
-        shared = [
-            text
-            for text, each in zip(self.sentences, self.effects, strict=True)
-            if each.finding.episode.faults not in alone
-        ]
-        if shared and len(self.effects) > 1:
-            lines += ["What each fault added to the others:", *shared]
-        return "\n".join(lines) or "No fault was injected in this run."
+        return self._card.text()
 
     def _repr_html_(self) -> str:
-        return "".join(map(as_sentence, repr(self).split("\n")))
+        return self._card.html()
 
 
 def _row(effect: Effect) -> tuple[Any, ...]:

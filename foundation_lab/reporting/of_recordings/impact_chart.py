@@ -10,13 +10,12 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple, TypeAlias
 import numpy as np
 import polars as pl
 
-from foundation_lab.formatting import duration_text, joined, unit_of, window_for
+from foundation_lab.formatting import duration_text, unit_of, window_for
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker
-from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, as_title, shortened, stream_words
+from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened, stream_words
 from foundation_lab.reporting.drawing.timeline import Timeline
-from foundation_lab.reporting.impact.faults import named
 from foundation_lab.reporting.of_recordings.comparison import marker_sizes, windows_of
 from foundation_lab.reporting.palette import BLACK, GREEN, ORANGE, PINK, RED, SKY
 
@@ -49,9 +48,6 @@ _MOST_PANELS: Final = 8
 
 _COLOURS_OF_FAULTS: Final = (ORANGE, GREEN, PINK, RED)
 """One colour for each repeat without a single fault. More lines would hide each other."""
-
-_TWO_LINES: Final = 130
-"""The characters of a title that a reader takes in at a glance."""
 
 _APART: Final = 0.05
 """The share of a panel's height from which two lines can be told apart."""
@@ -89,7 +85,7 @@ def impact_chart(impact: Impact) -> Chart:
         headings=[""] * len(panels),
         panel_height=190 if len(panels) <= 2 else 125,
     )
-    canvas.finding = _finding(impact)
+    canvas.finding = impact.headline.removesuffix(".")
     canvas.notes.append(f"in windows of {duration_text(width)}")
     if left_out := [panel for panel in every if not any(panel is shown for shown in panels)]:
         canvas.notes.append(f"not drawn: {', '.join(map(_heading, left_out))}")
@@ -133,27 +129,6 @@ def _those_that_fit(panels: list[_Panel]) -> list[_Panel]:
 
 def _heading(panel: _Panel) -> str:
     return f"{stream_words(panel.stream.pair.kind, panel.stream.group)}: {_HEADINGS[panel.figure]}"
-
-
-def _finding(impact: Impact) -> str:
-    """Return which faults harmed which streams; if that is long, only the streams."""
-
-    def victims(effects: list[Effect]) -> str:
-        names = (effect.group or f"the {effect.words}" for effect in effects)
-        distinct = [shortened(name) for name in dict.fromkeys(names)]
-        return joined(distinct) if len(distinct) <= _MOST_PANELS else f"{len(distinct):,} streams"
-
-    harmful = [finding.episode for finding in impact.episodes if finding.episode.harms]
-    if not harmful:
-        faults = [fault for finding in impact.episodes for fault in finding.episode.faults]
-        if impact.frame["is_clear"].any():
-            return as_title(f"{named(faults)} had no effect that counts as harm")
-        return as_title(f"{named(faults)} did no clear harm")
-    clauses = (f"{named(one.faults)} harmed {victims(one.harmed_streams)}" for one in harmful)
-    if len(detailed := "; ".join(dict.fromkeys(clauses))) <= _TWO_LINES:
-        return as_title(detailed)
-    effects = [effect for episode in harmful for effect in episode.harmed_streams]
-    return f"The {'fault' if len(impact.effects) == 1 else 'faults'} harmed {victims(effects)}"
 
 
 def _acting_together(impact: Impact) -> dict[str, dict[str, Pieces]]:

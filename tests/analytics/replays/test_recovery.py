@@ -132,6 +132,11 @@ def test_a_permanent_fault_gets_no_benefit_of_the_doubt():
     assert recovery_of(pair, period(0, 90, is_open=True), ("errors",)) == UNKNOWN
 
 
+def test_work_in_flight_after_nothing_but_failures_is_no_calm_ending():
+    pair = pair_of(steady(40), steady(40, failed=range(35), waiting=range(35, 40)), 40)
+    assert recovery_of(pair, period(5, 40), ("errors",)) == LASTING
+
+
 def test_open_work_is_no_evidence_of_a_recovery():
     pair = pair_of(steady(33), steady(33, failed=range(30), waiting=[32]), 33)
     assert recovery_of(pair, period(30, 33), ("errors",)) == UNKNOWN

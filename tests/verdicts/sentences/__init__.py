@@ -1,4 +1,4 @@
-"""Reads what the product says of a run, and holds each figure against the raw events.
+"""Reads the findings that exist only as prose, and holds each figure against the raw events.
 
 `reader` splits a text into clauses. The modules ``of_...`` have a template and a small check for
 each kind of clause. If you reword a sentence, or add one, do the same here. Nothing in this folder
@@ -7,10 +7,6 @@ imports the package.
 
 from tests.verdicts.sentences import (  # noqa: F401  (each registers its templates)
     of_agents,
-    of_cells,
-    of_changes,
-    of_faults,
-    of_reactions,
     of_resources,
     of_runs,
 )

@@ -9,9 +9,9 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 
-from tests.verdicts.sentences.figures import require
+from tests.verdicts.sentences.figures import Figure, require
 from tests.verdicts.sentences.reader import reads
-from tests.verdicts.sentences.tally import EXACT
+from tests.verdicts.tally import EXACT
 
 WAITS = {
     "adaptive_limit.permitted": "wait",
@@ -107,10 +107,9 @@ def rejections(scene, rejected, total):
     total.lies_between(seen, seen + unseen)
 
 
-@reads(
-    "the run ended with a backlog: {waiting:count} of {total:count} calls to {name} still waited"
-)
-def backlog(scene, waiting, total, name):
+def check_backlog_of_calls(scene, problem):
+    name = problem.group
+    waiting, total = (Figure("count", str(count)) for count in (problem.affected, problem.total))
     left = _rows(scene, name, *WAITS, *REJECTIONS, *GIVING_UP)
     # A server may still hold the calls that their clients have given up.
     waiting.lies_between(1, len(_open(scene)) + len(_rows(scene, name, *GIVING_UP)))

@@ -14,9 +14,7 @@ reason for a failure.
 
 from __future__ import annotations
 
-import math
 import re
-from copy import copy
 from dataclasses import dataclass, field
 from functools import cache
 from typing import TYPE_CHECKING, NamedTuple
@@ -24,13 +22,12 @@ from typing import TYPE_CHECKING, NamedTuple
 from tests.verdicts.oracle import EVENTS
 from tests.verdicts.sentences import figures
 from tests.verdicts.sentences.figures import Figure, UntrueError, require
-from tests.verdicts.sentences.tally import Tally
+from tests.verdicts.tally import Tally
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from tests.verdicts.oracle import Events, Fault, Piece
-    from tests.verdicts.sentences.episodes import Episode
+    from tests.verdicts.oracle import Events, Piece
 
 NOUNS = {
     "request": "requests",
@@ -53,7 +50,6 @@ TYPES = figures.PATTERNS | {
     "name": NAME,
     "names": rf"{NAME}(?:, {NAME})*",
     "work": _WORK,
-    "works": rf"{_WORK}(?:(?:, | and | or ){_WORK})*",
 }
 """The pattern of each type of field. Other modules add the types that only they need."""
 
@@ -74,21 +70,13 @@ class Work(NamedTuple):
 
 @dataclass
 class Scene:
-    """The runs that a text is about, and what its clauses so far have spoken of.
+    """The run that a text is about, and what its clauses so far have spoken of.
 
     Attributes:
         run: The events of the run.
-        usual: Those of the run that it is compared with, if the text rests on one.
         services: The settings of the services, by name.
-        without: Returns the events of the run that lacks only some faults.
-        seed: The seed of both runs.
         objectives: The period of each objective; ``None`` for the whole run.
-        is_of_repeat: Whether this sentence is about the repeat.
-        is_of_additions: Whether the text now compares each fault with the run without only it.
         work: The work that was named last.
-        episodes: The episodes that were named, the current one last.
-        verb, period: What a comparison has said of that work, and of which time.
-        unlisted: The streams that its table has not yet listed.
         error_rows: The stream and the error of each row in a cell's table of errors.
         session: The session that was named last.
         service: The service that was named last.
@@ -96,33 +84,17 @@ class Scene:
     """
 
     run: Events
-    usual: Events | None
     services: dict[str, dict] = field(default_factory=dict)
-    without: Callable[[list[Fault]], Events] | None = None
     objectives: tuple = ()
-    seed: int = 0
-    is_of_additions: bool = False
-    is_of_repeat: bool = False
     work: Work | None = None
-    episodes: list[Episode] = field(default_factory=list)
-    verb: str | None = None
-    period: tuple[float, float] = (0, math.inf)
-    unlisted: set[Work] = field(default_factory=set)
     error_rows: list[tuple[str, str]] = field(default_factory=list)
     session: Piece | None = None
     service: str | None = None
     requests: list[Piece] = field(default_factory=list)
 
     @property
-    def episode(self) -> Episode:
-        require(self.episodes, "no fault was named")
-        return self.episodes[-1]
-
-    @property
     def streams(self) -> set[Work]:
-        """The streams of both runs."""
-        runs = filter(None, [self.run, self.usual])
-        return {Work(kind, p.group) for run in runs for kind in EVENTS for p in run.pieces(kind)}
+        return {Work(kind, piece.group) for kind in EVENTS for piece in self.run.pieces(kind)}
 
     def stream(self, name: str) -> Work:
         named = [work for work in self.streams if work.group == name]
@@ -140,17 +112,16 @@ class Template(NamedTuple):
     pattern: re.Pattern
     types: dict[str, str]
     check: Callable
-    is_last: bool
 
 
 TEMPLATES: list[Template] = []
 
 
-def reads(*texts: str, last: bool = False) -> Callable:
-    """Register the check of some templates; it runs `last` if it needs the rest of the text."""
+def reads(*texts: str) -> Callable:
+    """Register the check of some templates."""
 
     def register(check: Callable) -> Callable:
-        TEMPLATES.extend(Template(text, *compiled(text), check, last) for text in texts)
+        TEMPLATES.extend(Template(text, *compiled(text), check) for text in texts)
         return check
 
     return register
@@ -158,19 +129,12 @@ def reads(*texts: str, last: bool = False) -> Callable:
 
 def untruths(text: str, scene: Scene) -> list[str]:
     """Return the first clause that is untrue or cannot be read, if any; later ones build on it."""
-    postponed = []
     try:
         while text:
             template, clause = _first_clause(text)
             text = _after_joiner(text, clause.end())
-            if template.is_last:  # the copy keeps the subject, and shares the list of episodes
-                postponed.append((template, clause, copy(scene)))
-            elif (quote := _check(template, clause, scene)) and text.startswith(quote):
+            if (quote := _check(template, clause, scene)) and text.startswith(quote):
                 text = _after_joiner(text, len(quote))
-            if clause.string.startswith(".", clause.end()):
-                scene.is_of_repeat = False
-        for arguments in postponed:
-            _check(*arguments)
     except UntrueError as error:
         return [str(error)]
     return []
@@ -199,8 +163,6 @@ def fields_of(match: re.Match, types: dict[str, str]) -> dict[str, object]:
             return Figure(kind, text)
         if text is not None and kind == "work":
             return Work.named(text)
-        if text is not None and kind == "works":
-            return [Work.named(words) for words in re.split(", | and | or ", text)]
         return text
 
     return {name: value(kind, match[name]) for name, kind in types.items()}

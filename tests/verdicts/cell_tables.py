@@ -1,4 +1,4 @@
-"""Checks of a run's cell: its headline, its key figures and its tables."""
+"""Checks each number in the tables of a run's cell."""
 
 from __future__ import annotations
 
@@ -12,10 +12,9 @@ import numpy as np
 
 from tests.verdicts.oracle import LIMIT
 from tests.verdicts.sentences.figures import PATTERNS, Figure, UntrueError, require
-from tests.verdicts.sentences.of_agents import lost_drops
 from tests.verdicts.sentences.of_runs import OBJECTIVE, success_for, with_error
-from tests.verdicts.sentences.reader import TYPES, Scene, Work, items, reads, untruths
-from tests.verdicts.sentences.tally import EXACT, Tally
+from tests.verdicts.sentences.reader import Scene, Work, items, untruths
+from tests.verdicts.tally import EXACT, Tally
 
 NOT_READ = (
     *("Adaptive limits", "Autoscalers", "Backends", "Bulkheads", "Caches", "Connection pools"),
@@ -24,134 +23,24 @@ NOT_READ = (
 )
 """These folded tables each sum up the events of one kind of service; see tests/summary."""
 
-TYPES["in_flight"] = TYPES["broke"] = ".+?"
-TYPES["call"] = r"model\(.*?keep='events'\)"
-
 
 def untruths_of_cell(cell: str, scene: Scene) -> list[str]:
-    """Return the `untruths` of the text of a cell, and those of its tables."""
+    """Return the untrue rows of a cell. `fault_rows` checks the fields behind its fault table."""
     cell = re.sub(rf"<details><summary[^>]*>(?:{'|'.join(NOT_READ)}) ·.*?</details>", "", cell)
-    tables = []
-
-    def take_out(table: re.Match) -> str:
+    tables, found = [], []
+    for table in re.findall("<table.*?</table>", cell):
         headings, *rows = (
             [html.unescape(text) for text in re.findall(r"<t[hd] [^>]*>(.*?)</t[hd]>", row)]
-            for row in re.findall("<tr>(.*?)</tr>", table[0])
+            for row in re.findall("<tr>(.*?)</tr>", table)
         )
-        if headings[0] == "Other faults":
-            return "".join(f" {faults}: {effect}" for faults, effect in rows)
-        tables.append((headings, rows))
-        return ""
-
-    markup = re.sub("<table.*?</table>", take_out, cell)
-    found = untruths(" ".join(html.unescape(re.sub("<[^>]+>", " ", markup)).split()), scene)
+        if headings[0] != "fault":
+            tables.append((headings, rows))
     scene.error_rows = [
         (row[0], row[2]) for head, rows in tables if "error" in head for row in rows
     ]
     for headings, rows in tables:
         found += filter(None, (_untruth_of_row(scene, headings, row) for row in rows))
     return found
-
-
-# -- Text ------------------------------------------------------------------------------------------
-
-
-@reads(
-    "shop · seed {seed:count} · {length:duration} of virtual time · complete[ · {call}]",
-    "team · seed {seed:count} · {length:duration} of virtual time · complete[ · {call}]",
-)
-def headline(scene, seed, length, call):
-    seed.equals(scene.seed)
-    length.equals(scene.run.until)
-
-
-@reads(
-    "The success rate is an estimate: the run ended with {in_flight} in flight, "
-    "{failed:count} counted as failed[. No look-ahead: the model {broke} after the end of the run]"
-)
-def estimate(scene, in_flight, failed, broke):
-    for count, group, noun in re.findall(r"([\d,]+) `(\w+)` (request|message)", in_flight):
-        Figure("count", count).equals(Tally.of(scene.run, f"{noun}s", group).count("open"))
-    counts = re.findall(r"\b\d+", in_flight.replace(",", ""))
-    failed.lies_between(
-        0 if broke else 1, math.inf if "more" in in_flight else sum(map(int, counts))
-    )
-
-
-@reads(
-    "{total:count} requests {success:share} succeeded {rate:number} per second"
-    "[ {p50:duration} p50 {p99:duration} p99 Latencies are those of successful requests]"
-)
-def key_figures(scene, *, total, success, rate, p50, p99):
-    tally = Tally.of(scene.run, "requests")
-    total.lies_between(*tally.judged)
-    success.equals(tally.count("ok") / total.value)
-    rate.equals(tally.ended / scene.run.until)
-    _check_quantiles(tally, {0.5: p50, 0.99: p99})
-
-
-@reads("{ok:count} of {total:count} {work} completed[ {median:duration} median time to a result]")
-def completed_sessions(scene, ok, total, median):
-    ok.equals(scene.tally.count("ok"))
-    total.lies_between(*scene.tally.judged)
-    if median:
-        median.equals(scene.tally.quantile(0.5))
-
-
-@reads("{count} {work} still open")
-def only_open_sessions(scene, count):
-    count.equals(len(scene.tally))
-
-
-@reads("{count} agent messages lost")
-def lost_agent_messages(scene, count):
-    count.equals(len(lost_drops(scene.run)))
-
-
-@reads("{count} more in the report")
-def further_routes(scene, count):
-    count.equals(len({row["service_id"] for row in scene.run.rows("server.finished")}) - 5)
-    require(count.value > 1, "a single row is hidden")
-
-
-@reads("{count} events")
-def events(scene, count):
-    count.equals(sum(scene.run.counts.values()))
-
-
-@reads("Beside these, {count} {work} never ended")
-def overdue_beside_errors(scene, count):
-    count.lies_between(*scene.tally.lost)
-
-
-@reads(
-    "Work by stream and period · run.periods Work counts in the period in which it began; "
-    "a sentence on a fault also counts the work that was already under way. "
-    "Durations are those of successful work[. The frame has all {rows:count} rows]"
-)
-def periods_follow(scene, rows):
-    require(scene.run.faults, "no fault divides the run")
-    if rows:
-        rows.equals(len(scene.streams) * round(rows.value / len(scene.streams)))
-
-
-@reads(
-    "Failures by origin · run.errors The share is that of all ended work of the stream",
-    "A failed call that its request survived, as by a retry, is only in run.calls",
-)
-def errors_follow(scene):
-    require(
-        any(Tally.of(scene.run, *work).count("failed") for work in scene.streams), "none failed"
-    )
-
-
-@reads("<Circuit breakers|Retries|Message queues> · run.{frame:name}")
-def services_follow(scene, frame):
-    kind = {"breakers": "circuit_breaker", "retries": "retry", "queues": "queue"}[frame]
-    require(any(own["kind"] == kind for own in scene.services.values()), f"there is no {kind}")
-
-
-# -- Tables ----------------------------------------------------------------------------------------
 
 
 def objective_row(scene, row):
@@ -168,12 +57,14 @@ def objective_row(scene, row):
         require((row["verdict"] == "met") == (row["observed"].value >= LIMIT), "wrong verdict")
 
 
-def client_row(scene, row):
-    tally = Tally.of(scene.run, "requests", None if row["client"] == "all" else row["client"])
-    row["finished"].equals(tally.ended)
-    row["per second"].equals(tally.ended / scene.run.until)
-    _check_success(tally, row["success"])
-    _check_quantiles(tally, {0.5: row["p50"], 0.99: row["p99"]})
+def stream_row(scene, row):
+    tally = Tally.of(scene.run, *scene.stream(row["stream"]))
+    row["count"].lies_between(*tally.judged)
+    if row["count"].value:
+        row["error rate"].equals(1 - tally.count("ok") / row["count"].value)
+    _value(row["throughput"].removesuffix("/s")).equals(tally.count("ok") / scene.run.until)
+    for percent in (50, 95, 99) if tally.count("ok") else ():
+        row[f"p{percent}"].equals(tally.quantile(percent / 100))
 
 
 def route_row(scene, row):
@@ -284,7 +175,7 @@ def queue_row(scene, row):
 
 TABLES = {
     ("objective", "observed"): objective_row,
-    ("client", "finished"): client_row,
+    ("stream", "count"): stream_row,
     ("route", "service"): route_row,
     ("stream", "period"): period_row,
     ("stream", "outcome"): error_row,

@@ -1,0 +1,226 @@
+"""The fault table: a row for each episode of faults and each stream that it degraded.
+
+The episode decides which streams are significantly worse, and until when. All numbers come from
+`metrics.definitions`, for the interval that the row states.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final, Literal, TypeAlias
+
+from foundation_lab.analytics.metrics.definitions import Metrics, measure
+from foundation_lab.analytics.metrics.ledger import ROUNDING
+from foundation_lab.analytics.metrics.significance import change_size
+from foundation_lab.analytics.replays.comparison import MUCH_SLOWER, Pair
+from foundation_lab.analytics.replays.episodes import Effect, Episode, Occurrence, lateness
+from foundation_lab.analytics.replays.periods import grossly_worse, observed_spans
+from foundation_lab.analytics.replays.recovery import Recovery
+from foundation_lab.analytics.replays.rule import TOLERANCE
+from foundation_lab.recording.sessions.words import noun_for
+from foundation_lab.recording.work.kinds import SESSIONS, Kind
+
+Baseline: TypeAlias = Literal["no faults", "other faults", "before"]
+"""A rerun without any fault, a rerun with all faults but one, or the time before the first."""
+
+Outcome: TypeAlias = Literal["recovered", "left stuck work", "not recovered", "unknown", "no harm"]
+
+_PERCENTILES: Final = ("p50", "p99")
+
+
+@dataclass(frozen=True)
+class FaultRow:
+    """What some faults did to one stream.
+
+    Attributes:
+        faults: The faults, which acted together.
+        kind: The kind of work.
+        group: Its client, queue or protocol; ``None`` for several of them together.
+        stream: The name of this work in a table.
+        start: When the first fault began, or the earliest work that it interrupted.
+        end: When the stream recovered, or else how far it was observed.
+        compared_with: Where the `baseline` comes from.
+        baseline_end: The end of its interval, which equals `end` for a rerun.
+        baseline: The metrics without the faults.
+        metrics: The metrics with them, of the work that started between `start` and `end`.
+        effect: The test behind this row.
+    """
+
+    faults: tuple[Occurrence, ...]
+    kind: Kind
+    group: str | None
+    stream: str
+    start: float
+    end: float
+    compared_with: Baseline
+    baseline_end: float
+    baseline: Metrics
+    metrics: Metrics
+    effect: Effect = field(repr=False, compare=False)
+
+    @property
+    def is_harmed(self) -> bool:
+        """Whether the stream is significantly worse than its baseline."""
+        return bool(self.effect.harmed)
+
+    @property
+    def is_trouble(self) -> bool:
+        """Whether the harm is more than a slight delay."""
+        is_slower = any(self.worsening(metric) > math.log(MUCH_SLOWER) for metric in _PERCENTILES)
+        return self.effect.is_trouble or (self.is_harmed and is_slower)
+
+    @property
+    def outcome(self) -> Outcome:
+        """How the harm ended."""
+        if not self.is_harmed:
+            has_baseline = self.baseline.total or self.compared_with != "before"
+            return "no harm" if has_baseline else "unknown"
+        if self.effect.recovery.time is not None:
+            return "recovered"
+        if self.recovered_at is not None:
+            return "left stuck work"
+        return "not recovered" if self.effect.recovery.is_lasting else "unknown"
+
+    @property
+    def recovered_at(self) -> float | None:
+        """From when new work was served as in the baseline, if the run shows that."""
+        return _recovery_time(self.effect, self.faults) if self.is_harmed else None
+
+    @property
+    def degraded(self) -> list[str]:
+        """The metrics that show the harm, with the largest change first."""
+        harmed, found = self.effect.harmed, []
+
+        def worse(*metrics: str, by: float = TOLERANCE) -> list[str]:
+            return [metric for metric in metrics if self.worsening(metric) > math.log1p(by)]
+
+        if "errors" in harmed or "unfinished" in harmed:
+            found += worse("error_rate", by=0)
+        if "wait" in harmed:  # a few victims show only in the mean
+            found += worse(*_PERCENTILES) or worse("mean")
+        found.sort(key=self.worsening, reverse=True)
+        if "rate" in harmed or (harmed and not found):  # failures and delays explain it better
+            found += worse("throughput")
+        return found
+
+    @property
+    def size(self) -> float:
+        """The largest change, weighted so that 9 failures of 10 rank below 500 of 1,000."""
+        change = max(map(self.worsening, self.degraded[:1] or ("error_rate", *_PERCENTILES)))
+        return change * math.log1p(max(self.metrics.total, 1))
+
+    def worsening(self, metric: str) -> float:
+        """Return the `change_size` of a metric, positive if it became worse."""
+        before, after = getattr(self.baseline, metric), getattr(self.metrics, metric)
+        if metric == "error_rate" and not self.baseline.total:
+            before = 0
+        return change_size(metric, before, after) * (-1 if metric == "throughput" else 1)
+
+
+def fault_rows(episodes: Sequence[Episode], compared_with: Baseline) -> list[FaultRow]:
+    """Return the rows of successive episodes, grouped by episode and with the worst first.
+
+    A harmless episode has one row, for the stream that changed most.
+    """
+    groups, since = [], -math.inf
+    for episode in episodes:
+        harms = [harm for of_kind in episode.effects for harm in _harms(episode, of_kind)]
+        effects = harms or [effect for effect in episode.of_pairs if _group_of(effect.pair)]
+        rows = [
+            _row(effect, episode, compared_with, since, episodes[0].period.start)
+            for effect in effects or episode.effects
+        ]
+        rows.sort(key=_rank, reverse=True)
+        groups.append(rows if harms else rows[:1])
+        since = max((row.end for row in rows if row.is_harmed), default=since)
+    groups = sorted(filter(None, groups), key=lambda rows: _rank(rows[0]), reverse=True)
+    return [row for rows in groups for row in rows]
+
+
+def _rank(row: FaultRow) -> tuple[bool, bool, bool, float, int]:
+    """Rank work that merely did not start last, since it mostly follows from harm upstream."""
+    is_direct = row.effect.harmed != ("rate",)
+    return row.is_harmed, row.is_trouble, is_direct, row.size, row.metrics.total
+
+
+def _harms(episode: Episode, of_kind: Effect) -> list[Effect]:
+    """Return the harmed streams of one kind; also all of them together, if that shows more."""
+    whole, *tested = (each for each in episode.of_pairs if each.pair.kind == of_kind.pair.kind)
+    victims = sorted((effect for effect in tested if effect.harmed), key=lateness)
+    if whole.harmed and (not victims or whole.is_trouble > any(v.is_trouble for v in victims)):
+        victims.append(whole)
+    if victims:  # together, the streams may show a later recovery than any of them alone
+        victims[-1] = victims[-1].changed(recovery=of_kind.recovery)
+    return [*victims, *_harms_to_untested_streams(whole, tested)]
+
+
+def _harms_to_untested_streams(whole: Effect, tested: list[Effect]) -> Iterator[Effect]:
+    """Yield gross harm to the streams that `compare` pools, because there are so many."""
+    pooled = whole.pair.whole
+    known = {_group_of(effect.pair) for effect in (whole, *tested)}
+    for group in sorted({*pooled.after.groups} - known):
+        usual, affected = whole.usual.of_group(group), whole.affected.of_group(group)
+        if harmed := grossly_worse(pooled, usual, affected):
+            before, after = (run.of_group(group) for run in pooled.runs)
+            pair = replace(pooled, group=group, before=before, after=after)
+            recovery = Recovery(whole.recovery.time if whole.harmed else None)
+            yield Effect(pair, harmed, recovery, usual, affected, pooled)
+
+
+def _row(
+    effect: Effect, episode: Episode, compared_with: Baseline, since: float, first_fault: float
+) -> FaultRow:
+    pair = effect.pair.whole
+    horizon, kind, group = pair.horizons[1], pair.kind, _group_of(pair)
+    start = _start_with_interrupted_work(effect, episode.period.start, since)
+    end = _end(effect, episode, compared_with)
+    calm = start, end
+    if compared_with == "before":
+        calm = horizon[0], _start_with_interrupted_work(effect, first_fault, -math.inf)
+    if group is not None and kind.name == SESSIONS.name:
+        kind = kind._replace(noun=noun_for([group]))
+    uses = Counter(name for other in episode.effects for name in other.of_kind.after.groups)
+    name = f"all {kind.plural}" if group is None else group
+    name += f" ({kind.plural})" if uses[name] > 1 else ""
+    sides = measure(pair.before, horizon, *calm), measure(pair.after, horizon, start, end)
+    return FaultRow(
+        episode.faults, kind, group, name, start, end, compared_with, calm[1], *sides, effect
+    )
+
+
+def _group_of(pair: Pair) -> str | None:
+    groups = {*pair.before.groups, *pair.after.groups}
+    return groups.pop() if len(groups) == 1 else pair.group
+
+
+def _start_with_interrupted_work(effect: Effect, fault_start: float, since: float) -> float:
+    """Return the start of a fault, or of the earliest work in flight that then fared badly.
+
+    Work that started before `since` belongs to an earlier episode.
+    """
+    earlier = effect.pair.whole.after.begun_in(since, fault_start - ROUNDING)
+    in_flight = earlier[earlier.end >= fault_start - ROUNDING]
+    ordinary = effect.usual.wait[~effect.usual.is_overdue].max(initial=0)
+    was_stuck = in_flight.is_overdue & (fault_start - in_flight.start > (ordinary or math.inf))
+    is_victim = in_flight.is_failed | (in_flight.wait > ordinary + ROUNDING)
+    return float(in_flight.start[is_victim & ~was_stuck].min(initial=fault_start))
+
+
+def _end(effect: Effect, episode: Episode, compared_with: Baseline) -> float:
+    period, time = episode.period, _recovery_time(effect, episode.faults)
+    if effect.harmed and time is not None:
+        stuck = effect.affected.start[effect.affected.is_overdue]
+        return float(max(time, stuck.max(initial=-math.inf) + 2 * ROUNDING))
+    if effect.harmed and (effect.recovery.is_lasting or compared_with != "before"):
+        return period.until
+    return max(end for _, end in observed_spans(episode.faults, period.until))
+
+
+def _recovery_time(effect: Effect, faults: Sequence[Occurrence]) -> float | None:
+    keeps_losing_work = any(fault.is_open for fault in faults)
+    if effect.recovery.time is None and not keeps_losing_work:
+        return effect.served_from
+    return effect.recovery.time
