@@ -1,7 +1,9 @@
-"""What changed between two sets of requests, and for whom.
+"""What changed between two sets of requests, and for whom. Start with `comparison`.
 
-Start with `comparison`. `populations` brings the requests into one form, and `cells` sums them.
-`search` looks for slices with the test in `significance`, and `result` puts them into words. Two
-simulations are compared by `of_runs`; `stream_table` has their figures, `statements` words them,
-and `settings` names what was changed between them.
+The search by attributes: `populations` brings the requests into one form, `cells` sums them,
+`search` looks for slices with the test in `significance`, and `verdict` words them.
+
+Simulations: `replicates` measures each stream, and `effects` tests its metrics over sections or
+seeds. The results are ranked for display in `moves`, and recorded in `findings`. For two single
+runs, `of_runs` adds the incidents that `analytics.replays` detects.
 """

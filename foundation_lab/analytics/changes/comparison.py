@@ -27,6 +27,7 @@ from foundation_lab.analytics.changes.search import LEAST_RATIO, MAX_CONDITIONS,
 from foundation_lab.analytics.runs import Sweep
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.formatting import share_text
+from foundation_lab.presentation.prose import Note
 from foundation_lab.recording.recording import Recording, opened_result
 
 MEASURES: Final[tuple[Measure, ...]] = get_args(Measure)
@@ -72,14 +73,13 @@ def what_changed(
     one of 100. Traffic changes with the time of day, so gate a deployment on `regressions` and
     `undecided`.
 
-    Of two simulations, every stream is compared by the rule of `lab.impact`: a change must exceed
-    the noise of the calmer run, and a fifth. If they have the same seed, their requests are held
-    against each other, and periods are tested, too. Swapping them turns each harm into a cure.
-    The result prints as a verdict above the table `streams`. If a large difference may be chance,
-    the verdict says so, but `undecided` stays empty, since seeds often differ that much. Work is
-    not faster if its slow part failed instead. A slower mix of routes is a regression if a cache, a
-    fallback or a fault has diverted the requests. Where the table's `tail` finds nothing, a
-    stream's share beyond 1.5 times the lower p99 may still be one. Further findings are:
+    Two simulations print as a headline and a table with a row per stream. Error rate and p50, mean
+    and p99 latency are tested over 12 sections of the runs, and incidents such as a short outage
+    are found by the rule of `lab.impact`. Every significant change of 1 % or more is a finding;
+    from 20 %, a change for the worse is a regression. `undecided` stays empty, since seeds often
+    differ widely. Work is not faster if its slow part failed instead. A slower mix of routes is a
+    regression if a cache, a fallback or a fault diverted the requests. A change of p99 is recorded
+    as `tail`, with another limit for outliers if the one above misses it. Further findings are:
 
     | finding | part of | compares |
     |---|---|---|
@@ -88,8 +88,8 @@ def what_changed(
     | `begun` | `traffic` | the rate of work that stopped, or that a fault held back |
 
     Of two sweeps, each run is compared with the run of the same seed, stream by stream; of one
-    sweep, each setting with the first. Every change of 1 % or more that Student's test proves over
-    these pairs is a finding, and a large one that it does not prove is `undecided`.
+    sweep, each setting with the first. The same test then runs over the seeds. Every significant
+    change for the worse is a regression, and a large one that is not significant is `undecided`.
 
     Args:
         before: A recording, or a frame of polars or pandas with a row for each request: `duration`
@@ -177,7 +177,7 @@ def _on_other_work(before: object, after: object) -> list[str]:
     if not (isinstance(before, Recording) and isinstance(after, Recording)):
         return []
     return [
-        f"The {words} were not compared; to compare them, give before.{rows} and after.{rows}."
+        Note(f"The {words} were not compared", f"pass before.{rows} and after.{rows}.")
         for words, rows in other_work(before).items()
         if words in other_work(after)
     ]

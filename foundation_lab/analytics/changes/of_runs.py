@@ -1,5 +1,7 @@
-"""The findings of `what_changed` for two simulations; `analytics.replays` decides what they are.
+"""`what_changed` for two single runs.
 
+`effects` finds changes that last throughout the runs. An incident, such as a short outage or a
+hang, fills too few sections for that test; `analytics.replays` finds it, as it does for `impact`.
 The search by attributes adds the routes or customers that changed, but has no say on whole streams.
 """
 
@@ -15,34 +17,33 @@ import polars as pl
 
 from foundation_lab.analytics.autocorrelation import BATCHES
 from foundation_lab.analytics.changes.cells import BLOCKS, NO_VALUE
+from foundation_lab.analytics.changes.effects import LATENCIES, PART_OF, Effect, effects_of
+from foundation_lab.analytics.changes.findings import finding_of, without_repeats
+from foundation_lab.analytics.changes.moves import Move, Overview, move_of
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.result import Change, Changes, OfStreams
 from foundation_lab.analytics.changes.search import LEAST_MOVE
-from foundation_lab.analytics.changes.settings import is_same_model, replay_of
-from foundation_lab.analytics.changes.statements import Wording
-from foundation_lab.analytics.changes.stream_table import Figure, frame_of, rows_of
+from foundation_lab.analytics.changes.settings import changed_settings, is_same_model, replay_of
+from foundation_lab.analytics.changes.stream_table import StreamTable, slice_of
 from foundation_lab.analytics.metrics.ledger import Pieces, ledger_of
+from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair, compare
 from foundation_lab.analytics.replays.episodes import Occurrence
 from foundation_lab.analytics.replays.rule import DEVIATIONS
-from foundation_lab.analytics.replays.shifts import Shift, shifts_of
+from foundation_lab.analytics.replays.shifts import Shift, are_equal_until, shifts_of
 from foundation_lab.analytics.replays.spans import fault_spans
+from foundation_lab.analytics.wording import changes as wording
+from foundation_lab.presentation.prose import plain
+from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.dataframes import backdrop_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.events import cache, fallback, request
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
-_PART_OF: Final[dict[Measure, str]] = {
-    "unfinished": "errors",
-    "errors": "errors",
-    "latency": "latency",
-    "tail": "tail",
-    "wait": "latency",
-    "rate": "traffic",
-}
-"""The measure of `what_changed` that includes each measure of the comparison."""
-
-_MEASURE_OF: Final[dict[Figure, str]] = {"success": "errors", "p50": "latency", "p99": "tail"}
+_REPLAY_RISK: Final = 0.4
+_OTHER_SEED_RISK: Final = 0.004
+"""The part of the false alarm rate that the test over sections may use. Sections are not quite
+independent, and runs with different seeds also differ in their slow waves of load."""
 
 _USUAL_CONFIDENCE: Final = 0.95
 
@@ -67,17 +68,21 @@ class TwoRuns:
         self._strictness = _critical_t(confidence) / _critical_t(_USUAL_CONFIDENCE)
         self._own_faults = _faults_only_of(before, after), _faults_only_of(after, before)
         self.pairs = compare(*self._ledgers)
+        self._is_replay = before.facts.seed == after.facts.seed
+        self._table = StreamTable(self.pairs, before, after)
+        risk = (1 - confidence) * (_REPLAY_RISK if self._is_replay else _OTHER_SEED_RISK)
+        self._effects = effects_of(list(self._table.pairs), measures, 1 - risk)
         shifts = shifts_of(
             self.pairs,
             *self._own_faults,
-            is_replay=before.facts.seed == after.facts.seed,
+            is_replay=self._is_replay,
             strictness=self._strictness,
         )
         self._delays = [shift for shift in shifts if shift.measure in DELAYS]
         self.shifts = [
             shift._replace(period=shift.period and _rounded_outwards(*shift.period))
             for shift in shifts
-            if _PART_OF[shift.measure] in measures
+            if PART_OF[shift.measure] in measures
         ]
 
     @property
@@ -119,39 +124,91 @@ class TwoRuns:
         if not any(change.measure in DELAYS for change in findings):
             delays = [self._change(shift) for shift in of_mix if shift.measure in DELAYS]
             notes += [f"The other mix changed the durations of {change}" for change in delays[:1]]
+        has_other_routes = has_other_mix and any(
+            change.measure == "traffic" and not self._is_stream(change) for change in slices
+        )
+        lasting = self._lasting_effects(searched.noun if has_other_routes else None)
+        further = (
+            finding_of(effect, in_model_time=self._in_model_time, is_tolerated=is_tolerated)
+            for effect, is_tolerated in lasting
+        )
+        findings += tuple(without_repeats(further, findings))
+        overview = self._overview(shifts, lasting)
         can_be_compared = {"latency", "errors"} & {*searched.measures} or not findings
         return replace(
             searched,
-            findings=findings,
+            findings=tuple(sorted(findings, key=lambda change: not change.is_regression)),
             undecided=(),
             measures=searched.measures if can_be_compared else tuple(self._measures),
             notes=(*notes, *searched.notes),
             replay=replay_of(*self._runs, differs=any(pair.differs for pair in self.pairs)),
-            of_streams=self._of_streams(shifts, slices, has_other_mix=has_other_mix),
+            of_streams=self._of_streams(overview, shifts, slices),
+            _overview=overview,
+        )
+
+    def _lasting_effects(self, remixed: str | None) -> list[tuple[Effect, bool]]:
+        """Return each significant effect and whether it is tolerated; those that are come last.
+
+        Neither the latency of the `remixed` kind of work, whose clients chose other routes, nor the
+        effect of added faults is judged here: the search and the rule of `impact` do that.
+        """
+        onset = min((fault.start for faults in self._own_faults for fault in faults), default=0)
+        is_of_faults = self._is_replay and onset > 0 and are_equal_until(self.pairs, onset)
+
+        def is_tolerated(effect: Effect) -> bool:
+            return (
+                not effect.exceeds_tolerance
+                or (effect.stream.noun == remixed and effect.metric in LATENCIES)
+                or (is_of_faults and bool(self._own_faults[effect.rose]))
+            )
+
+        found = [effect for effect in self._effects if effect.outcome is Outcome.FOUND]
+        return [(effect, is_tolerated(effect)) for effect in sorted(found, key=is_tolerated)]
+
+    def _overview(
+        self, shifts: Sequence[Shift], lasting: Sequence[tuple[Effect, bool]]
+    ) -> Overview:
+        rows = self._table.rows
+        moves = [
+            replace(move, is_lost_work=self._has_lost_work(shift))
+            for shift in shifts
+            if shift.pair.group is not None or len(_alike(shifts, shift)) == 1
+            for move in self._table.moves(shift)
+        ]
+        moves += [replace(move_of(effect, rows), is_tolerated=flag) for effect, flag in lasting]
+        write = Formatter(self._runs[1].clock, self._in_model_time)
+        first, second = (run.facts.seed for run in self._runs)
+        return replace(
+            Overview.of(rows, self._effects, moves, write),
+            edits=changed_settings(*self._runs) if self._is_replay else "",
+            scope=f"seed {first}" if self._is_replay else f"seeds {first} and {second}",
         )
 
     def _of_streams(
-        self, shifts: Sequence[Shift], slices: Sequence[Change], *, has_other_mix: bool
+        self, overview: Overview, shifts: Sequence[Shift], slices: Sequence[Change]
     ) -> OfStreams:
-        rows = rows_of(self.pairs, *self._runs)
-        wording = Wording(rows, shifts, in_model_time=self._in_model_time)
-        lost = {shift.pair.kind.name for shift in shifts if self._has_lost_work(shift)}
-        statements = wording.statements(lost)
+        """Return the panels: the largest move of each kind of work, topic and direction."""
         slices = [change for change in slices if not self._repeats(change, shifts)]
         slices = _without_refusals(slices, shifts)
-        # Another mix, or a slice that changed, is a better reason for a figure than chance.
-        is_explained = has_other_mix or any(change.measure != "traffic" for change in slices)
-        figures = [figure for figure, measure in _MEASURE_OF.items() if measure in self._measures]
-        figures = [] if is_explained else figures
-        undecided = "" if statements or slices else wording.undecided(figures)
+        largest: dict[object, Move] = {}
+        for move in (*overview.leading, *overview.moves):
+            largest.setdefault((move.row.noun, move.topic, move.is_harm), move)
+        is_quiet = not (largest or slices)
+        doubts = overview.doubts[: is_quiet and overview.is_inconclusive]
+        rows = [move.row for move in doubts] or overview.rows[:is_quiet]
+        defaults = [Move(row, metric) for row in rows for metric in ("p50", "p99", "error_rate")]
+        panels = [
+            self._table.statement(move, plain(wording.clause(move, overview.write)))
+            for move in largest.values() or defaults
+        ]
         return OfStreams(
-            frame=frame_of(rows),
-            statements=tuple(statements),
-            remarks=tuple(wording.remarks([] if undecided else figures)),
+            frame=self._table.frame(),
+            statements=() if is_quiet else tuple(panels),
+            remarks=tuple(wording.cautions(overview, is_sweep=False)),
             slices=tuple(slices),
-            overview=() if statements or slices else tuple(wording.overview()),
+            overview=tuple(replace(panel, is_harm=None) for panel in panels if is_quiet),
             in_model_time=self._in_model_time,
-            undecided=undecided,
+            undecided=wording.clause(doubts[0], overview.write) if doubts else "",
             backdrops=tuple(filter(None, map(backdrop_of, self._runs))),
         )
 
@@ -201,7 +258,7 @@ class TwoRuns:
             return True
         is_of_all = change.slice == f"all {change.noun}s"
         return is_of_all and any(
-            _PART_OF[shift.measure] == change.measure and shift.is_harm == change.is_regression
+            PART_OF[shift.measure] == change.measure and shift.is_harm == change.is_regression
             for shift in own
         )
 
@@ -220,7 +277,7 @@ class TwoRuns:
 
     def _findings(self, shifts: Sequence[Shift], *, by_stream: bool) -> Iterator[Change]:
         """Yield the changes of each kind of work, or else those of its clients or queues."""
-        order = list(_PART_OF)
+        order = list(PART_OF)
         for shift in sorted(shifts, key=lambda shift: order.index(shift.measure)):
             has_total = any(other.pair.group is None for other in _alike(shifts, shift))
             if shift.pair.group is None or (by_stream and not has_total):
@@ -264,10 +321,7 @@ class TwoRuns:
             with np.errstate(divide="ignore", invalid="ignore"):
                 ratios = higher / bases if after > before else bases[::-1] / higher
         low, ratio, high = ratios.tolist()
-        conditions = {} if pair.group is None else {pair.kind.group_noun: pair.group}
-        label = (
-            f"{pair.kind.group_noun} = {pair.group}" if conditions else f"all {pair.kind.plural}"
-        )
+        label, conditions = slice_of(pair)
         return Change(
             measure="begun" if self._has_lost_work(shift) else measure,
             slice=label,

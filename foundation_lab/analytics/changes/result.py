@@ -12,14 +12,16 @@ import polars as pl
 
 from foundation_lab.analytics.changes.search import LEAST_RATIO
 from foundation_lab.analytics.changes.settings import Replay
-from foundation_lab.analytics.changes.statements import Statement, period_text
-from foundation_lab.analytics.changes.stream_table import SCHEMA, aligned, texts_of
-from foundation_lab.analytics.changes.verdict import across_seeds, verdict
+from foundation_lab.analytics.changes.stream_table import SCHEMA, Statement
+from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.analytics.display import About, Redirecting
+from foundation_lab.analytics.wording import changes as wording
 from foundation_lab.formatting import count_text, duration_text, printable, share_text
-from foundation_lab.recording import overview
+from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE, TEXT, Formatter
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.changes.moves import Overview
     from foundation_lab.recording.dataframes import Backdrop
 
 _FEW_FAILURES: Final = 0.01
@@ -51,7 +53,8 @@ class Change:
         before: The median in seconds, the share, or the rate. For a new value, such as a version,
             it is that of the earlier requests that meet the other conditions.
         after: The same for the later side.
-        ratio: After over before. For latency, it compares geometric means within each route.
+        ratio: After over before. For latency, it compares geometric means within each route,
+            or medians if it comes from the test over seeds or sections.
         low: The lower end of the interval of the ratio; the intervals of a result hold together.
         high: Its upper end, which may be infinite.
         requests: The number of later requests in the slice that the measure counts.
@@ -66,6 +69,8 @@ class Change:
         setting: For a sweep with several settings, the name of the later one.
         seeds: For sweeps, the number of pairs of runs; the figures are their means.
         agreeing: The number of those pairs in which the measure moved in this direction.
+        is_tolerated: For two simulations, whether the change is significant but does not count as
+            a regression, usually because it is below 20 %.
     """
 
     measure: Literal["latency", "tail", "errors", "traffic", "rate", "unfinished", "wait", "begun"]
@@ -85,13 +90,14 @@ class Change:
     setting: str = field(default="", repr=False)
     seeds: int = field(default=0, repr=False)
     agreeing: int = field(default=0, repr=False)
+    is_tolerated: bool = field(default=False, repr=False)
 
     @property
     def is_regression(self) -> bool:
         """Whether work became slower, fails, hangs or no longer begins; traffic never counts."""
         if self.measure == "begun":
             return self.ratio < 1
-        return self.measure not in {"traffic", "rate"} and self.ratio > 1
+        return self.measure not in {"traffic", "rate"} and self.ratio > 1 and not self.is_tolerated
 
     @property
     def summary(self) -> str:
@@ -113,18 +119,17 @@ class Change:
 
     def __str__(self) -> str:
         same = f" (the same {self.noun}s as {' or '.join(self.same_as)})" if self.same_as else ""
-        seeds = f"; {self._in_seeds}" if self.agreeing else ""
+        seeds = (
+            f"; in {self.agreeing:,} of {count_text(self.seeds, 'seed')}" if self.agreeing else ""
+        )
         return f"{self._subject}{same}: {self.summary}{seeds}."
 
     @property
     def _subject(self) -> str:
         if self.period:
-            return f"{self.slice} {period_text(self.period, in_model_time=self.in_model_time)}"
+            start, end = (f"{time:,.12g}{' s' * (not self.in_model_time)}" for time in self.period)
+            return f"{self.slice} from {start} to {end}"
         return f"{self.slice} with {self.setting}" if self.setting else self.slice
-
-    @property
-    def _in_seeds(self) -> str:
-        return f"in {self.agreeing:,} of {count_text(self.seeds, 'seed')}"
 
     @property
     def _hides_in_median(self) -> bool:
@@ -166,7 +171,7 @@ class OfStreams(NamedTuple):
     Attributes:
         frame: `Changes.streams`.
         statements: The changes of whole streams, the largest first.
-        remarks: Clauses on figures that are no findings, but would mislead.
+        remarks: The cautions on the table.
         slices: The findings on routes or attributes.
         overview: What a plot shows if nothing changed.
         in_model_time: As in `Change`.
@@ -185,15 +190,18 @@ class OfStreams(NamedTuple):
 
     @property
     def texts(self) -> list[list[str]]:
-        """The headings and the cells of the table."""
-        return texts_of(self.frame, in_model_time=self.in_model_time)
+        """The headings and the cells of `frame`, formatted."""
+        write, shown = Formatter(in_model_time=self.in_model_time), self.frame.drop("work")
+        units = TEXT, TEXT, SHARE, SECONDS, SECONDS, PER_SECOND, COUNT
+        headings = [name.replace("_", " ") for name in shown.columns]
+        return [headings, *(list(map(write.value, row, units)) for row in shown.rows())]
 
 
 @dataclass(frozen=True, repr=False)
 class Changes(Redirecting):
     """Result of `what_changed`; `lab.plot` draws it.
 
-    It prints as its `sentences`, or for two simulations as a verdict above the table `streams`.
+    Simulations and sweeps print as a `headline` and a table; other input as its `sentences`.
 
     Attributes:
         findings: The changes, regressions first.
@@ -207,7 +215,7 @@ class Changes(Redirecting):
         private_columns: The columns that are not known labels; pages and figures hide their values.
         replay: For two simulations with the same seed: that seed, and what was changed.
         across_seeds: For sweeps: what the answer rests on, its outcome and its cautions.
-        of_streams: For two simulations: the parts of the verdict and of the table.
+        of_streams: For two simulations: the data of the plot.
     """
 
     findings: tuple[Change, ...]
@@ -222,6 +230,32 @@ class Changes(Redirecting):
     replay: Replay | None = field(default=None, kw_only=True)
     across_seeds: About | None = field(default=None, kw_only=True)
     of_streams: OfStreams | None = field(default=None, kw_only=True, compare=False)
+    _overview: Overview | None = field(default=None, kw_only=True, compare=False)
+
+    @property
+    def headline(self) -> str:
+        """The main result in words."""
+        return card.headline if (card := self._card) else verdict(self)
+
+    @property
+    def cautions(self) -> tuple[str, ...]:
+        """Why this result may mislead, including what could not be compared."""
+        of_runs = self.across_seeds.cautions if self.across_seeds else ()
+        is_sweep = self.across_seeds is not None
+        of_table = wording.cautions(self._overview, is_sweep=is_sweep) if self._overview else ()
+        return (*of_runs, *of_table, *self.notes)
+
+    @property
+    def _card(self) -> Card | None:
+        """What is displayed for simulations."""
+        if self._overview is None:
+            return None
+        if not self.measures:
+            return Card("The two sides cannot be compared.", cautions=self.cautions)
+        found = self._overview.with_slices(self.of_streams.slices if self.of_streams else ())
+        is_identical = self.replay is not None and not self.replay.differs
+        headline = wording.headline(found, is_identical=is_identical)
+        return Card(headline, wording.table(found), wording.footer(found), self.cautions)
 
     @property
     def regressions(self) -> tuple[Change, ...]:
@@ -261,7 +295,8 @@ class Changes(Redirecting):
         - `work`: its kind of work. A kind with more than 20 streams has one row for all of them.
         - `success`: the share of successes in the work that ended or is overdue.
         - `p50` and `p99`: the durations of the successes, in seconds.
-        - `throughput`: the work that ended per second, with any outcome.
+        - `throughput`: the work that ended per second, with any outcome. The printed table counts
+          only successes.
         - `left_waiting`: the work that had not ended with the run.
         """
         return self.of_streams.frame if self.of_streams else pl.DataFrame(schema=SCHEMA)
@@ -304,30 +339,15 @@ class Changes(Redirecting):
 
     def _about(self) -> About | None:
         """Return what `analytics.conclusion` says of the result."""
-        return self.across_seeds and replace(self.across_seeds, lead=(across_seeds(self)[:-1],))
-
-    @property
-    def _on_seed(self) -> list[str]:
-        """What the differences of a replay are facts of."""
-        if self.replay is None:
-            return []
-        return [f"This holds for seed {self.replay.seed}; a sweep shows other seeds."]
+        lead = (self.headline.removesuffix("."),)
+        return self.across_seeds and replace(self.across_seeds, lead=lead, cautions=self.cautions)
 
     def __repr__(self) -> str:
-        lines = self.sentences
-        if self.of_streams and self.measures:
-            table = aligned([list(map(printable, line)) for line in self.of_streams.texts])
-            lines = [verdict(self), *table, *self.notes, *self._on_seed]
-        elif self.across_seeds:
-            lines = [verdict(self), *lines]
-        return "\n".join(map(printable, lines))
+        return card.text() if (card := self._card) else "\n".join(map(printable, self.sentences))
 
     def _repr_html_(self) -> str:
-        if self.of_streams and self.measures:
-            details = [line for line in self.sentences if line not in self.notes]
-            cell = overview.cells().comparison_cell
-            notes = [*self.notes, *self._on_seed]
-            return str(cell(verdict(self), self.of_streams.texts, notes, details))
+        if card := self._card:
+            return card.html()
         evidence = map(html.escape, self.sentences if self.measures else [])
         return "<br>".join([f"<b>{html.escape(verdict(self))}</b>", *evidence])
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
 from foundation_lab.formatting import first_few
+from foundation_lab.presentation.prose import code, plain
 from foundation_lab.recording.origin import model_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
@@ -38,12 +39,17 @@ def is_same_model(before: Facts, after: Facts) -> bool:
 
 def replay_of(run: Recording, replay: Recording, *, differs: bool) -> Replay | None:
     """Return how one run replays another; ``None`` if their seeds differ."""
-    before, after = run.facts, replay.facts
-    if before.seed != after.seed:
+    if run.facts.seed != replay.facts.seed:
         return None
+    return Replay(replay.facts.seed, plain(changed_settings(run, replay)), differs)
+
+
+def changed_settings(run: Recording, replay: Recording) -> str:
+    """Return a phrase such as "`db.size=4` and an edited `RATE`"; empty if nothing is known."""
+    before, after = run.facts, replay.facts
     changes: list[str] = []
     if before.function and after.function and is_same_model(before, after):
-        changes += [f"an edited {name}" for name in _edits_between(run, replay)]
+        changes += [f"an edited {code(name)}" for name in _edits_between(run, replay)]
         changes += _differences(before.function.arguments, after.function.arguments)
     elif before.scenario and after.scenario:
         old, new = (
@@ -51,7 +57,7 @@ def replay_of(run: Recording, replay: Recording, *, differs: bool) -> Replay | N
             for each in (before.scenario, after.scenario)
         )
         changes += _differences(old, new)
-    return Replay(after.seed, without_secrets(first_few(changes, _MOST_NAMED)), differs)
+    return first_few(changes, _MOST_NAMED)
 
 
 def _edits_between(run: Recording, replay: Recording) -> list[str]:
@@ -66,13 +72,14 @@ def _differences(old: Any, new: Any, path: tuple[str, ...] = ()) -> Iterator[str
         return
     if isinstance(old, list | tuple) and isinstance(new, list | tuple) and len(old) == len(new):
         old, new = dict(enumerate(old)), dict(enumerate(new))
-    name = ".".join(path)
+    name = without_secrets(".".join(path))
     if isinstance(old, Mapping) and isinstance(new, Mapping):
         for key in {**new, **old}:
             yield from _differences(old.get(key), new.get(key), (*path, str(key)))
     elif new is None:
-        yield f"the default of {name}"
+        yield f"the default of {code(name)}"
     elif isinstance(new, Mapping | list | tuple) or len(str(new)) > _LONGEST_VALUE:
-        yield f"{name} {'added' if old is None else 'changed'}"
+        yield f"{code(name)} {'added' if old is None else 'changed'}"
     else:
-        yield f"{name}={new:g}" if isinstance(new, float) else f"{name}={new}"
+        value = f"{new:g}" if isinstance(new, float) else new
+        yield code(without_secrets(f"{name}={value}"))

@@ -1,173 +1,180 @@
-"""The table under the verdict on two simulations: five figures of each stream, before and after."""
+"""The streams of two single runs: their rows, the cells that show an incident, and their frames."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
-from typing import Final, Literal, NamedTuple, TypeAlias
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Final
 
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.changes.effects import LATENCIES
+from foundation_lab.analytics.changes.moves import Move, Row
 from foundation_lab.analytics.changes.populations import NAMES
-from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
+from foundation_lab.analytics.changes.replicates import Contrast, Profile, Summary, ratio
 from foundation_lab.analytics.metrics.streams import streams_of
-from foundation_lab.analytics.replays.backlog import ends_with_backlog
-from foundation_lab.analytics.replays.comparison import MOST_GROUPS, Pair
-from foundation_lab.formatting import duration_text, nice_width, number_text, share_text
-from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.kinds import words_for
+from foundation_lab.analytics.replays.comparison import DELAYS, MOST_GROUPS, Pair
+from foundation_lab.analytics.replays.rule import TOLERANCE
+from foundation_lab.formatting import nice_width
 
-Figure: TypeAlias = Literal["success", "p50", "p99", "throughput", "left_waiting", "mean_wait"]
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
 
-FIGURES: Final[tuple[Figure, ...]] = ("success", "p50", "p99", "throughput", "left_waiting")
-"""The figures of the table."""
+    from foundation_lab.analytics.replays.shifts import Shift
+    from foundation_lab.recording.recording import Recording
 
 SCHEMA: Final[dict[str, pl.DataType]] = {
     **dict.fromkeys(("stream", "work", "run"), pl.String()),
-    **dict.fromkeys(map(str, FIGURES), pl.Float64()),
+    **dict.fromkeys(("success", "p50", "p99", "throughput"), pl.Float64()),
     "left_waiting": pl.Int64(),
 }
+
+_FIGURES: Final = {
+    **dict.fromkeys(("error_rate", "errors"), "success"),
+    **dict.fromkeys(("stuck", "unfinished", "in_flight", "backlog"), "left_waiting"),
+    **dict.fromkeys(("mean", "wait"), "mean_wait"),
+}
+"""The curve that shows a metric, if it has another name."""
 
 _WINDOWS: Final = 30
 """A plot has about this many points for each run."""
 
 
-class Row(NamedTuple):
-    """One stream in two runs: its name, its work in words such as ``requests of web``, and that."""
+@dataclass(frozen=True)
+class Statement:
+    """A panel of the plot of two runs.
 
-    name: str
-    words: str
-    pair: Pair
+    Attributes:
+        text: Its heading.
+        figure: What it draws: a column of `Changes.streams`, ``mean_wait`` or ``rate``.
+        is_harm: Whether the second run is the worse one; ``None`` for more or less load.
+        period: The period that it highlights, if any.
+        course: The curves: `time`, `before` and `after`.
+    """
 
-    def values(
-        self, figure: Figure, period: tuple[float, float] | None = None
-    ) -> tuple[float, float]:
-        """Return a figure of both runs, or of the work that began in a period; NaN without any."""
-        start, end = period or (-math.inf, math.inf)
-        before, after = (
-            _value(figure, pieces.begun_in(start, end), min(end, last) - max(start, first))
-            for pieces, (first, last) in zip(self.pair.runs, self.pair.horizons, strict=True)
-        )
-        return before, after
+    text: str
+    figure: str
+    is_harm: bool | None
+    period: tuple[float, float] | None
+    course: pl.DataFrame = field(repr=False, compare=False)
 
-    @property
-    def backlogs(self) -> list[bool]:
-        """Whether each run ends with a backlog. Work that hangs is none."""
-        return [
-            not pieces.is_overdue.any() and ends_with_backlog(pieces, last - first)
-            for pieces, (first, last) in zip(self.pair.runs, self.pair.horizons, strict=True)
+
+class StreamTable:
+    """A row for each stream of either run; very many streams of a kind share one.
+
+    Attributes:
+        pairs: The work of each stream.
+        rows: The metrics of each.
+    """
+
+    def __init__(self, pairs: Sequence[Pair], before: Recording, after: Recording) -> None:
+        self.pairs = dict(_streams(pairs, before, after))
+        self.rows = [Row.of(stream) for stream in self.pairs]
+
+    def pair_of(self, row: Row) -> Pair:
+        """Return the work of a row's stream."""
+        return next(pair for stream, pair in self.pairs.items() if stream is row.stream)
+
+    def frame(self) -> pl.DataFrame:
+        """Return the table as `Changes.streams` describes it."""
+        lines = []
+        for stream, pair in self.pairs.items():
+            sides = zip(NAMES, stream.wholes[0], pair.horizons, strict=True)
+            for run, (values, _), (first, last) in sides:
+                success = ratio(values["succeeded"], values["total"])
+                ending = ratio(values["ended"], last - first), values["in_flight"]
+                numbers = success, values["p50"], values["p99"], *ending
+                lines.append((stream.name, pair.kind.name, run, *numbers))
+        return pl.DataFrame(lines, schema=SCHEMA, orient="row").fill_nan(None)
+
+    def moves(self, shift: Shift) -> Iterator[Move]:
+        """Yield the cells that show a shift, in each stream that it concerns."""
+        rows = [
+            row
+            for row, pair in zip(self.rows, self.pairs.values(), strict=True)
+            if pair.kind.name == shift.pair.kind.name and shift.pair.group in {None, pair.group}
         ]
+        rose = shift.is_harm != (shift.measure == "rate")
+        for whole in [row for row in rows if shift.shows_in(self.pair_of(row))] or rows:
+            row = self._during(whole, *shift.period) if shift.period else whole
+            if shift.measure in DELAYS:
+                moves = _delays(row, rose=rose)
+                if whole.values["backlog"][rose] and not whole.values["backlog"][not rose]:
+                    moves.append(Move(whole, "in_flight"))
+            else:
+                moves = [Move.showing(row, shift.measure, rose=rose)]
+            # In a short period, the better run may happen to have no work.
+            yield from (
+                move
+                for move in moves
+                if move.went(up=rose)
+                or (math.isnan(move.values[not rose]) and move.values[rose] > 0)
+            )
 
-    @property
-    def is_always_overloaded(self) -> bool:
-        """Whether both runs end with a backlog, in which the successes have waited, too.
-
-        Open connections and work that is due later also pile up, but they delay nothing.
-        """
-        return all(self.backlogs) and all(
-            p99 > pieces.wait[pieces.is_open].mean()
-            for p99, pieces in zip(self.values("p99"), self.pair.runs, strict=True)
-        )
-
-    def course(self, figure: Figure) -> pl.DataFrame:
-        """Return a figure over time: `time`, `before` and `after`; a run that is over has NaN."""
-        first, last = float(np.min(self.pair.horizons)), float(np.max(self.pair.horizons))
+    def statement(self, move: Move, text: str) -> Statement:
+        """Return the panel for a move. A run that is over has NaN."""
+        pair, figure = self.pair_of(move.row), _FIGURES.get(move.metric, move.metric)
+        metric = "in_flight" if figure == "left_waiting" else move.metric
+        first, last = float(np.min(pair.horizons)), float(np.max(pair.horizons))
         width = nice_width(last - first, _WINDOWS)
         starts = first + width * np.arange(max(round((last - first) / width), 1))
         ends = np.append(starts[1:], last)
-        columns = {"time": ends if figure == "left_waiting" else (starts + ends) / 2}
-        for name, pieces, (_, until) in zip(NAMES, self.pair.runs, self.pair.horizons, strict=True):
-            if figure == "left_waiting":
-                ended = np.sort(pieces.end[~pieces.is_open])
-                values = pieces.start.searchsorted(ends, "right") - ended.searchsorted(
-                    ends, "right"
-                )
-            else:
-                values = np.array(
-                    [
-                        _value(figure, pieces.begun_in(start, end), min(end, until) - start)
-                        for start, end in zip(starts, ends, strict=True)
-                    ]
-                )
+        windows = [self._during(move.row, *window) for window in zip(starts, ends, strict=True)]
+        curves = np.array([window.values[metric] for window in windows]).T
+        columns = {"time": ends if metric == "in_flight" else (starts + ends) / 2}
+        for name, curve, (_, until) in zip(NAMES, curves, pair.horizons, strict=True):
+            values = 1 - curve if figure == "success" else curve
             columns[name] = np.where(starts < until, values, np.nan)
-        return pl.DataFrame(columns)
+        return Statement(text, figure, move.is_harm, move.row.period, pl.DataFrame(columns))
+
+    def _during(self, row: Row, start: float, end: float) -> Row:
+        pair = self.pair_of(row)
+        before, after = (
+            Summary.of(work, horizon, start, end).values
+            for work, horizon in zip(pair.runs, pair.horizons, strict=True)
+        )
+        values = {metric: (before[metric], after[metric]) for metric in before}
+        weight = ratio(end - start, float(np.ptp(pair.horizons)))
+        return replace(row, values=values, period=(start, end), weight=weight)
 
 
-def rows_of(pairs: Sequence[Pair], before: Recording, after: Recording) -> list[Row]:
-    """Return a row for each stream of either run; very many streams of a kind share one."""
-    streams = {
-        (stream.kind.name, stream.group): stream
-        for run in (before, after)
-        for stream in streams_of(run)
-    }
-    rows = []
+def slice_of(pair: Pair) -> tuple[str, dict[str, str]]:
+    """Return `Change.slice` and `Change.conditions` for some work."""
+    if pair.group is None:
+        return f"all {pair.kind.plural}", {}
+    return f"{pair.kind.group_noun} = {pair.group}", {pair.kind.group_noun: pair.group}
+
+
+def _streams(pairs: Sequence[Pair], *runs: Recording) -> Iterator[tuple[Contrast, Pair]]:
+    streams = {(own.kind.name, own.group): own for run in runs for own in streams_of(run)}
     for whole in (pair for pair in pairs if pair.group is None):
-        kind = whole.kind
-        own = [stream for stream in streams.values() if stream.kind.name == kind.name]
-        if len(own) > MOST_GROUPS:
-            rows.append(Row(f"all {kind.plural}", kind.plural, whole))
+        groups = {
+            own.name: own.group for own in streams.values() if own.kind.name == whole.kind.name
+        }
+        if len(groups) > MOST_GROUPS:
+            yield _contrast(f"all {whole.kind.plural}", whole), whole
             continue
-        for stream in sorted(own, key=lambda stream: stream.name):
-            first, second = (run.of_group(stream.group) for run in whole.runs)
-            pair = Pair(stream.kind, stream.group, first, second, whole.horizons)
-            rows.append(Row(stream.name, words_for(stream.kind, stream.group), pair))
-    return rows
+        for name, group in sorted(groups.items()):
+            before, after = (run.of_group(group) for run in whole.runs)
+            pair = Pair(whole.kind, group, before, after, whole.horizons)
+            yield _contrast(name, pair if len(groups) > 1 else whole), pair
 
 
-def frame_of(rows: Sequence[Row]) -> pl.DataFrame:
-    """Return the table as `Changes.streams` describes it."""
-    lines = [
-        (row.name, row.pair.kind.name, name, *values)
-        for row in rows
-        for name, *values in zip(NAMES, *map(row.values, FIGURES), strict=True)
-    ]
-    return pl.DataFrame(lines, schema=SCHEMA, orient="row").fill_nan(None)
+def _contrast(name: str, pair: Pair) -> Contrast:
+    before, after = map(Profile.of, pair.runs, pair.horizons)
+    label, conditions = slice_of(pair)
+    return Contrast(
+        name=name, noun=pair.kind.noun, slice=label, conditions=conditions, runs=[(before, after)]
+    )
 
 
-def texts_of(frame: pl.DataFrame, *, in_model_time: bool) -> list[list[str]]:
-    """Return the headings and the cells of the table."""
-    lines = [["stream", "run", *(figure.replace("_", " ") for figure in FIGURES)]]
-    for row in frame.iter_rows(named=True):
-        figures = (figure_text(name, row[name], in_model_time=in_model_time) for name in FIGURES)
-        lines.append([row["stream"] if row["run"] == NAMES[0] else "", row["run"], *figures])
-    return lines
-
-
-def aligned(texts: Sequence[Sequence[str]]) -> list[str]:
-    """Return the lines of a table, with the names at the left and the figures at the right."""
-    widths = [max(map(len, column)) for column in zip(*texts, strict=True)]
-    pads = [str.ljust] * (len(widths) - len(FIGURES)) + [str.rjust] * len(FIGURES)
-    return [
-        "  ".join(pad(text, width) for pad, text, width in zip(pads, line, widths, strict=True))
-        for line in texts
-    ]
-
-
-def figure_text(figure: Figure, value: float | None, *, in_model_time: bool) -> str:
-    """Return a figure with its unit."""
-    if value is None or math.isnan(value):
-        return "—"
-    match figure:
-        case "success":
-            return share_text(value)
-        case "left_waiting":
-            return f"{value:,.0f}"
-        case "throughput":
-            return number_text(value) + ("/unit" if in_model_time else "/s")
-    return f"{number_text(value)} units" if in_model_time else duration_text(value)
-
-
-def _value(figure: Figure, pieces: Pieces, seconds: float) -> float:
-    match figure:
-        case "success":
-            return int(pieces.is_ok.sum()) / pieces.judged if pieces.judged else math.nan
-        case "throughput":
-            return int(np.sum(~pieces.is_open)) / seconds if seconds > ROUNDING else math.nan
-        case "left_waiting":
-            return int(pieces.is_open.sum())
-        case "mean_wait":
-            waits = pieces.wait[~pieces.is_failed]
-            return float(waits.mean()) if len(waits) else math.nan
-    durations, share = pieces.wait[pieces.is_ok], 0.5 if figure == "p50" else 0.99
-    return float(np.quantile(durations, share)) if len(durations) else math.nan
+def _delays(row: Row, *, rose: bool) -> list[Move]:
+    """Return the statistics of latency that show a delay, or else the mean wait."""
+    moves = [move for metric in LATENCIES if (move := Move(row, metric)).went(up=rose)]
+    large = [move for move in moves if move.size > math.log1p(TOLERANCE)]
+    if large or Move(row, "stuck").went(up=rose):  # stuck work adds its age, but slows no other
+        return large
+    wait = Move(row, "wait")
+    is_of_open_work = wait.went(up=rose) and wait.size > math.log1p(TOLERANCE)
+    return [wait if is_of_open_work else max(moves, key=lambda move: move.size, default=wait)]

@@ -11,10 +11,13 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.changes.findings import blocks_of
+from foundation_lab.analytics.changes.moves import Move, Overview
 from foundation_lab.analytics.changes.redaction import for_pages
-from foundation_lab.analytics.changes.statements import Statement
-from foundation_lab.analytics.changes.verdict import finding_clause, verdict
+from foundation_lab.analytics.changes.stream_table import Statement
+from foundation_lab.analytics.wording.changes import clause
 from foundation_lab.formatting import unit_of
+from foundation_lab.presentation.prose import plain, statement_of
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.incidents import faults_of
@@ -51,9 +54,15 @@ _DURATIONS: Final = {"latency": "median", "wait": "mean wait"}
 def changes(result: Changes) -> Chart:
     """Return a panel for each finding; without findings, for latency and errors of all requests."""
     result = for_pages(result)
-    if result.of_streams and result.measures:
-        return _of_runs(result, result.of_streams)
-    return _of_findings(result)
+    if result._overview is None or not result.measures:
+        return _of_findings(result)
+    if result.of_streams:
+        chart = _of_runs(result, result.of_streams, result._overview)
+    else:
+        chart = _of_findings(result)
+    cautions = filter(None, (plain(statement_of(text)) for text in result.cautions))
+    notes = (plain(result._overview.scope), *chart.notes, *cautions)
+    return replace(chart, finding=plain(result.headline).removesuffix("."), notes=notes)
 
 
 def _of_findings(result: Changes) -> Chart:
@@ -72,17 +81,24 @@ def _of_findings(result: Changes) -> Chart:
     has_one_clock = all(each.blocks["time"].count() for each in shown)
     if has_one_clock:
         time = Axis("time (model units)" if shown[0].in_model_time else "time (s)", from_zero=True)
-    canvas = Canvas(_TITLE, time, headings=[""] * len(shown), panel_height=150, gap=55)
+    panels = [
+        (
+            change,
+            _scale(change),
+            f"{'undecided: ' * (change in result.undecided)}{change._subject}: {change.summary}",
+        )
+        for change in shown
+    ]
+    if result._overview:
+        panels[:0] = _leading_panels(result._overview, changed)
+    canvas = Canvas(_TITLE, time, headings=[""] * len(panels), panel_height=150, gap=55)
     if result.across_seeds is not None:
-        canvas.notes += [caution.partition(";")[0] for caution in result.across_seeds.cautions]
-        canvas.notes += [] if changed else ["nothing changed by more than it varies by seed"]
-        canvas.notes += [result.across_seeds.rows, BANDS]
+        canvas.notes.append(BANDS)
     elif not changed:
         canvas.notes.append("no group changed by more than it varies over time")
     if len(changed) > MAX_PANELS:
         canvas.notes.append(f"the first {MAX_PANELS} of {len(changed)} findings")
-    for panel, change in enumerate(shown):
-        name, unit, factor = _scale(change)
+    for panel, (change, (name, unit, factor), _) in enumerate(panels):
         canvas.set_axes(panel, y=Axis(f"{name} ({unit})", from_zero=True))
         if not has_one_clock:
             canvas.annotate(period(half, blocks, translucent(GREY, 0.1), panel=panel))
@@ -95,48 +111,57 @@ def _of_findings(result: Changes) -> Chart:
                 add_with_band(canvas, scaled, *(floats(ends[end]) * factor for end in _ENDS))
             else:
                 canvas.add(scaled)
-    texts = [
-        f"{'undecided: ' if each in result.undecided else ''}{each._subject}: {each.summary}"
-        for each in shown
-    ]
-    return _with_headings(canvas.finish(), texts)
+    return _with_headings(canvas.finish(), [heading for *_, heading in panels])
 
 
-def _of_runs(result: Changes, found: OfStreams) -> Chart:
-    """Return a panel for each statement of the verdict on two simulations, with its figure."""
+def _leading_panels(
+    overview: Overview, changed: Sequence[Change]
+) -> list[tuple[Change, tuple[str, str, float], str]]:
+    """Return a panel for the metric in the headline of a sweep, unless a finding draws it."""
+    move = next(iter(overview.leading), None)
+    if move is None or move.metric not in {"p99", "mean"} or not (stream := move.row.stream):
+        return []
+    key = stream.setting, stream.slice, move.is_harm
+    own = [one for one in changed if (one.setting, one.slice, one.is_regression) == key]
+    if not own or (move.metric, own[0].measure) == ("mean", "wait"):
+        return []
+    curves = replace(own[0], blocks=blocks_of(stream, lambda part: part.values[move.metric]))
+    scale = _duration_scale(move.metric, max(move.values), in_model_time=curves.in_model_time)
+    return [(curves, scale, plain(clause(move, overview.write)))]
+
+
+def _of_runs(result: Changes, found: OfStreams, overview: Overview) -> Chart:
+    """Return a panel for each metric that moved most between two simulations."""
     shown: list[Statement | Change] = [*(found.statements or found.overview), *found.slices]
     hidden = len(shown) - MAX_PANELS
     shown = shown[:MAX_PANELS]
     if not shown:
-        return empty_chart(_TITLE, verdict(result))
+        return empty_chart(_TITLE, plain(result.headline))
     span = pl.Series([time for run in found.backdrops for time in run.horizon], dtype=pl.Float64)
     before, after = (
         TimeColumn(span, in_model_time=found.in_model_time, backdrop=run) for run in found.backdrops
     )
     canvas = Canvas(_TITLE, after, headings=[""] * len(shown), panel_height=190, gap=60)
-    if result.replay:
-        canvas.notes += [f"with {result.replay.change}"] if result.replay.change else []
-        canvas.notes.append(f"seed {result.replay.seed}")
-    if found.overview:
-        canvas.notes.append("undecided" if found.undecided else "no difference stands out")
     canvas.notes += [f"{hidden} further changes are not drawn"] if hidden > 0 else []
     headings = []
     for panel, subject in enumerate(shown):
         if isinstance(subject, Statement):
             name, unit, factor = _scale_of_figure(subject, in_model_time=found.in_model_time)
-            lines, heading = _of_statement(subject), subject.text
+            lines, heading = (
+                _of_statement(subject, has_regression=bool(result.regressions)),
+                subject.text,
+            )
         else:
             name, unit, factor = _scale(subject)
             lines = _over_each_other(subject, is_regression=subject.is_regression)
-            heading = finding_clause(subject)
-        headings.append(heading[0].upper() + heading[1:])
+            heading = plain(clause(Move.of_slice(subject), overview.write))
+        headings.append(heading)
         canvas.set_axes(panel, y=Axis(f"{name} ({unit})" if unit else name, from_zero=True))
         if subject.period:
             canvas.annotate(period(*subject.period, translucent(GREY, 0.15), panel=panel))
         for line in lines:
             values = np.asarray(line.y, dtype=np.float64) * factor
             canvas.add(replace(line, y=values, panel=panel, unit=unit, marker=Marker(4)))
-    canvas.finding = headings[0] if found.statements else ""
     return _with_headings(_with_faults_of(before, canvas.finish()), headings)
 
 
@@ -159,9 +184,10 @@ def _with_headings(chart: Chart, texts: Sequence[str]) -> Chart:
     return replace(chart, panels=panels, margins=margins, height=chart.height + _HEADING_ROOM)
 
 
-def _of_statement(statement: Statement) -> list[Line]:
+def _of_statement(statement: Statement, *, has_regression: bool) -> list[Line]:
     time, before, after = (column.to_numpy() for column in statement.course)
-    label, colour = ("after, a regression", RED) if statement.is_harm else ("after", BLUE)
+    is_regression = statement.is_harm and has_regression
+    label, colour = ("after, a regression", RED) if is_regression else ("after", BLUE)
     return [
         Line("before", time, before, BLACK, dash="dash"),
         Line(label, time, after, colour, width=2),
@@ -176,12 +202,16 @@ def _scale_of_figure(statement: Statement, *, in_model_time: bool) -> tuple[str,
             return name, "%", 100
         case "left_waiting":
             return "not yet ended", "", 1
-        case "throughput":
+        case "throughput" | "rate":
             return name, "per model unit" if in_model_time else "1/s", 1
+    durations = np.nan_to_num(statement.course.select("before", "after").to_numpy())
+    return _duration_scale(name, float(durations.max()), in_model_time=in_model_time)
+
+
+def _duration_scale(name: str, longest: float, *, in_model_time: bool) -> tuple[str, str, float]:
     if in_model_time:
         return name, "model units", 1
-    durations = statement.course.select("before", "after").to_numpy()
-    unit = unit_of(float(np.nan_to_num(durations).max()))
+    unit = unit_of(longest)
     return name, unit.symbol, 1 / unit.seconds
 
 
@@ -217,7 +247,5 @@ def _scale(change: Change) -> tuple[str, str, float]:
         return _SHARES[change.measure], "%", 100
     if change.measure not in _DURATIONS:
         return f"{change.noun}s", "per model unit" if change.in_model_time else "1/s", 1
-    if change.in_model_time:
-        return _DURATIONS[change.measure], "model units", 1
-    unit = unit_of(max(change.before, change.after))
-    return _DURATIONS[change.measure], unit.symbol, 1 / unit.seconds
+    longest = max(change.before, change.after)
+    return _duration_scale(_DURATIONS[change.measure], longest, in_model_time=change.in_model_time)

@@ -3,10 +3,10 @@
 from functools import cache, partial
 
 import pytest
+from foundation_lab.analytics.changes.statements import Wording
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.changes.statements import Wording
 from foundation_lab.analytics.changes.stream_table import Row
 from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.analytics.replays.shifts import Shift

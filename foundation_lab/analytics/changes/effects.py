@@ -1,0 +1,158 @@
+"""Tests the metrics of streams for a change. The replicates are seeds, or sections of one run."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.changes.cells import BLOCKS
+from foundation_lab.analytics.changes.replicates import ratio, values_in
+from foundation_lab.analytics.metrics.definitions import percentiles_of
+from foundation_lab.analytics.metrics.significance import change_size, mean_effect
+from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
+from foundation_lab.analytics.replays.rule import TOLERANCE
+from foundation_lab.recording.aggregates.intervals import Interval, holm
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Sequence
+
+    from foundation_lab.analytics.changes.replicates import Contrast
+    from foundation_lab.analytics.floats import Numbers
+
+LATENCIES: Final = ("p50", "p99", "mean")
+
+PART_OF: Final = {
+    **dict.fromkeys(("unfinished", "errors"), "errors"),
+    **dict.fromkeys(("latency", "p50"), "latency"),
+    **dict.fromkeys(("tail", "p99"), "tail"),
+    **dict.fromkeys(("wait", "mean", "backlog"), "latency"),
+    "rate": "traffic",
+}
+"""The value of the argument `measures` that selects each metric or measure."""
+
+_TESTED: Final = ("errors", "unfinished", *LATENCIES, "backlog", "rate")
+"""The error rate is tested in its two parts: work that failed, and work that is stuck."""
+
+_NEED_SEEDS: Final = {"unfinished", "backlog", "rate"}
+"""These describe a run as a whole. For two single runs, `analytics.replays` judges them."""
+
+_SMALLEST: Final = math.log(1.01)
+"""Paired runs can prove a change far below 1 %, which three digits would not show."""
+
+
+class Effect(NamedTuple):
+    """The tested change of one metric of one stream.
+
+    Attributes:
+        stream, metric: What was tested.
+        before, after: The values in the whole runs.
+        outcome: Whether the change is significant, or else large enough to be inconclusive.
+        level: The confidence level at which the intervals of all effects hold together.
+        is_survivor_bias: Whether latency may only differ because the slowest work did not succeed.
+    """
+
+    stream: Contrast
+    metric: str
+    before: float
+    after: float
+    outcome: Outcome
+    level: float
+    is_survivor_bias: bool
+
+    @property
+    def rose(self) -> bool:
+        """Whether the metric is higher after the change."""
+        return self.after > self.before
+
+    @property
+    def exceeds_tolerance(self) -> bool:
+        """Whether the change is large enough for a regression between two single runs."""
+        low, high = sorted([self.before, self.after])
+        return high - low > TOLERANCE * (min(low, 1 - low) if self.metric == "errors" else low)
+
+
+def effects_of(
+    streams: Sequence[Contrast], measures: Collection[str], confidence: float
+) -> list[Effect]:
+    """Test each metric that is defined before and after, with Holm's correction for all tests."""
+    tests = [
+        (stream, metric, differences(metric, values_in(stream.replicates, metric)))
+        for stream in streams
+        for metric in _TESTED
+        if PART_OF[metric] in measures and (stream.is_sweep or metric not in _NEED_SEEDS)
+        if math.isfinite(sum(stream.values(metric)))
+    ]
+    p_values = [_p_value(*test) for test in tests]
+    level = 1 - (1 - confidence) / max(len(tests) - p_values.count(None), 1)
+    effects = []
+    for (stream, metric, _), passes in zip(tests, holm(p_values, confidence), strict=True):
+        before, after = stream.values(metric)
+        is_bias = metric in LATENCIES and _is_survivor_bias(stream, metric)
+        is_visible = abs(change_size(metric, before, after)) >= _SMALLEST
+        is_large = is_large_change_of_share if PART_OF[metric] == "errors" else is_large_change
+        outcome = Outcome.of(
+            is_significant=bool(passes) and is_visible and not is_bias,
+            is_large=is_large(before, after) and not is_bias and metric != "backlog",
+        )
+        effects.append(Effect(stream, metric, before, after, outcome, level, is_bias))
+    return effects
+
+
+def differences(metric: str, values: Numbers) -> Numbers:
+    """Return the change in each pair: a log ratio for latency, and otherwise a difference."""
+    if metric not in LATENCIES:
+        return np.diff(values).ravel()
+    sizes = [change_size(metric, *pair) for pair in values.tolist()]
+    return np.where(np.isfinite(values).all(axis=1), sizes, np.nan)
+
+
+def interval_of(stream: Contrast, changes: Numbers, confidence: float = 0.95) -> Interval:
+    """Return the mean of some `differences`, with its interval and p-value."""
+    return mean_effect(changes, confidence, are_sections=not stream.is_sweep)
+
+
+def _p_value(stream: Contrast, metric: str, changes: Numbers) -> float | None:
+    """Return the p-value of the change that the whole runs show; ``None`` if nothing is tested."""
+    known = changes[~np.isnan(changes)]
+    if not known.any() or (not stream.is_sweep and len(known) < BLOCKS / 2):
+        return None
+    before, after = stream.values(metric)
+    return interval_of(stream, known).p_value if known.mean() * (after - before) > 0 else 1.0
+
+
+def _is_survivor_bias(stream: Contrast, metric: str) -> bool:
+    """Return whether the slower side only seems so because more of its work succeeded.
+
+    A timeout removes the slowest work, and makes none faster. So the slower side loses the same
+    fraction of its slowest work (Lee, 2009), and the change must survive that.
+    """
+    before, after = stream.values(metric)
+    pairs = [
+        pair if after > before else (pair[1], pair[0])
+        for pair in stream.replicates
+        if all(side.values["succeeded"] for side in pair)
+    ]
+    if not pairs:
+        return False
+    fast, slow = (values_in(pairs, "succeeded") / values_in(pairs, "total")).T
+    excess = slow - fast
+    if excess.sum() <= 0:
+        return False
+    # Background errors hit either side, so only the net excess is trimmed, where it occurred.
+    kept = 1 - excess.clip(0) * excess.sum() / excess.clip(0).sum() / slow
+    trimmed = [
+        (_of_fastest(faster.latencies, 1, metric), _of_fastest(slower.latencies, share, metric))
+        for (faster, slower), share in zip(pairs, kept, strict=True)
+    ]
+    remaining = interval_of(stream, differences(metric, np.array(trimmed)))
+    untrimmed = np.mean(differences(metric, values_in(pairs, metric)))
+    is_proven = remaining.low is not None and remaining.low > _SMALLEST
+    return not is_proven and (remaining.estimate or 0) < untrimmed / 2
+
+
+def _of_fastest(latencies: Numbers, share: float, metric: str) -> float:
+    kept = latencies[: round(share * len(latencies))]
+    p50, p99 = percentiles_of(kept, (0.5, 0.99))
+    return {"p50": p50, "p99": p99, "mean": ratio(kept.sum(), len(kept))}[metric]

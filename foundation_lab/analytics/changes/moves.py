@@ -1,0 +1,214 @@
+"""What a comparison of simulations displays: the metrics that moved, the most important first."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.changes.effects import LATENCIES
+from foundation_lab.analytics.changes.replicates import ratio
+from foundation_lab.analytics.metrics.significance import change_size
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.replays.comparison import MUCH_SLOWER
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping, Sequence
+
+    from foundation_lab.analytics.changes.effects import Effect
+    from foundation_lab.analytics.changes.replicates import Contrast
+    from foundation_lab.analytics.changes.result import Change
+    from foundation_lab.presentation.values import Formatter
+
+_SHOWN_AS: Final = {
+    "errors": "error_rate",
+    "unfinished": "stuck",
+    "backlog": "in_flight",
+    "rate": "throughput",
+}
+_FAILURES: Final = {"error_rate", "errors", "stuck", "unfinished"}
+_DELAYS: Final = {*LATENCIES, "wait", "tail", "relative_latency"}
+_LOAD: Final = {"throughput", "rate", "traffic"}
+
+
+@dataclass(frozen=True)
+class Row:
+    """A row of the table: a stream, the part of it that started in a period, or a slice.
+
+    Attributes:
+        name, noun, setting: As in `Contrast`.
+        values: Each metric before and after.
+        period: The period, if it is not the whole run.
+        weight: The fraction of the run that the period covers.
+        stream: The whole stream; ``None`` for a slice.
+    """
+
+    name: str
+    noun: str
+    values: Mapping[str, tuple[float, float]] = field(compare=False, repr=False)
+    setting: str = ""
+    period: tuple[float, float] | None = None
+    weight: float = 1
+    stream: Contrast | None = field(default=None, repr=False)
+
+    @classmethod
+    def of(cls, stream: Contrast) -> Row:
+        """Return the row of a whole stream."""
+        values = {metric: stream.values(metric) for metric in stream.wholes[0][0].values}
+        return cls(stream.name, stream.noun, values, stream.setting, stream=stream)
+
+
+@dataclass(frozen=True)
+class Move:
+    """The change of one metric in one row.
+
+    Attributes:
+        row, metric: Its cell in the table.
+        is_tolerated: Whether it is no regression even if it is a harm.
+        is_lost_work: Whether a lower throughput means that work stopped, and not less load.
+    """
+
+    row: Row
+    metric: str
+    is_tolerated: bool = False
+    is_lost_work: bool = False
+
+    @classmethod
+    def showing(cls, row: Row, measure: str, *, rose: bool) -> Move:
+        """Return the standard metric for a tested measure, unless that hides the change."""
+        shown = cls(row, _SHOWN_AS.get(measure, measure))
+        return shown if shown.went(up=rose) else cls(row, measure)
+
+    @classmethod
+    def of_slice(cls, change: Change) -> Move:
+        """Return a finding of the search by attributes."""
+        metric = {"latency": "p50", "errors": "error_rate"}.get(change.measure, change.measure)
+        values = change.before, change.after
+        if change._hides_in_median:
+            metric, values = "relative_latency", (1, change.ratio)
+        return cls(Row(change.slice, change.noun, {metric: values}), metric)
+
+    @property
+    def values(self) -> tuple[float, float]:
+        """The metric before and after."""
+        return self.row.values[self.metric]
+
+    def went(self, *, up: bool) -> bool:
+        """Return whether the metric moved in a direction."""
+        before, after = self.values
+        return after > before if up else after < before
+
+    @property
+    def is_harm(self) -> bool | None:
+        """Whether the later side is worse; ``None`` for more or less load."""
+        if self.metric in _LOAD:
+            return self.went(up=False) if self.is_lost_work else None
+        return self.went(up=True) or math.isnan(self.values[0])
+
+    @property
+    def topic(self) -> str:
+        """The metric, with all statistics of latency taken as one."""
+        return "latency" if self.metric in _DELAYS else self.metric
+
+    @property
+    def size(self) -> float:
+        """Its absolute `change_size`. Unfinished work and slow outliers rank like failures."""
+        before, after = self.values
+        if self.metric in {"stuck", "in_flight"}:
+            before, after = map(ratio, self.values, self.row.values["started"])
+        is_share = self.metric in {*_FAILURES, "in_flight", "tail"}
+        return abs(change_size("error_rate" if is_share else self.metric, before, after))
+
+
+@dataclass(frozen=True)
+class Overview:
+    """The data behind the headline, the table and the cautions.
+
+    Attributes:
+        rows: The whole streams.
+        moves: The significant changes, the most important first.
+        doubts: Large changes that are not significant, the largest first.
+        biased: Large changes of latency that may be survivor bias, likewise.
+        is_inconclusive: Whether a doubt is too large to report "no significant change".
+        write: Formats the values.
+        edits: What was changed for a replay, as a phrase.
+        scope: Which runs were compared, as a phrase.
+    """
+
+    rows: Sequence[Row]
+    moves: Sequence[Move]
+    doubts: Sequence[Move]
+    biased: Sequence[Move]
+    is_inconclusive: bool
+    write: Formatter
+    edits: str = ""
+    scope: str = ""
+
+    @classmethod
+    def of(
+        cls, rows: Sequence[Row], effects: Sequence[Effect], moves: Iterable[Move], write: Formatter
+    ) -> Overview:
+        """Rank the significant moves, and find the other effects that a reader may misread."""
+        moves = _ranked(moves)
+        stated = {(move.row.stream, move.topic, move.is_harm) for move in moves}
+        doubts, biased, is_inconclusive = [], [], False
+        for effect in effects:
+            move = move_of(effect, rows)
+            if (effect.stream, move.topic, move.is_harm) in stated:
+                continue
+            is_inconclusive |= effect.outcome is Outcome.UNDECIDED
+            if effect.is_survivor_bias:
+                biased += [move] * effect.exceeds_tolerance
+            elif effect.outcome is Outcome.UNDECIDED or move.size > math.log(MUCH_SLOWER):
+                doubts.append(move)
+        for found in (doubts, biased):
+            found.sort(key=lambda move: -move.size)
+        return cls(rows, moves, doubts, biased, is_inconclusive, write)
+
+    def with_slices(self, slices: Sequence[Change]) -> Overview:
+        """Add the findings of the search by attributes."""
+        return replace(self, moves=_ranked([*self.moves, *map(Move.of_slice, slices)]))
+
+    @property
+    def leading(self) -> list[Move]:
+        """The most important move, and the other side if it is a trade-off."""
+        if not self.moves or self.moves[0].is_harm is None:
+            return list(self.moves[:1])
+        first = self.moves[0]
+        rivals = [move for move in self.moves if move.row.setting == first.row.setting]
+        opposite = [move for move in rivals if move.is_harm is (not first.is_harm)]
+        if first.metric in _FAILURES:  # the p99 of the side with more failures may be its timeout
+            opposite.sort(key=lambda move: move.metric == "p99")
+        return [first, *opposite[:1]]
+
+    @property
+    def overloaded(self) -> list[Row]:
+        """The streams that end with a backlog in which their successes have waited, too.
+
+        Open connections and work that is due later also pile up, but they delay nothing.
+        """
+        return [
+            row
+            for row in self.rows
+            if any(
+                row.values["backlog"][side] > row.values["in_flight"][side] / 2
+                and row.values["p99"][side] > row.values["wait"][side]
+                for side in (0, 1)
+            )
+        ]
+
+
+def move_of(effect: Effect, rows: Sequence[Row]) -> Move:
+    """Return the cell that shows an effect."""
+    row = next(row for row in rows if row.stream is effect.stream)
+    return Move.showing(row, effect.metric, rose=effect.rose)
+
+
+def _ranked(moves: Iterable[Move]) -> list[Move]:
+    """Put regressions and new failures first, and changes of load last; then sort by size."""
+
+    def rank(move: Move) -> tuple[bool, bool, float]:
+        is_urgent = bool(move.is_harm) and (not move.is_tolerated or move.metric in _FAILURES)
+        return is_urgent, move.is_harm is not None, move.size * move.row.weight
+
+    return sorted(dict.fromkeys(moves), key=rank, reverse=True)

@@ -1,0 +1,129 @@
+"""The metrics of a stream before and after a change, in each seed and each section of a run."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import pairwise
+from typing import TYPE_CHECKING, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.changes.cells import BLOCKS
+from foundation_lab.analytics.metrics.definitions import measure, started_in
+from foundation_lab.analytics.replays.backlog import ends_with_backlog
+from foundation_lab.recording.aggregates.sketch import Sample, numbers_at
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.metrics.ledger import Pieces
+
+
+class Summary(NamedTuple):
+    """The work that started in an interval, small enough to leave a worker.
+
+    Attributes:
+        values: Its `Metrics`, the measures of a `Change` that are not among them, and the counts
+            `started`, `ended`, `succeeded` and `backlog`.
+        sample: A sketch of its latencies.
+    """
+
+    values: Mapping[str, float]
+    sample: Sample
+
+    @classmethod
+    def of(cls, work: Pieces, horizon: tuple[float, float], start: float, end: float) -> Summary:
+        """Summarise an interval of a run."""
+        metrics, part = measure(work, horizon, start, end), started_in(work, horizon, start, end)
+        seconds = min(end, horizon[1]) - max(start, horizon[0])
+        ended, waits = metrics.total - metrics.stuck, part.wait[~part.is_failed]
+        has_backlog = seconds > 0 and not metrics.stuck and ends_with_backlog(part, seconds)
+        others = {
+            "started": len(part),
+            "ended": ended,
+            "succeeded": metrics.total - metrics.failed,
+            "backlog": metrics.in_flight * has_backlog,
+            "errors": ratio(metrics.failed - metrics.stuck, ended),
+            "unfinished": ratio(metrics.stuck, len(part)),
+            "wait": ratio(float(waits.sum()), len(waits)),
+            "rate": ratio(len(part), seconds),
+        }
+        return cls(metrics._asdict() | others, Sample.of(part.wait[part.has_latency]))
+
+    @property
+    def latencies(self) -> Numbers:
+        """The approximate latencies, in ascending order."""
+        return numbers_at(np.array(self.sample.places, np.int64)).repeat(self.sample.counts)
+
+
+class Profile(NamedTuple):
+    """A stream in one run: as a whole, and in equal sections with the times of their middles."""
+
+    whole: Summary
+    sections: list[Summary]
+    times: Numbers
+
+    @classmethod
+    def of(cls, work: Pieces, horizon: tuple[float, float]) -> Profile:
+        """Summarise the work of a run."""
+        edges = np.linspace(*horizon, BLOCKS + 1)
+        sections = [Summary.of(work, horizon, *section) for section in pairwise(edges)]
+        whole = Summary.of(work, horizon, -math.inf, math.inf)
+        return cls(whole, sections, (edges[:-1] + edges[1:]) / 2)
+
+
+@dataclass(frozen=True, eq=False, kw_only=True)
+class Contrast:
+    """One stream before and after a change.
+
+    Attributes:
+        name: Its name in the table.
+        noun, slice, conditions, setting: As in `Change`.
+        runs: Its profiles before and after, for each seed.
+        is_sweep: Whether its replicates are seeds, and not the sections of a single run.
+    """
+
+    name: str
+    noun: str
+    slice: str
+    conditions: Mapping[str, str]
+    runs: Sequence[tuple[Profile, Profile]]
+    setting: str = ""
+    is_sweep: bool = False
+
+    @cached_property
+    def wholes(self) -> list[tuple[Summary, Summary]]:
+        """The whole runs before and after, for each seed."""
+        return [(before.whole, after.whole) for before, after in self.runs]
+
+    @cached_property
+    def replicates(self) -> list[tuple[Summary, Summary]]:
+        """The pairs over which a change is tested."""
+        before, after = self.runs[0]
+        sections = zip(before.sections, after.sections, strict=True)
+        return self.wholes if self.is_sweep else list(sections)
+
+    def values(self, metric: str) -> tuple[float, float]:
+        """Return a metric before and after, averaged over the seeds."""
+        return paired_means(values_in(self.wholes, metric))
+
+
+def values_in(pairs: Sequence[tuple[Summary, Summary]], metric: str) -> Numbers:
+    """Return a metric with a row for each pair, and the columns before and after."""
+    return np.array([[side.values[metric] for side in pair] for pair in pairs], np.float64)
+
+
+def paired_means(values: Numbers) -> tuple[float, float]:
+    """Return the means of two columns, over the complete rows if there are any."""
+    is_complete = ~np.isnan(values).any(axis=1)
+    columns = (values[is_complete] if is_complete.any() else values).T
+    before, after = (ratio(np.nansum(side), np.sum(~np.isnan(side))) for side in columns)
+    return before, after
+
+
+def ratio(amount: float, total: float) -> float:
+    """Divide by a count or a duration; NaN if that is not positive."""
+    return float(amount / total) if total > 0 else math.nan

@@ -1,0 +1,127 @@
+"""The headline, the table and the cautions of `what_changed` on simulations."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.metrics.definitions import UNITS
+from foundation_lab.analytics.wording import phrases
+from foundation_lab.formatting import first_few
+from foundation_lab.presentation.prose import Note, code, sentence
+from foundation_lab.presentation.table import Strong, TextTable
+from foundation_lab.presentation.values import COUNT, NUMBER, PER_SECOND, SECONDS, SHARE
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.changes.moves import Move, Overview, Row
+    from foundation_lab.presentation.values import Formatter
+
+_COLUMNS: Final = ("error_rate", "p50", "mean", "p99", "throughput")
+
+_OTHERS: Final = {
+    "errors": ("error rate of finished work", SHARE),
+    "stuck": ("stuck work", COUNT),
+    "unfinished": ("stuck fraction", SHARE),
+    "backlog": ("backlog", COUNT),
+    "wait": ("mean time in system", SECONDS),
+    "rate": ("arrival rate", PER_SECOND),
+    "tail": ("slow outliers", SHARE),
+    "traffic": ("traffic share", SHARE),
+    "relative_latency": ("relative latency", NUMBER),
+}
+"""The name and the unit of metrics that get a column only if they changed."""
+
+
+def headline(found: Overview, *, is_identical: bool) -> str:
+    """State the most important change, and the other side of a trade-off."""
+    named = found.leading
+    if named:
+        first, *others = named
+        text = clause(first, found.write)
+        for move in others:
+            text += f", but {clause(move, found.write, is_named=move.row.name != first.row.name)}"
+    elif found.is_inconclusive:
+        named = [found.doubts[0]]
+        text = f"the result is inconclusive: {_doubt(named[0], found.write)}"
+    else:
+        text = "both runs are identical" if is_identical else "no metric changed significantly"
+    text = phrases.with_variant(found.edits and f"with {found.edits}", text)
+    return sentence(_with_setting(named[0].row, text) if named else text)
+
+
+def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
+    """Return a clause such as "`web` p99 latency rose from 95 ms to 12.6 s"."""
+    row, (before, after), unit = move.row, move.values, _unit(move.metric)
+    name = phrases.metric_name(move.metric, "" if row.noun == "value" else "latency")
+    if move.metric in _OTHERS:
+        name = f"stuck {row.noun}s" if move.metric == "stuck" else _OTHERS[move.metric][0]
+    if math.isnan(after):
+        change = f"was {write.value(before, unit)} in the first run"
+    elif math.isnan(before) or before == after:
+        change = f"is {write.value(after, unit)}"
+    else:
+        change = phrases.moved(before, after, unit, write)
+    period = f" during {write.span(*row.period)}" if row.period else ""
+    return f"{code(row.name) if is_named else 'its'} {name} {change}{period}"
+
+
+def table(found: Overview) -> TextTable:
+    """Return a row for each stream, and for each period or slice that changed."""
+    significant = {(move.row, move.metric): move.values for move in found.moves}
+    metrics = list(dict.fromkeys([*_COLUMNS, *(move.metric for move in found.moves)]))
+    settings = list(dict.fromkeys(row.setting for row in found.rows))
+    rows = list(dict.fromkeys([*(move.row for move in found.moves), *found.rows]))
+    if any(settings):
+        rows.sort(key=lambda row: settings.index(row.setting))
+
+    def cell(row: Row, metric: str) -> str:
+        values = significant.get((row, metric)) or row.values.get(metric)
+        text = found.write.change(*values, _unit(metric)) if values else ""
+        return Strong(f"{text}*") if (row, metric) in significant else text
+
+    def keys(row: Row) -> list[str]:
+        period = f", {found.write.span(*row.period)}" if row.period else ""
+        return [row.setting] * any(settings) + [row.name + period]
+
+    numeric = [_OTHERS[name][0] if name in _OTHERS else name.replace("_", " ") for name in metrics]
+    cells = [[*keys(row), *(cell(row, metric) for metric in metrics)] for row in rows]
+    return TextTable(["setting"] * any(settings) + ["stream", *numeric], cells, numeric)
+
+
+def footer(found: Overview) -> list[str]:
+    """Return the legend of the table and the scope of the comparison."""
+    has_failures = any(any(row.values["failed"]) for row in found.rows)
+    return [
+        "before → after" + "; * marks a significant change" * bool(found.moves),
+        found.scope,
+        "latency and throughput exclude failures" * has_failures,
+        "times are in the model's unit" * found.write.in_model_time,
+    ]
+
+
+def cautions(found: Overview, *, is_sweep: bool) -> list[str]:
+    """Return the reasons why numbers in the table may mislead."""
+    notes = []
+    for move in found.biased[:1]:
+        reason = "includes work that failed before" if move.is_harm else "excludes the new failures"
+        notes.append(_with_setting(move.row, f"{clause(move, found.write)}, but that {reason}"))
+    for move in found.doubts[:1]:
+        advice = "run more seeds" if is_sweep else "compare several seeds with `lab.sweep`"
+        is_headline = found.is_inconclusive and not found.moves
+        doubt = "" if is_headline else _with_setting(move.row, _doubt(move, found.write))
+        notes.append(Note(doubt, f"to decide, {advice}"))
+    if names := dict.fromkeys(code(row.name) for row in found.overloaded):
+        notes.append(f"a backlog in {first_few(names, 3)} makes latency depend on the run's length")
+    return notes
+
+
+def _doubt(move: Move, write: Formatter) -> str:
+    return f"{clause(move, write)}, which is not statistically significant"
+
+
+def _with_setting(row: Row, text: str) -> str:
+    return phrases.with_variant(row.setting and f"with {code(row.setting)}", text)
+
+
+def _unit(metric: str) -> str:
+    return _OTHERS[metric][1] if metric in _OTHERS else UNITS[metric]
