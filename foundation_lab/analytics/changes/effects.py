@@ -38,6 +38,8 @@ _TESTED: Final = ("errors", "unfinished", *LATENCIES, "backlog", "rate")
 _NEED_SEEDS: Final = {"unfinished", "backlog", "rate"}
 """These describe a run as a whole. For two single runs, `analytics.replays` judges them."""
 
+_FOLLOW_UP_RISK: Final = 0.01
+
 _SMALLEST: Final = math.log(1.01)
 """Paired runs can prove a change far below 1 %, which three digits would not show."""
 
@@ -49,8 +51,8 @@ class Effect(NamedTuple):
         stream, metric: What was tested.
         before, after: The values in the whole runs.
         outcome: Whether the change is significant, or else large enough to be inconclusive.
-        level: The confidence level at which the intervals of all effects hold together.
-        is_survivor_bias: Whether latency may only differ because the slowest work did not succeed.
+        level: The confidence level of its test, after the correction for all others.
+        is_survivor_bias: Whether latency differs, but perhaps only because slow work failed.
     """
 
     stream: Contrast
@@ -85,19 +87,29 @@ def effects_of(
         if math.isfinite(sum(stream.values(metric)))
     ]
     p_values = [_p_value(*test) for test in tests]
-    level = 1 - (1 - confidence) / max(len(tests) - p_values.count(None), 1)
+    verdicts, known = holm(p_values, confidence), np.array(p_values, np.float64)
     effects = []
-    for (stream, metric, _), passes in zip(tests, holm(p_values, confidence), strict=True):
+    for (stream, metric, _), p_value, passes in zip(tests, known, verdicts, strict=True):
+        level = 1 - (1 - confidence) / max(int(np.sum(known >= (p_value if passes else 0))), 1)
         before, after = stream.values(metric)
-        is_bias = metric in LATENCIES and _is_survivor_bias(stream, metric)
-        is_visible = abs(change_size(metric, before, after)) >= _SMALLEST
+        size = abs(change_size(metric, before, after))
+        is_significant = bool(passes) and size >= _SMALLEST
+        is_notable = is_significant or size > math.log1p(TOLERANCE)
+        is_bias = is_notable and metric in LATENCIES and _is_survivor_bias(stream, metric)
         is_large = is_large_change_of_share if PART_OF[metric] == "errors" else is_large_change
         outcome = Outcome.of(
-            is_significant=bool(passes) and is_visible and not is_bias,
+            is_significant=is_significant and not is_bias,
             is_large=is_large(before, after) and not is_bias and metric != "backlog",
         )
         effects.append(Effect(stream, metric, before, after, outcome, level, is_bias))
     return effects
+
+
+def has_changed(stream: Contrast, metric: str) -> bool:
+    """Test a further metric of a stream that is already known to have changed."""
+    p_value = _p_value(stream, metric, differences(metric, values_in(stream.replicates, metric)))
+    is_visible = abs(change_size(metric, *stream.values(metric))) >= _SMALLEST
+    return is_visible and p_value is not None and p_value < _FOLLOW_UP_RISK
 
 
 def differences(metric: str, values: Numbers) -> Numbers:

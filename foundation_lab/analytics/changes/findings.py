@@ -36,6 +36,9 @@ _COUNTED: Final = {"errors": "ended", **dict.fromkeys(LATENCIES, "succeeded")}
 
 _BAND: Final = 0.95
 
+_SKETCH_ERROR: Final = 1.02
+"""A sketch may round a latency up by this factor, which must not make it an outlier."""
+
 
 def finding_of(effect: Effect, *, in_model_time: bool, is_tolerated: bool = False) -> Change:
     """Return the record of an effect."""
@@ -116,16 +119,18 @@ def _reader(effect: Effect) -> tuple[str, Callable[[Summary], float]]:
     """Return the name of the value that a finding states, and a function that reads it.
 
     A `tail` is a fraction of slow outliers. If the usual limit for these does not show the change
-    of p99, the limit lies halfway between the two values of p99.
+    of p99, the limit is the lower p99.
     """
     if effect.metric != "p99":
         name = "wait" if effect.metric == "backlog" else effect.metric
         return name, lambda summary: summary.values[name]
     earlier = [before.sample for before, _ in effect.stream.wholes]
     usual = _share_above(SLOW * (intervals.percentile(earlier, 0.95, _BAND).estimate or 0))
-    before, after = paired_means(_read_all(effect.stream.wholes, usual))
-    shows_change = (after - before) * (effect.after - effect.before) > 0
-    return "tail", usual if shows_change else _share_above((effect.before + effect.after) / 2)
+    changes = differences("tail", _read_all(effect.stream.replicates, usual))
+    low = interval_of(effect.stream, changes if effect.rose else -changes).low
+    lower, higher = sorted([effect.before, effect.after])
+    limit = min(lower * _SKETCH_ERROR, (lower + higher) / 2)
+    return "tail", usual if low is not None and low > 0 else _share_above(limit)
 
 
 def _share_above(limit: float) -> Callable[[Summary], float]:

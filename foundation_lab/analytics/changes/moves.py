@@ -6,7 +6,7 @@ import math
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.changes.effects import LATENCIES
+from foundation_lab.analytics.changes.effects import LATENCIES, has_changed
 from foundation_lab.analytics.changes.replicates import ratio
 from foundation_lab.analytics.metrics.significance import change_size
 from foundation_lab.analytics.outcomes import Outcome
@@ -128,7 +128,7 @@ class Overview:
         rows: The whole streams.
         moves: The significant changes, the most important first.
         doubts: Large changes that are not significant, the largest first.
-        biased: Large changes of latency that may be survivor bias, likewise.
+        biased: Changes of latency that may be survivor bias, likewise.
         is_inconclusive: Whether a doubt is too large to report "no significant change".
         write: Formats the values.
         edits: What was changed for a replay, as a phrase.
@@ -154,16 +154,21 @@ class Overview:
         doubts, biased, is_inconclusive = [], [], False
         for effect in effects:
             move = move_of(effect, rows)
-            if (effect.stream, move.topic, move.is_harm) in stated:
+            if effect.metric == "backlog" or (effect.stream, move.topic, move.is_harm) in stated:
                 continue
             is_inconclusive |= effect.outcome is Outcome.UNDECIDED
             if effect.is_survivor_bias:
-                biased += [move] * effect.exceeds_tolerance
+                biased.append(move)
             elif effect.outcome is Outcome.UNDECIDED or move.size > math.log(MUCH_SLOWER):
                 doubts.append(move)
         for found in (doubts, biased):
             found.sort(key=lambda move: -move.size)
         return cls(rows, moves, doubts, biased, is_inconclusive, write)
+
+    @property
+    def table_rows(self) -> list[Row]:
+        """The periods, slices and streams that changed, and then the other streams."""
+        return list(dict.fromkeys([*(move.row for move in self.moves), *self.rows]))
 
     def with_slices(self, slices: Sequence[Change]) -> Overview:
         """Add the findings of the search by attributes."""
@@ -182,6 +187,17 @@ class Overview:
         return [first, *opposite[:1]]
 
     @property
+    def significant(self) -> list[Move]:
+        """The moves, and their consequences for error rate and throughput."""
+        consequences = (
+            Move(row, metric)
+            for row in dict.fromkeys(move.row for move in self.moves)
+            for metric in ("error_rate", "throughput")
+            if row.stream and not row.period and has_changed(row.stream, metric)
+        )
+        return [*self.moves, *consequences]
+
+    @property
     def overloaded(self) -> list[Row]:
         """The streams that end with a backlog in which their successes have waited, too.
 
@@ -191,7 +207,7 @@ class Overview:
             row
             for row in self.rows
             if any(
-                row.values["backlog"][side] > row.values["in_flight"][side] / 2
+                row.values["backlog"][side] == row.values["in_flight"][side] > 0
                 and row.values["p99"][side] > row.values["wait"][side]
                 for side in (0, 1)
             )

@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
 _COLUMNS: Final = ("error_rate", "p50", "mean", "p99", "throughput")
 
+_MOST_ROWS: Final = 30
+
 _OTHERS: Final = {
     "errors": ("error rate of finished work", SHARE),
     "stuck": ("stuck work", COUNT),
@@ -44,7 +46,11 @@ def headline(found: Overview, *, is_identical: bool) -> str:
         named = [found.doubts[0]]
         text = f"the result is inconclusive: {_doubt(named[0], found.write)}"
     else:
-        text = "both runs are identical" if is_identical else "no metric changed significantly"
+        text = (
+            "every stream behaved identically"
+            if is_identical
+            else "no metric changed significantly"
+        )
     text = phrases.with_variant(found.edits and f"with {found.edits}", text)
     return sentence(_with_setting(named[0].row, text) if named else text)
 
@@ -67,10 +73,10 @@ def clause(move: Move, write: Formatter, *, is_named: bool = True) -> str:
 
 def table(found: Overview) -> TextTable:
     """Return a row for each stream, and for each period or slice that changed."""
-    significant = {(move.row, move.metric): move.values for move in found.moves}
+    significant = {(move.row, move.metric): move.values for move in found.significant}
     metrics = list(dict.fromkeys([*_COLUMNS, *(move.metric for move in found.moves)]))
     settings = list(dict.fromkeys(row.setting for row in found.rows))
-    rows = list(dict.fromkeys([*(move.row for move in found.moves), *found.rows]))
+    rows = found.table_rows[:_MOST_ROWS]
     if any(settings):
         rows.sort(key=lambda row: settings.index(row.setting))
 
@@ -90,10 +96,12 @@ def table(found: Overview) -> TextTable:
 
 def footer(found: Overview) -> list[str]:
     """Return the legend of the table and the scope of the comparison."""
+    rows = len(found.table_rows)
     has_failures = any(any(row.values["failed"]) for row in found.rows)
     return [
         "before → after" + "; * marks a significant change" * bool(found.moves),
         found.scope,
+        f"showing {_MOST_ROWS} of {rows:,} rows" * (rows > _MOST_ROWS),
         "latency and throughput exclude failures" * has_failures,
         "times are in the model's unit" * found.write.in_model_time,
     ]

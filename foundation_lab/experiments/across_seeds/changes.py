@@ -25,7 +25,7 @@ from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.experiments.across_seeds import answers
 from foundation_lab.experiments.across_seeds.repeats import Repeats, Run, repeat
 from foundation_lab.experiments.across_seeds.work import Part, Subject, work_in
-from foundation_lab.presentation.prose import Note, code, plain, statement_of
+from foundation_lab.presentation.prose import code, plain, prefixed
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.recording import Recording
@@ -62,7 +62,7 @@ def what_changed(
     if after is not None:
         sides = zip(NAMES, (earlier, later), strict=True)
         cautions = [
-            Note(f"{name}: {statement_of(text)}", getattr(text, "advice", ""))
+            prefixed(f"{name}: ", text)
             for name, side in sides
             for text in answers.cautions_on_runs(side)
         ]

@@ -17,7 +17,7 @@ from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.stream_table import Statement
 from foundation_lab.analytics.wording.changes import clause
 from foundation_lab.formatting import unit_of
-from foundation_lab.presentation.prose import plain, statement_of
+from foundation_lab.presentation.prose import plain
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.incidents import faults_of
@@ -60,9 +60,8 @@ def changes(result: Changes) -> Chart:
         chart = _of_runs(result, result.of_streams, result._overview)
     else:
         chart = _of_findings(result)
-    cautions = filter(None, (plain(statement_of(text)) for text in result.cautions))
-    notes = (plain(result._overview.scope), *chart.notes, *cautions)
-    return replace(chart, finding=plain(result.headline).removesuffix("."), notes=notes)
+    notes = (result._overview.scope, *chart.notes, *result.cautions)
+    return replace(chart, finding=result.headline.removesuffix("."), notes=notes)
 
 
 def _of_findings(result: Changes) -> Chart:
@@ -89,8 +88,7 @@ def _of_findings(result: Changes) -> Chart:
         )
         for change in shown
     ]
-    if result._overview:
-        panels[:0] = _leading_panels(result._overview, changed)
+    panels[:0] = _leading_panels(result._overview, changed)
     canvas = Canvas(_TITLE, time, headings=[""] * len(panels), panel_height=150, gap=55)
     if result.across_seeds is not None:
         canvas.notes.append(BANDS)
@@ -115,11 +113,13 @@ def _of_findings(result: Changes) -> Chart:
 
 
 def _leading_panels(
-    overview: Overview, changed: Sequence[Change]
+    overview: Overview | None, changed: Sequence[Change]
 ) -> list[tuple[Change, tuple[str, str, float], str]]:
     """Return a panel for the metric in the headline of a sweep, unless a finding draws it."""
-    move = next(iter(overview.leading), None)
-    if move is None or move.metric not in {"p99", "mean"} or not (stream := move.row.stream):
+    if overview is None or not overview.moves:
+        return []
+    move = overview.moves[0]
+    if move.metric not in {"p99", "mean"} or not (stream := move.row.stream):
         return []
     key = stream.setting, stream.slice, move.is_harm
     own = [one for one in changed if (one.setting, one.slice, one.is_regression) == key]
