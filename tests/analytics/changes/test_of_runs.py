@@ -80,17 +80,18 @@ def test_other_random_numbers_and_less_load_are_no_regression(change):
 
 
 def test_the_verdict_names_the_change_and_the_seed():
-    text = verdict(analytics.what_changed(run(), run(outage=40)))
-    assert text.startswith("With outage=40, requests of web failed more often: ")
-    assert str(analytics.what_changed(run(), run())).endswith("seed 1; a sweep shows other seeds.")
-    assert str(analytics.what_changed(run(), run())).startswith("All work went exactly as before.")
-    assert "seed" not in str(analytics.what_changed(run(), lab.run(run(), seed=2)))
+    headline = analytics.what_changed(run(), run(outage=40)).headline
+    assert headline.startswith("With `outage=40`, `web` error rate rose ")
+    same = analytics.what_changed(run(), run())
+    assert same.headline == "Every stream behaved identically."
+    assert "Seed 1." in str(same)
+    assert "Seeds 1 and 2." in str(analytics.what_changed(run(), lab.run(run(), seed=2)))
 
 
 def test_the_verdict_names_the_changed_key_of_a_scenario():
     first = lab.run("first_run", until=2)
     replay = lab.run(first, overrides={"services.db.concurrency": 1})
-    assert str(analytics.what_changed(first, replay)).startswith("With services.db.concurrency=1, ")
+    assert analytics.what_changed(first, replay).replay.change == "services.db.concurrency=1"
 
 
 def test_only_the_chosen_measures_are_compared():
@@ -101,12 +102,6 @@ def test_the_plot_shows_when_work_stopped():
     before, after = lab.plot(analytics.what_changed(run(), run(packing=50))).data
     assert min(before.y[:-1]) > 0.9
     assert [rate > 0 for rate in after.y] == [time < 50 for time in after.x]
-
-
-def test_the_title_of_the_plot_is_the_first_statement():
-    change = analytics.what_changed(run(), run(packing=50))
-    title = lab.plot(change).layout.title.text.replace("<br>", " ")
-    assert title.lower() in str(change).lower()
 
 
 def test_a_gross_change_of_failures_in_telemetry_is_never_nothing():
@@ -233,8 +228,7 @@ def test_requests_that_a_breaker_refuses_are_no_slice_of_the_verdict():
 
     cure = analytics.what_changed(guarded(fl.Outage(start=30, duration=200)), guarded())
     assert "route = (none)" in [change.slice for change in cure.findings]
-    assert verdict(cure).startswith("Requests of web failed less often: success is 100 %")
-    assert not {"route", "other"} & {*verdict(cure).split()}
+    assert [row[:2] for row in cure._card.table.rows] == [["web", "81 % → 0 %*"]]
 
 
 def diverted(*faults, error_rate=0, by_hand=False):
@@ -357,7 +351,7 @@ def test_less_work_and_longer_waits_are_regressions(measure, ratio, is_regressio
     [
         (changes(change("latency", 1, 1.1, ratio=1.5)), "geometric mean is 1.5 times"),
         (changes(change("latency", 1, 1.5)), "slower"),
-        (changes(change("begun", 2, 1)), "1 per second"),
+        (changes(change("rate", 2, 1)), "1 per second"),
         (changes(*[change("latency", 1, 2)] * 4), "1 further change"),
         (changes(overall=[change("latency", 1, 1)]), "clearly."),
         (changes(overall=[change("errors", 0.5, 0.31)]), "Nothing changed clearly: "),
@@ -398,4 +392,4 @@ def test_tail_of_all_requests_is_the_share_beyond_the_earlier_p95(delay):
         assert tail.measure == "tail"
         expected = [(durations > limit).mean() for durations in (before, after)]
         assert [tail.before, tail.after] == pytest.approx(expected, abs=0.002)
-        assert str(changes).count("slow outliers") == 1
+        assert len(changes._card.table.rows) == 1

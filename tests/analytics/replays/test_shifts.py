@@ -114,3 +114,22 @@ def test_a_fault_is_a_harm_exactly_if_its_episode_has_one():
         shifts = shifts_of(pairs, [], [fault(50, 70)], is_replay=True)
         verdicts.add((bool(episode.harms), any(shift.is_harm for shift in shifts)))
     assert verdicts == {(False, False), (True, True)}
+
+
+def delays_with_outliers(count, seconds, *, is_replay):
+    """Return whether some longer waits count as a delay, if all other draws differ, too."""
+    before, after = np.random.default_rng(1).exponential(1, (2, 300))
+    after[100 : 100 + count] += seconds
+    shifts = shifts_of([pair_of(pieces_of(before), pieces_of(after))], is_replay=is_replay)
+    return "wait" in {shift.measure for shift in shifts}
+
+
+@pytest.mark.parametrize(("count", "is_found"), [(2, False), (3, True)])
+def test_two_unlucky_draws_are_no_delay(count, is_found):
+    assert delays_with_outliers(count, 200, is_replay=True) is is_found
+
+
+def test_a_delay_between_two_seeds_is_gross_or_lasts_throughout():
+    assert delays_with_outliers(10, 22, is_replay=True)
+    assert not delays_with_outliers(10, 22, is_replay=False)
+    assert delays_with_outliers(10, 50, is_replay=False)

@@ -1,0 +1,189 @@
+"""The test over sections and seeds, its findings, and their ranking, on hand-made work."""
+
+import numpy as np
+import pytest
+from scipy import stats
+
+from foundation_lab.analytics.changes.effects import effects_of
+from foundation_lab.analytics.changes.findings import finding_of, without_repeats
+from foundation_lab.analytics.changes.moves import Move, Overview, Row, move_of
+from foundation_lab.analytics.changes.replicates import Contrast, Profile
+from foundation_lab.analytics.wording import changes as wording
+from foundation_lab.presentation.table import Strong
+from foundation_lab.presentation.values import Formatter
+from tests.analytics.replays.by_hand import pieces_of
+
+WAITS = np.tile(np.arange(1, 11) / 10, 12)
+"""Each of the 12 sections has the latencies 0.1 s, 0.2 s, ..., 1 s."""
+
+USUAL = pieces_of(WAITS)
+SLOWEST = np.flatnonzero(WAITS > 0.8)
+LIFO = pieces_of(np.where(WAITS == 1, 4, WAITS / 2))
+
+
+def contrast(*afters, before=USUAL, name="web"):
+    runs = [(Profile.of(before, (0, 120)), Profile.of(after, (0, 120))) for after in afters]
+    labels = {"name": name, "noun": "request", "slice": name, "conditions": {"client": name}}
+    return Contrast(**labels, runs=runs, is_sweep=len(afters) > 1)
+
+
+def effects(*streams, confidence=0.95):
+    return effects_of(streams, ["errors", "latency", "tail", "traffic"], confidence)
+
+
+def significant(stream, **options):
+    return {one.metric: one for one in effects(stream, **options) if one.outcome == "found"}
+
+
+def overview(*streams):
+    rows, tested = [Row.of(stream) for stream in streams], effects(*streams)
+    moves = [move_of(effect, rows) for effect in tested if effect.outcome == "found"]
+    return Overview.of(rows, tested, moves, Formatter())
+
+
+def record(effect):
+    return finding_of(effect, in_model_time=False)
+
+
+def test_summary_separates_failed_stuck_and_waiting_work():
+    work = pieces_of([9, 1, 2, 4, 1], hung=[0], failed=[1], waiting=[4])
+    values = Profile.of(work, (0, 10)).whole.values
+    expected = {"started": 5, "ended": 3, "succeeded": 2, "errors": 1 / 3, "unfinished": 0.2}
+    expected |= {"error_rate": 0.5, "mean": 3, "wait": 4, "rate": 0.5, "throughput": 0.2}
+    assert {name: values[name] for name in expected} == expected
+
+
+@pytest.mark.parametrize("seeds", [1, 3])
+@pytest.mark.parametrize(
+    ("factor", "exceeds"), [(1.005, None), (1.015, False), (1.19, False), (1.21, True), (0.8, True)]
+)
+def test_small_changes_are_significant_but_within_the_tolerance(seeds, factor, exceeds):
+    found = significant(contrast(*[pieces_of(factor * WAITS)] * seeds))
+    assert list(found) == ([] if exceeds is None else ["p50", "p99", "mean"])
+    for effect in found.values():
+        assert effect.after == pytest.approx(factor * effect.before)
+        assert effect.exceeds_tolerance is exceeds
+
+
+@pytest.mark.parametrize("seeds", [1, 3])
+@pytest.mark.parametrize(("factor", "faster"), [(1, []), (0.9, ["p50", "p99", "mean"])])
+def test_failing_the_slowest_work_is_no_speed_up(seeds, factor, faster):
+    limited = pieces_of(factor * WAITS, failed=SLOWEST)
+    assert list(significant(contrast(*[limited] * seeds))) == ["errors", *faster]
+    assert list(significant(contrast(*[USUAL] * seeds, before=limited))) == ["errors", *faster]
+
+
+@pytest.mark.parametrize(("sections", "is_found"), [(5, False), (6, True)])
+def test_half_of_the_sections_need_work(sections, is_found):
+    stream = contrast(pieces_of(2 * WAITS[: 10 * sections]))
+    assert ("p50" in significant(stream)) is is_found
+
+
+def test_sections_cannot_prove_the_opposite_of_the_whole_run():
+    before, after = WAITS.copy(), 2 * WAITS
+    before[:2] = 3
+    found = significant(contrast(pieces_of(after), before=pieces_of(before)))
+    assert set(found) == {"p50", "mean"}
+
+
+def test_interval_and_verdict_are_students_with_a_correction_for_three_tests():
+    factors = np.array([1.4, 1.5, 1.6, 1.7])
+    stream = contrast(*(pieces_of(factor * WAITS) for factor in factors))
+    test = stats.ttest_1samp(np.log(factors), 0)
+    assert significant(stream, confidence=1 - 3.1 * test.pvalue)
+    assert not significant(stream, confidence=1 - 2.9 * test.pvalue)
+    (effect,) = effects_of([stream], ["tail"], 0.9)
+    change = record(effect._replace(metric="p50"))
+    assert [change.low, change.high] == pytest.approx(np.exp(test.confidence_interval(0.9)))
+    assert (change.before, change.ratio) == pytest.approx((0.55, 1.55))
+    assert (change.measure, change.requests, change.seeds, change.agreeing) == (
+        "latency",
+        480,
+        4,
+        4,
+    )
+    assert change.blocks["time"].to_list() == 2 * list(range(5, 120, 10))
+    assert change.blocks["slice"].to_list() == pytest.approx([0.55] * 12 + [0.55 * 1.55] * 12)
+
+
+@pytest.mark.parametrize(("factor", "share"), [(2, 0.3), (1.2, 0.2)])
+def test_p99_is_recorded_as_outliers_beyond_a_limit_that_shows_it(factor, share):
+    change = record(significant(contrast(pieces_of(factor * WAITS)))["p99"])
+    assert (change.measure, change.before, change.after, change.seeds) == ("tail", 0, share, 0)
+
+
+def test_each_stream_has_one_delay_in_each_direction():
+    tested = effects(contrast(LIFO), contrast(LIFO, name="app"))
+    kept = without_repeats(record(effect) for effect in tested if effect.outcome == "found")
+    assert [(one.measure, one.is_regression) for one in kept] == 2 * [
+        ("latency", False),
+        ("tail", True),
+    ]
+
+
+def test_seeds_show_a_backlog_although_the_successes_are_as_fast():
+    starved = np.arange(120) // 10 % 2 == 0
+    waits = np.where(starved, 120 - np.arange(120), WAITS)
+    found = significant(contrast(*[pieces_of(waits, waiting=np.flatnonzero(starved))] * 2))
+    assert list(found) == ["backlog"]
+    assert record(found["backlog"]).after == pytest.approx(waits.mean())
+
+
+def test_ranking_puts_regressions_and_failures_first_and_load_last():
+    def move(metric, before, after, weight=1, **flags):
+        row = Row(f"{before} {after}", "job", {metric: (before, after)}, weight=weight)
+        return Move(row, metric, **flags)
+
+    ranked = [
+        move("throughput", 9, 1, is_lost_work=True),
+        move("p99", 1, 3),
+        move("p50", 1, 100, weight=0.1),
+        move("error_rate", 0.1, 0.11, is_tolerated=True),
+        move("p99", 90, 1),
+        move("p50", 1, 1.19, is_tolerated=True),
+        move("throughput", 100, 1),
+    ]
+    found = Overview.of([], [], ranked[::-1], Formatter())
+    assert (found.moves, found.leading) == (ranked, [ranked[0], ranked[4]])
+
+
+@pytest.mark.parametrize(
+    ("afters", "headline", "cautions"),
+    [
+        ([USUAL], "No metric changed significantly.", []),
+        (
+            [LIFO],
+            "`web` p99 latency rose from 1 s to 4 s, but its p50 latency fell from 550 ms to 275 ms.",
+            [],
+        ),
+        (
+            [pieces_of(WAITS / 10, failed=SLOWEST)],
+            "`web` error rate rose from 0 % to 20 %, but its p50 latency fell from 550 ms to 45 ms.",
+            [],
+        ),
+        (
+            [pieces_of(WAITS, failed=SLOWEST)],
+            "`web` error rate rose from 0 % to 20 %.",
+            ["`web` p99 latency fell from 1 s to 800 ms, but that excludes the new failures"],
+        ),
+        (
+            [USUAL, LIFO],
+            (
+                "The result is inconclusive: `web` p99 latency rose from 1 s to 2.5 s, which is "
+                "not statistically significant."
+            ),
+            ["to decide, run more seeds"],
+        ),
+    ],
+)
+def test_wording(afters, headline, cautions):
+    found = overview(contrast(*afters))
+    assert wording.headline(found, is_identical=False) == headline
+    assert wording.cautions(found, is_sweep=True) == cautions
+
+
+def test_table_marks_significant_cells_and_counts_only_successes_as_throughput():
+    streams = contrast(USUAL, name="app"), contrast(pieces_of(WAITS, failed=SLOWEST))
+    web, app = wording.table(overview(*streams)).rows
+    assert app == ["app", "0 %", "550 ms", "550 ms", "1 s", "1/s"]
+    assert [cell for cell in web if isinstance(cell, Strong)] == ["0 % → 20 %*", "1/s → 0.8/s*"]
