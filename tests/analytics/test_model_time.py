@@ -78,8 +78,8 @@ def test_changes_have_durations_and_rates_in_the_unit_of_the_model():
     assert "median 6 units instead of 2 units in 40 resource uses" in slower.summary
     changes = analytics.what_changed(desk(2, 2), desk(2, 2, gap=1), measures="traffic")
     assert changes.findings[0].summary.endswith(" per unit of model time")
-    assert "per unit of model time" in changes._repr_html_()
-    assert "per second" not in changes._repr_html_()
+    assert "/unit" in changes.headline
+    assert "/s" not in str(changes)
 
 
 def test_times_of_a_simulation_are_seconds():

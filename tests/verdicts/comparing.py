@@ -6,11 +6,10 @@ import re
 
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.verdicts.case import Case, command
+from tests.verdicts.changes import check_change_fields
 from tests.verdicts.oracle import CALM
 
-DENIES_CHANGE = re.compile(
-    r"(?i)nothing changed|no group|no difference stands out|is undecided|exactly as before"
-)
+DENIES_CHANGE = re.compile(r"(?i)no metric changed|is inconclusive|behaved identically")
 
 NEUTRAL = {"traffic", "rate"}
 """More or less work is neither a harm nor a cure."""
@@ -27,6 +26,7 @@ def check_comparisons(case: Case) -> None:
 
 def check_agreement(case: Case) -> None:
     """Check that `what_changed` and `impact` find harm to the same kinds of work, however mild."""
+    check_change_fields(case)
     impact, changes = case.faulty.impact, case.healthy.changes_to(case.faulty)
     harmed = {harm.pair.kind.noun for finding in impact.episodes for harm in finding.episode.harms}
     worse = {change.noun for change in changes.regressions}
@@ -43,7 +43,9 @@ def _check_changes(case: Case) -> None:
     healthy, faulty, expect = case.healthy, case.faulty, case.expect
     harm, cure = healthy.changes_to(faulty), faulty.changes_to(healthy)
     improvements = [
-        each for each in cure.findings if not each.is_regression and each.measure not in NEUTRAL
+        each
+        for each in cure.findings
+        if not (each.is_regression or each.is_tolerated) and each.measure not in NEUTRAL
     ]
     expect(
         "a swap turns a harm into a cure", bool(harm.regressions) == bool(improvements), harm, cure

@@ -30,6 +30,9 @@ _FAILURES: Final = {"error_rate", "errors", "stuck", "unfinished"}
 _DELAYS: Final = {*LATENCIES, "wait", "tail", "relative_latency"}
 _LOAD: Final = {"throughput", "rate", "traffic"}
 
+_MEAN_WEIGHT: Final = 0.8
+"""A percentile is easier to interpret, so it leads if it moved about as much as the mean."""
+
 
 @dataclass(frozen=True)
 class Row:
@@ -225,6 +228,7 @@ def _ranked(moves: Iterable[Move]) -> list[Move]:
 
     def rank(move: Move) -> tuple[bool, bool, float]:
         is_urgent = bool(move.is_harm) and (not move.is_tolerated or move.metric in _FAILURES)
-        return is_urgent, move.is_harm is not None, move.size * move.row.weight
+        weight = move.row.weight * (_MEAN_WEIGHT if move.metric == "mean" else 1)
+        return is_urgent, move.is_harm is not None, move.size * weight
 
     return sorted(dict.fromkeys(moves), key=rank, reverse=True)

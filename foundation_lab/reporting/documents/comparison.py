@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Final
 
 from foundation_lab.analytics.changes.redaction import for_pages
 from foundation_lab.analytics.changes.result import Changes
@@ -13,9 +12,6 @@ from foundation_lab.reporting.svg.page import picture
 from foundation_lab.reporting.tables import table_of
 from foundation_lab.reporting.views.view import Opening, View
 
-_LINE: Final = 36
-"""The pixels that a line of the table takes in a picture."""
-
 
 def comparison(result: Changes, title: str = "What changed?") -> View:
     """Return the headline, the table or the sentences of the result, and the plot."""
@@ -23,19 +19,18 @@ def comparison(result: Changes, title: str = "What changed?") -> View:
     result = replace(result, notes=tuple(sentence(statement_of(note)) for note in result.notes))
     chart = changes(result)
     evidence = [("Evidence", "\n".join(result.sentences))] if result.measures else []
-    tables, height = [table_of(result.table, "changes")], chart.height
+    tables = [table_of(result.table, "changes")]
     body = f'<div class="figure">{picture(chart)}</div>' if chart.marks else ""
     if result.of_streams and result.measures:
         tables.append(table_of(result.streams, "streams"))
     if card := result._card:
         card = card.without_advice()
         evidence = [("Caution", plain(sentence(text))) for text in card.cautions]
-        body = replace(card, headline="", cautions=()).html() + body
-        height += _LINE * (len(card.table.rows) + 2)
     opening = Opening(
         plain(result.headline) if card else result.headline,
         is_trouble=bool(result.regressions or result.undecided),
         reasons=evidence,
         tables=tables,
+        card=card,
     )
-    return View(title, body, height, opening=opening)
+    return View(title, body, chart.height, opening=opening)

@@ -40,7 +40,7 @@ def test_what_changed_compares_sessions_also_beside_requests():
     near, far = (teams.votes(latency=each, with_requests=True)[0].recording for each in (0.02, 0.1))
     (finding,) = analytics.what_changed(near.sessions, far.sessions).findings
     assert (finding.slice, finding.ratio) == ("all votes", pytest.approx(5))
-    assert "Votes became slower" in repr(analytics.what_changed(near, far))
+    assert analytics.what_changed(near, far).regressions[0].slice == "all votes"
     assert "recording.sessions" in about_of(analytics.percentiles(near, by="service")).caption
     with pytest.raises(ValueError, match="two of a kind"):
         analytics.what_changed(near, far.sessions)

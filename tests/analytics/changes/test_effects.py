@@ -16,6 +16,7 @@ from tests.analytics.replays.by_hand import pieces_of
 WAITS = np.tile(np.arange(1, 11) / 10, 12)
 """Each of the 12 sections has the latencies 0.1 s, 0.2 s, ..., 1 s."""
 
+BUT_FASTER = "but its p50 latency fell from 550 ms to"
 USUAL = pieces_of(WAITS)
 SLOWEST = np.flatnonzero(WAITS > 0.8)
 LIFO = pieces_of(np.where(WAITS == 1, 4, WAITS / 2))
@@ -153,12 +154,12 @@ def test_ranking_puts_regressions_and_failures_first_and_load_last():
         ([USUAL], "No metric changed significantly.", []),
         (
             [LIFO],
-            "`web` p99 latency rose from 1 s to 4 s, but its p50 latency fell from 550 ms to 275 ms.",
+            f"`web` p99 latency rose from 1 s to 4 s, {BUT_FASTER} 275 ms.",
             [],
         ),
         (
             [pieces_of(WAITS / 10, failed=SLOWEST)],
-            "`web` error rate rose from 0 % to 20 %, but its p50 latency fell from 550 ms to 45 ms.",
+            f"`web` error rate rose from 0 % to 20 %, {BUT_FASTER} 45 ms.",
             [],
         ),
         (

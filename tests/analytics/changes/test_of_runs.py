@@ -392,4 +392,4 @@ def test_tail_of_all_requests_is_the_share_beyond_the_earlier_p95(delay):
         assert tail.measure == "tail"
         expected = [(durations > limit).mean() for durations in (before, after)]
         assert [tail.before, tail.after] == pytest.approx(expected, abs=0.002)
-        assert len(changes._card.table.rows) == 1
+        assert changes._overview.moves[0].metric == "p99"

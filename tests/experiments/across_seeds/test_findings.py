@@ -115,9 +115,7 @@ def test_settings_are_compared_with_the_first():
     assert (errors.measure, errors.conditions) == ("errors", {"stream": "orders"})
     assert (errors.before, errors.after) == (0, pytest.approx(0.2, abs=0.03))
     assert changes.table["setting", "agreeing", "seeds"].row(0) == ("outage=1.0", 4, 4)
-    assert str(changes).startswith(
-        "With outage=1.0, the requests of orders failed more often in 4 of 4 seeds"
-    )
+    assert str(changes).startswith("With `outage=1.0`, `orders` error rate rose")
     assert all(change.conditions == {"stream": "orders"} for change in changes.findings)
 
 
@@ -139,12 +137,12 @@ def test_other_seeds_are_no_change():
 def test_collapse_of_a_few_seeds_is_undecided():
     changes = analytics.what_changed(listed(), listed(lambda seed, _: 1 + 50 * (seed < 2)))
     assert (changes.findings, outcome(changes)) == ((), "undecided")
-    assert "became slower in 2 of 10 seeds" in str(changes)
+    assert [(change.measure, change.agreeing) for change in changes.undecided] == [("latency", 2)]
 
 
 def test_slow_outliers_are_found_if_the_typical_latency_stays():
     outliers = listed(lambda _, times: np.where(times % 50, 0.98, 2.7))
-    (change,) = analytics.what_changed(listed(), outliers).findings
+    (change,) = analytics.what_changed(listed(), outliers).regressions
     assert (change.measure, change.after) == ("tail", pytest.approx(0.02))
 
 

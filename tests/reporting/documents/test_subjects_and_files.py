@@ -89,12 +89,12 @@ def test_sweep_without_a_difference_says_so(tmp_path):
 
 def test_comparison_opens_in_plain_words(run, tmp_path):
     text, page = verdict(analytics.what_changed(run, shop(mean=0.2)), tmp_path)
-    assert text == "Requests of users became slower: p99 is 863 ms instead of 216 ms."
+    assert text.startswith("users p99 latency rose from 216 ms to 863 ms.")
     assert page.section["class"] == ["trouble"]
     text, page = verdict(analytics.what_changed(shop(mean=0.2), run), tmp_path)
-    assert text.startswith("Requests of users became faster")
+    assert text.startswith("users p99 latency fell")
     assert not page.select(".trouble")
-    assert verdict(analytics.what_changed(run, shop(2)), tmp_path)[0].startswith("No difference")
+    assert verdict(analytics.what_changed(run, shop(2)), tmp_path)[0].startswith("No metric")
 
 
 def test_other_subjects_and_options_without_effect_are_refused(sweep, tmp_path):
