@@ -44,6 +44,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.models.function import FunctionSource
     from foundation_lab.experiments.models.source import Runnable
     from foundation_lab.output.reservation import Output
+    from foundation_lab.presentation.card import Card
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
     from foundation_lab.reporting import Summary
@@ -351,8 +352,8 @@ def _conclude(
         with redirect_stdout(sys.stderr):  # both may repeat a model function, which may print
             if saving.has_report:
                 saved, page = _write_report(evidence, summary, saved)
-            sentence = answer(evidence, summary).text
-        _print_summary(sentence, summary, saved.path, page, as_json=as_json, quiet=quiet)
+            card = answer(evidence, summary).card
+        _print_summary(card, recording, summary, saved.path, page, as_json=as_json, quiet=quiet)
     met = all(verdict.met for verdict in verdicts)
     _end(failure, recording.facts.status, "the recording holds", saved, met=met)
 
@@ -493,7 +494,8 @@ def _function_run_name(source: FunctionSource) -> str:
 
 
 def _print_summary(
-    sentence: str,
+    card: Card,
+    recording: Recording,
     summary: Summary,
     folder: Path | None,
     page: Path | None,
@@ -504,22 +506,18 @@ def _print_summary(
     import msgspec
 
     if as_json:
-        whole = {**msgspec.to_builtins(summary), "answer": sentence}
+        whole = {**msgspec.to_builtins(summary), "answer": card.text()}
         print_json({**whole, "recording": _text(folder), "report": _text(page)})
     elif not quiet:
-        from rich.text import Text
-
         from foundation_lab.cli.printing.terminal import render
 
-        if summary.run.is_simpy_model:  # after the output of a script, and before long tables
-            print_table(Text(f"\n{sentence}\n", "bold"))
-        print_table(render(summary))
+        if summary.run.is_simpy_model:  # apart from the output of the script
+            show("")
+        print_table(render(card, recording, summary))
         if folder is not None:
             show(f"recording  {folder}")
         if page is not None:
             show(f"report     {page}")
-        if not summary.run.is_simpy_model:
-            print_table(Text(f"\n{sentence}", "bold"))
 
 
 def _text(path: Path | None) -> str | None:

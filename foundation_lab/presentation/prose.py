@@ -12,6 +12,8 @@ from foundation_lab.formatting import printable
 CODE: Final = re.compile(r"`([^`]+)`")
 """The only markup in sentences: a name or a call in backticks."""
 
+_BEFORE_UNIT: Final = re.compile(r"(?<=\d) (?=[mµ]?s\b|%)")
+
 
 class Note(str):
     """A statement about a result, followed by advice that only a programmer can act on.
@@ -70,9 +72,18 @@ def plain(text: str) -> str:
 
 
 def wrapped(text: str, width: float) -> str:
-    """Return any text as printable lines of at most `width` characters."""
+    """Return any text as printable lines of at most `width` characters.
+
+    >>> wrapped("open for 40 s", 12).splitlines()
+    ['open for', '40 s']
+    """
     text = printable(text)
-    return text if len(text) <= width else textwrap.fill(text, int(width), break_on_hyphens=False)
+    if len(text) <= width:
+        return text
+    glued = _BEFORE_UNIT.sub("\N{NO-BREAK SPACE}", text)
+    return textwrap.fill(glued, int(width), break_on_hyphens=False).replace(
+        "\N{NO-BREAK SPACE}", " "
+    )
 
 
 def sentence(clause: str) -> str:

@@ -56,12 +56,7 @@ def with_known_outcomes(tables: Iterable[Table], summary: Summary) -> list[Table
 
 
 def _without_outcomes(table: Table) -> Table:
-    unused = {
-        name
-        for place, (name, _) in enumerate(table.columns)
-        if not any(row[place] for row in table.rows)
-    }
-    return table.without(_OF_OUTCOMES | (_OF_FAILURES & unused))
+    return table.without(_OF_OUTCOMES | (_OF_FAILURES & table.empty_columns))
 
 
 def _of_receivers(clients: Table) -> Table:

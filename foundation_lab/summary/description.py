@@ -80,6 +80,15 @@ class Table(NamedTuple):
     rows: tuple[tuple[Any, ...], ...]
     note: str = ""
 
+    @property
+    def empty_columns(self) -> set[str]:
+        """The headings of the columns that hold only zeros and missing values."""
+        return {
+            column.name
+            for place, column in enumerate(self.columns)
+            if not any(row[place] for row in self.rows)
+        }
+
     def without(self, headings: Collection[str]) -> Table:
         """Return the table without the columns that have these headings."""
         is_kept = [column.name not in headings for column in self.columns]

@@ -1,28 +1,41 @@
 import json
-from io import StringIO
 from typing import Any
 
 import pytest
-from rich.console import Console
 
-from foundation_lab.cli.printing.terminal import render
+from foundation_lab.cli.printing.run_tables import tables_of_recording
+from foundation_lab.presentation.card import Card
 from foundation_lab.reporting import summarise
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.services import Backend, CircuitBreaker, Retry
 from foundation_lab.simulation.engine import Simulation
+from tests.verdicts.case import command
 
 
 def text_of(sim: Simulation) -> str:
-    """Return the summary of a simulation as printed on a terminal of 160 columns."""
-    page = StringIO()
-    Console(file=page, width=160).print(render(summarise(sim.recording)))
-    return page.getvalue()
+    """Return the table of services, without wrapping its rows."""
+    sections = tables_of_recording(sim.recording, summarise(sim.recording), Card(""))
+    return "\n".join(section.table.text() for section in sections if section.title == "Services")
 
 
 def line_of(text: str, service: str) -> str:
     """Return the line that starts with the name of a service."""
     return next(line for line in text.splitlines() if line.strip().startswith(service))
+
+
+@pytest.mark.parametrize(
+    ("keep", "headline"),
+    [("events", "`db` outage (120–150 s) caused 417 "), ("aggregates", "417 of 2,977 requests")],
+)
+def test_run_prints_its_headline_first_and_fits_100_columns(keep, headline, tmp_path) -> None:
+    done = command("run", "library_outage", "--keep", keep, "--no-report", "--out", tmp_path / "r")
+    *lines, _path = done.stdout.splitlines()
+
+    assert lines[0].startswith(headline)
+    assert [line for line in lines if len(line) > 100 or line.endswith(" ")] == []
+    totals = ["readers", "2,977", "14", "%", "8.53", "58.1", "ms", "238", "ms", "330", "ms", "0"]
+    assert totals in [line.split() for line in lines]
 
 
 def test_crashed_service_is_shown_as_down() -> None:

@@ -5,11 +5,9 @@ import re
 
 import polars as pl
 import pytest
-from rich.console import Console
 
 from foundation_lab import Simulation, formats, lab
 from foundation_lab.alerting import AlertRule, backtest_series
-from foundation_lab.cli.printing.terminal import render
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import cells, summarise, tables
 from foundation_lab.telemetry.events.request import Finished
@@ -39,12 +37,10 @@ def test_an_import_shows_its_answer_figures_and_routes():
 
 
 def test_an_import_shows_nothing_that_only_a_simulation_has():
-    recording, console = log(), Console(width=120, record=True)
+    recording = log()
     summary = summarise(recording)
-    console.print(render(summary))
-    terminal = console.export_text()
     headings = " ".join(column.name for table in tables(summary) for column in table.columns)
-    for text in (text_of(recording), terminal, headings):
+    for text in (text_of(recording), headings):
         assert not re.search(r"seed|virtual|complete|in flight|\bsent|started", text)
     assert "2026-03-02 10:00:00 to 10:01:40 UTC" in terminal
     assert re.search(r"400 +300 +100 +0 +0 +75 %", terminal)

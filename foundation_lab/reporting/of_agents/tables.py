@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Final
 
 import polars as pl
+from msgspec.structs import replace
 
 from foundation_lab.analytics.calls.session_causes import absences
 from foundation_lab.recording.recording import Recording
@@ -13,6 +14,7 @@ from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of
 from foundation_lab.reporting.of_agents.models import token_tables
 from foundation_lab.reporting.tables import MAX_ROWS, Table
 from foundation_lab.summary.description import Column, Kind, columns_of
+from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.summary import Protocol, Summary
 
 _OF_PROTOCOLS: Final = (
@@ -44,19 +46,21 @@ def for_agents(tables: Iterable[Table], recording: Recording, summary: Summary) 
     shown = []
     for table in tables:
         is_replaced = table.name == "sessions"
-        shown += [*_protocols(summary), *_agents(recording)] if is_replaced else [table]
+        shown += [*_protocols(recording, summary), *_agents(recording)] if is_replaced else [table]
     return [*shown, *token_tables(recording)]
 
 
-def _protocols(summary: Summary) -> list[Table]:
+def _protocols(recording: Recording, summary: Summary) -> list[Table]:
     if not any(each.started or each.completed or each.failed for each in summary.protocols):
         return []
     columns = columns_of(Protocol, _OF_PROTOCOLS)
     rows = []
     for each in summary.protocols:
-        name, *figures = (get(each) for _, get in columns)
+        successes = recording.sessions.filter(protocol=each.protocol, outcome="ok")
+        shown = replace(each, duration=Latency.of(successes["duration"]))
+        name, *figures = (get(shown) for _, get in columns)
         rows.append(("(other messages)" if name == NO_PROTOCOL else name, *figures))
-    note = f"Durations are those of all sessions that ended. {_LOST_AND_LATE}"
+    note = f"Durations exclude failed sessions. {_LOST_AND_LATE}"
     headings = tuple(column for column, _ in columns)
     return [Table("sessions", "Sessions by protocol", headings, tuple(rows), note)]
 

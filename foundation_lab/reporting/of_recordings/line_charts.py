@@ -110,7 +110,9 @@ def latency(
         for line in lines:
             canvas.add(replace(line, panel=panel))
     which = {None: "all outcomes", "ok": "successful requests"}.get(outcome, f"outcome {outcome}")
-    canvas.notes.append(f"percentiles of {which}, in windows of {duration_text(window)}")
+    canvas.notes.append(
+        f"percentiles of {which} by end time, in windows of {duration_text(window)}"
+    )
     if len(clients) > 1 and not is_split:
         canvas.notes.append(f"{len(clients):,} clients together")
     canvas.finding = _highest_p99(windows, timeline)

@@ -8,6 +8,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+import polars as pl
+
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.formatting import duration_text, window_for
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS, work_named
@@ -20,8 +22,6 @@ from foundation_lab.reporting.of_recordings.line_charts import outcome_bars, per
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-
-    import polars as pl
 
     from foundation_lab.analytics.replays.episodes import Effect
     from foundation_lab.recording.recording import Recording
@@ -126,11 +126,24 @@ def overview(recording: Recording, streams: Sequence[Shown]) -> Chart:
     return canvas.finish(has_joint_tooltip=True)
 
 
+def _at_start(stream: Shown, timeline: Timeline) -> pl.DataFrame:
+    """Return the work at the `time` of its start, as in the tables. Stuck work has no outcome."""
+    work = work_named(timeline.recording, stream.kind.name)
+    stuck = work.overdue
+    if stream.group is not None:
+        stuck = stuck.filter(work.groups_of(stuck) == stream.group)
+    start = pl.col("time") - pl.col("duration").fill_null(0)
+    ended = stream.ended.select("outcome", "duration", time=start.clip(timeline.begin))
+    return pl.concat([ended, stuck.select(time="start")], how="diagonal_relaxed").sort("time")
+
+
 def _panels(
     stream: Shown, timeline: Timeline, width: float, *, is_named: bool
 ) -> list[tuple[str, Sequence[Mark]]]:
     """Return the heading and the marks of each panel of a stream."""
-    rows = stream.ended.select("time", "outcome", "duration")
+    rows, verb = stream.ended.select("time", "outcome", "duration"), "ended"
+    if not timeline.recording.facts.files:  # the incidents of an import are timed by the ends
+        rows, verb = _at_start(stream, timeline), "started"
     panels: list[tuple[str, Sequence[Mark]]] = []
     if stream.has_latency:
         successful = windows_of(rows.filter(outcome="ok"), timeline, width, "duration")
@@ -142,6 +155,6 @@ def _panels(
             panels.append((f"{whose}{measure} ({lines[0].unit})", lines))
     if stream.has_outcomes or not panels:
         bars = list(outcome_bars(rows, timeline.recording.facts, timeline, width))
-        heading = f"{stream.words}: ended" if is_named else stream.kind.plural
+        heading = f"{stream.words}: {verb}" if is_named else stream.kind.plural
         panels.append((f"{heading} per second", bars))
     return panels
