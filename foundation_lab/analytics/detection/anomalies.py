@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Unpack, cast
+from typing import Literal, Unpack, cast
 
 from foundation_lab.analytics.detection.periods import find_unusual_periods
 from foundation_lab.analytics.detection.sources import holds_calls, needs_series
@@ -12,8 +12,17 @@ from foundation_lab.analytics.frames import Frame, Rows
 from foundation_lab.analytics.named_series.table import series_of
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.selection import Selection, selects_rows
+from foundation_lab.analytics.wording.anomalies import ONLY_SINGLE_VALUES
+from foundation_lab.errors import UnknownName
 
 _THRESHOLD, _MIN_POINTS, _MIN_DEVIATION = 3.5, 10, 1e-9
+_DEFAULTS = {
+    "threshold": _THRESHOLD,
+    "refractory": 0.0,
+    "min_points": _MIN_POINTS,
+    "min_deviation": _MIN_DEVIATION,
+}
+_METHODS = ("periods", "values")
 
 
 @selects_rows
@@ -28,29 +37,29 @@ def anomalies(
     min_points: int = _MIN_POINTS,
     min_deviation: float = _MIN_DEVIATION,
     time: str = "time",
+    method: Literal["periods", "values"] | None = None,
     **_: Unpack[Selection],
 ) -> Frame:
     """Return the unusual periods of a recording or its calls, or the unusual values of a series.
 
+    `lab.anomalies` gives the same findings as a short table.
+
     **Periods.** For a recording, or its requests, calls or sessions, the result has a row for each
-    period in which they were slower or failed more often than in the rest of the time. A period has
-    at least five such calls, and lies at least twice as far above the usual level as any equally
-    long stretch of the rest. So single slow calls, and queues that form by chance, do not count.
-    Fewer calls make a period only in a freeze: they took ten times as long as usual, and no other
-    call began meanwhile although 30 were due. A call is compared with those of its own operation,
-    and nested calls count once. A steady rise to less than ten times counts as usual; see `trend`.
-    The usual level is that of the best quarter of the calls, or after a collapse that of the first
-    30 or more. Each stream of work (see `time_series`) is also searched on its own, and the caption
-    names it. Of imported traces only the requests are; give `recording.work("messages")` for more.
+    period with a raised error rate, typical latency or tail latency. Stuck work in a recording
+    counts as failed. Single slow calls, queues that form by chance and gradual drifts are no
+    periods. A call is compared with those of its own operation, and nested calls count once. Each
+    stream is also searched on its own. Of imported traces only the requests are; pass
+    `recording.work("messages")` for consumers.
 
     `conclusion` gives the outcome. It is undecided if a large and lasting rise may be chance, or if
-    there are too few rows. A share of failures that is high throughout is no period, but a caution.
+    there are too few rows. A constantly high error rate is no period, but a caution.
 
     **Several series.** Each series in a result of `time_series`, a recording of metrics, a wide
-    frame or a long frame is searched for lasting rises, and for values as below. The more series
-    there are, the more a value must stand out.
+    frame or a long frame is searched for lasting rises, and for values as below. Except in
+    latencies and errors, lasting drops count too. The more series there are, the more a value must
+    stand out.
 
-    **Values.** For any other frame, or if an argument other than `by` and `time` is given, the
+    **Values.** For any other frame, or with ``method="values"`` or one of its arguments, the
     result has the rows whose robust z-score against a trailing window reaches a threshold. If
     `window` is not given, a row must also score above 1 in `anomaly_scores`. This second check
     avoids many false alarms on skewed values, such as latencies, and on counts of rare events. The
@@ -87,6 +96,8 @@ def anomalies(
         min_deviation: A value that deviates from the median by at most this amount, in the unit of
             `column`, is never flagged. The default ignores float rounding errors around a constant.
         time: Time column: seconds, dates, durations, or dates as text.
+        method: ``"periods"`` or ``"values"``. By default the other arguments decide, and a caution
+            says so if they select single values of calls.
 
     Returns:
         The periods in time order: the columns of `by`, `time` and `end` (when its first call
@@ -109,7 +120,8 @@ def anomalies(
     Raises:
         ValueError: `window` or `threshold` is not above 0, `refractory` or `min_deviation` is
             negative, `min_points` is below 2, a column is unknown or not numeric, a column of `by`
-            has the name of a result column, or a time is missing.
+            has the name of a result column, or a time is missing. Or `method` is unknown, or does
+            not fit the data or the other arguments.
 
     Examples:
         >>> from foundation_lab import Backend, ErrorRate, Simulation, Window, Workload, inject, lab
@@ -143,13 +155,44 @@ def anomalies(
             min_points=min_points,
             min_deviation=min_deviation,
             time=time,
+            method=method,
         )
         return cast("Frame", of_runs)
-    options = (column, window, threshold, refractory, min_points, min_deviation)
-    defaults = (None, None, _THRESHOLD, 0.0, _MIN_POINTS, _MIN_DEVIATION)
-    if options == defaults and holds_calls(frame):
+    is_of_values = selects_values(
+        method,
+        column=column,
+        window=window,
+        threshold=threshold,
+        refractory=refractory,
+        min_points=min_points,
+        min_deviation=min_deviation,
+    )
+    are_calls = holds_calls(frame)
+    if are_calls and not is_of_values:
         return find_unusual_periods(frame, by, time)
+    if method == "periods":
+        raise ValueError(
+            "method='periods' needs a recording, or its requests or other work; "
+            "lab.anomalies finds periods in any dataframe"
+        )
     rule = Rule.checked(window, threshold, refractory, min_points, min_deviation)
     if column is None and not by and needs_series(frame, "duration", time):
-        return unusual_values_of_series(series_of(frame, time=time), frame, rule)
-    return unusual_values(frame, column, by, time, rule)
+        return unusual_values_of_series(series_of(frame, time=time), rule)
+    is_implicit = are_calls and method is None and column in (None, "duration")
+    return unusual_values(
+        frame, column, by, time, rule, cautions=[ONLY_SINGLE_VALUES] * is_implicit
+    )
+
+
+def selects_values(method: str | None, **options: object) -> bool:
+    """Return whether `method`, or an option that only it has, selects the search for values.
+
+    Raises:
+        ValueError: The method is unknown, or does not have one of the given options.
+    """
+    if method is not None and method not in _METHODS:
+        raise UnknownName.among("method", method, _METHODS)
+    given = [name for name, value in options.items() if value != _DEFAULTS.get(name)]
+    if method == "periods" and given:
+        raise ValueError(f"{given[0]} applies only to method='values'; omit it to find periods")
+    return method == "values" or bool(given)

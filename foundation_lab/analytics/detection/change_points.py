@@ -10,12 +10,12 @@ from typing import Any, Final, NamedTuple, Unpack, cast
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.anomaly_search.of_work import blocks_for
 from foundation_lab.analytics.arguments import require_count, require_positive
-from foundation_lab.analytics.detection.periods import clearest_period
+from foundation_lab.analytics.detection.periods import largest_anomaly
 from foundation_lab.analytics.detection.sources import (
     STREAM,
     StreamRows,
-    blocks_for,
     holds_calls,
     needs_series,
     streams_in,
@@ -26,11 +26,13 @@ from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.frames import Frame, Rows, Timed
 from foundation_lab.analytics.named_series import grid
 from foundation_lab.analytics.named_series.table import SeriesTable, holds_series, series_of
-from foundation_lab.analytics.outcomes import Outcome, is_large_change, next_step, undecided
+from foundation_lab.analytics.outcomes import Outcome, is_large_change, next_step
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.series.levels import WINDOWS, Levels, find_levels
-from foundation_lab.analytics.subjects import messages_instead, unmixed, with_overdue_as_caution
+from foundation_lab.analytics.subjects import messages_instead, note_on_overdue, unmixed
+from foundation_lab.analytics.wording.anomalies import on_undecided, unproven
+from foundation_lab.presentation.prose import Note
 from foundation_lab.presentation.values import NUMBER, SECONDS
 
 _TIMES: Final = ("time", "low", "high")
@@ -144,9 +146,9 @@ def change_points(
 
     cautions = []
     if is_work:  # failures and brief incidents change no level, but must not seem to be denied
-        work = work or [StreamRows("", "", timed.rows, is_main=True)]
-        if period := clearest_period(work, timed, must_fail=bool(sentences)):
-            cautions.append(f"{period}; for such periods, see analytics.anomalies")
+        work = work or [StreamRows("requests", "", timed.rows, is_main=True)]
+        if period := largest_anomaly(work, timed, must_fail=bool(sentences)):
+            cautions.append(Note(period, "see `lab.anomalies`"))
     if len(streams) > 1:
         timed = _with_drawn_streams(timed, streams)
     if whole.levels.window > 1:
@@ -229,7 +231,7 @@ def _search_streams(
     streams: list[StreamRows], timed: Timed[Any], whole: _Searched, least: int, strictness: float
 ) -> list[_Searched]:
     searched = []
-    for name, words, rows, is_main in streams:
+    for name, words, rows, is_main, _ in streams:
         own = _Searched.of(
             rows.sort("time"), "duration", name, f"the mean duration of the {words}", whole.unit
         )
@@ -237,7 +239,7 @@ def _search_streams(
             searched.append(own._replace(levels=whole.levels))
             continue
         penalty = _among(len(streams), len(own.values), strictness)
-        levels = find_levels(own.values, least, penalty, WINDOWS, blocks_for(streams))
+        levels = find_levels(own.values, least, penalty, WINDOWS, blocks_for(len(streams)))
         is_large = any(is_large_change(*change[-2:]) for change in levels.changes)
         if is_main or is_large or levels.undecided or levels.drifts:
             searched.append(own._replace(levels=levels))
@@ -343,35 +345,39 @@ def _concluded(
     is_judged = any(len(own.values) >= 2 * least for own in searched)
     outcome = Outcome.of(is_significant=bool(sentences), is_large=bool(doubts) or not is_judged)
     largest = sorted(sentences, key=lambda sentence: sentence.rank, reverse=True)[:MOST_SENTENCES]
-    lead = [sentence.text for sentence in sorted(largest)]
-    notes, said = [], []
+    lead = [sentence.text for sentence in largest]
+    notes: list[str] = []
+    said = note_on_overdue(source)
     if len(sentences) > len(largest):
         lead.append(f"these are the largest of {len(sentences):,} changes")
     if not is_judged:
+        lead = ["too little data to detect changes"]
         said.append(
-            f"these rows cannot be judged: it takes {2 * least} values; {next_step(source)}"
+            Note(f"these rows cannot be judged: it takes {2 * least} values", next_step(source))
         )
     elif outcome is Outcome.UNDECIDED:
-        said.append(undecided(doubts[0], source))
+        lead = [unproven(doubts[0])]
+        said.append(on_undecided("more data or a sweep"))
     elif outcome is Outcome.NOT_FOUND:
-        notes.append("no change of level was found")
+        lead = ["no change of level was found"]
         rises = [own.rise_text(rise, timed) for own in searched if (rise := own.levels.brief)]
         said += [
-            f"{rise}, which is too brief for a level; see analytics.anomalies"
+            Note(f"{rise}, which is too brief for a level", "see `lab.anomalies`")
             for rise in rises[:1]
             if not cautions
         ]
     said += cautions
     if sentences and any(own.levels.is_correlated for own in searched):
         said.append(
-            "the intervals may be too narrow; they rest on one run of correlated values; "
-            f"for more evidence, {next_step(source)}"
+            Note("the intervals may be too narrow, as the values are correlated", next_step(source))
         )
     if drifting := [own.words for own in searched if own.levels.drifts]:
         subject = "the series" if len(searched) == 1 else drifting[0]
-        notes.append(f"{subject} drifts, so only its bends and jumps count; see analytics.trend")
+        notes.append(
+            Note(f"{subject} drifts, so only its bends and jumps count", "see `lab.trends`")
+        )
     notes = [*notes, *timed.about.notes]
     about = replace(
         timed.about, lead=tuple(lead), outcome=outcome, cautions=tuple(said), notes=tuple(notes)
     )
-    return replace(timed, about=with_overdue_as_caution(about))
+    return replace(timed, about=about)

@@ -1,41 +1,40 @@
-"""The result of `anomalies` for calls: their unusual periods, and what each stream saw of them."""
+"""`analytics.anomalies` for calls: the findings of `lab.anomalies`, with a row for each period."""
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, Final, NamedTuple
 
+import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.anomaly_search.findings import ERROR_RATE, RISE, Findings
+from foundation_lab.analytics.anomaly_search.of_work import blocks_for, calls_of, search_work
 from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.detection.sources import (
     IS_MAIN,
+    MOVED,
     STREAM,
     StreamRows,
-    blocks_for,
     streams_in,
 )
-from foundation_lab.analytics.detection.words import MOST_SENTENCES, when
+from foundation_lab.analytics.detection.words import formatter_of
+from foundation_lab.analytics.explore.anomalies import Summary, Verdict, judge
+from foundation_lab.analytics.explore.source import Query, Scope
+from foundation_lab.analytics.explore.study import Study, Variant
+from foundation_lab.analytics.explore.subjects import Label
 from foundation_lab.analytics.frames import Frame, Rows, Timed
-from foundation_lab.analytics.outcomes import (
-    Outcome,
-    is_large_change,
-    is_large_change_of_share,
-    next_step,
-    undecided,
-)
-from foundation_lab.analytics.series.excursions import FEWEST_AFFECTED, FEWEST_VALUES
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.series.excursions import MOST_BLOCKS
 from foundation_lab.analytics.series.unusual_periods import (
     COLUMNS,
     ROW,
-    Group,
-    Search,
+    Calls,
+    describe_periods,
     drop_nested,
-    order_by_start,
     periods_of_calls,
-    search_calls,
+    positions_by_group,
 )
 from foundation_lab.analytics.subjects import (
     note_on_messages,
@@ -43,14 +42,18 @@ from foundation_lab.analytics.subjects import (
     note_on_overdue,
     unmixed,
 )
+from foundation_lab.analytics.wording import anomalies as wording
 from foundation_lab.errors import warn
-from foundation_lab.formatting import count_text, duration_text, share_text
+from foundation_lab.presentation.values import NUMBER, SECONDS
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.kinds import MESSAGES, SESSIONS, kind_of_rows, work_named
-
-_NOTABLE_DRIFT: Final = 1.5
-"""The factor of a steady change that the caption mentions; smaller ones are often chance."""
+from foundation_lab.recording.work.kinds import (
+    MESSAGES,
+    REQUESTS,
+    SESSIONS,
+    kind_of_rows,
+    work_named,
+)
 
 _MAIN_COLUMNS: Final = (*list(COLUMNS)[:9], "correlation_id")
 """The columns that a notebook shows."""
@@ -62,18 +65,26 @@ _OF_STREAM: Final[dict[str, Any]] = {
 }
 """The columns that say in which stream a period is clearest."""
 
-_WORDS: Final = "words"
-"""The key of a period that says whose it is, as in "3 % of the ... failed"."""
-
 _Row = dict[str, Any]
 
 
 class _Searched(NamedTuple):
-    """A stream, its work in the order of the starts, and what the search saw in it."""
+    """A stream, a group or all calls, with a row for each of its `periods`."""
 
-    stream: StreamRows
-    by_start: pl.DataFrame
-    search: Search
+    label: Label
+    calls: Calls
+    findings: Findings
+    periods: list[_Row]
+    is_main: bool = True
+
+
+class _Found(NamedTuple):
+    """The rows of a result, its streams or groups, their pool, and the plotted rows."""
+
+    rows: list[_Row]
+    subjects: list[_Searched]
+    pools: list[_Searched]
+    series: pl.DataFrame
 
 
 def find_unusual_periods(frame: Rows[Frame], by: str | Sequence[str], time: str) -> Frame:
@@ -87,22 +98,22 @@ def find_unusual_periods(frame: Rows[Frame], by: str | Sequence[str], time: str)
     title = "Unusual periods" if kind is None else f"Unusual periods of {plural}"
     timed = timed.of_rows(calls).used_by("anomalies", title, groups, keeps_series=True)
 
-    by_start = _by_start(calls, timed)
-    search = search_calls(by_start, groups)
-    streams = [] if groups else _search_streams(frame, timed, by_start, search)
-    rows, stated = _combine(search.periods.sort("time", maintain_order=True), streams)
-    found = pl.DataFrame(rows, {**search.periods.schema, **_OF_STREAM})
+    rows, subjects, pools, series = (
+        _of_groups(timed, groups) if groups else _of_streams(timed, frame)
+    )
+    keys = {name: calls.schema[name] for name in groups}
+    found = pl.DataFrame(rows, keys | COLUMNS | {ROW: pl.UInt32} | ({} if groups else _OF_STREAM))
     if found.is_empty() and kind is None and isinstance(frame, Recording):
         _warn_of_other_periods(frame, groups)
 
-    series = _drawn_calls(timed, by_start, streams, stated)
-    timed = _concluded(timed, frame, stated, search, streams, plural=plural)
-    is_split = len(streams) > 1
+    timed = _concluded(timed, frame, _verdict(subjects, pools, timed))
+    series = timed.with_given_times(series.sort("time", maintain_order=True), "time")
+    is_split = len(subjects) > 1 and not groups
     shown = (*groups, *_MAIN_COLUMNS, *(_OF_STREAM if is_split else ()))
     about = replace(timed.about, series=series, time="time", main_columns=shown)
     timed = replace(timed, about=about)
 
-    figures = found.drop(ROW, *_OF_STREAM)
+    figures = found.select(*groups, *COLUMNS)
     worst_calls = timed.as_given(calls.select(pl.all().gather(found[ROW])))
     worst_calls = worst_calls.drop(figures.columns, strict=False)
     added = [] if groups else [found[name] for name in _OF_STREAM if name not in calls.columns]
@@ -113,219 +124,171 @@ def find_unusual_periods(frame: Rows[Frame], by: str | Sequence[str], time: str)
     return result
 
 
-def clearest_period(streams: list[StreamRows], timed: Timed[Any], *, must_fail: bool) -> str | None:
-    """Return a clause on the clearest large period of some streams, or only of their failures."""
-    failures = (pl.col("outcome").cast(pl.String) != "ok").sum()
-    periods = [
-        period | {_WORDS: stream.words} | ({"finding": "failing"} if must_fail else {})
-        for stream in streams
-        if not must_fail or stream.rows.select(failures).item() >= FEWEST_AFFECTED
-        for period in search_calls(
-            _by_start(stream.rows, timed), (), blocks_for(streams)
-        ).periods.to_dicts()
-        if (_fails_far_more(period) if must_fail else _is_large(period))
-    ]
-    return _describe(max(periods, key=lambda period: period["score"]), timed) if periods else None
+def largest_anomaly(streams: list[StreamRows], timed: Timed[Any], *, must_fail: bool) -> str | None:
+    """Describe the largest anomaly of some streams, or of their error rates, if it is large."""
+    for entry in _verdict(_search_streams(streams, timed, None), [], timed).entries:
+        is_wanted = entry.anomaly.kind == ERROR_RATE or not must_fail
+        if is_wanted and entry.anomaly.is_large and entry.anomaly.outcome is Outcome.FOUND:
+            return wording.describe(entry)
+    return None
 
 
-# -- Streams ---------------------------------------------------------------------------------------
+# -- The search ------------------------------------------------------------------------------------
 
 
-def _by_start(calls: pl.DataFrame, timed: Timed[Any]) -> pl.DataFrame:
-    has_dates = timed.origin is not None
-    return order_by_start(calls.with_row_index(ROW), timed.name, has_dates=has_dates)
+def _of_groups(timed: Timed[Any], groups: Sequence[str]) -> _Found:
+    every, rows, subjects = _calls(timed.rows, timed, []), [], []
+    positions = positions_by_group(timed.rows, groups, every)
+    moved = np.full(len(every), "", dtype="U4")
+    for key, members in positions.items():
+        subjects.append(own := _search(_label(timed, key), every[members], None, len(positions)))
+        names = dict(zip(groups, key, strict=True))
+        rows += [names | row | {ROW: int(members[row[ROW]])} for row in own.periods]
+        moved[members] = _moved(own)
+    series = _plotted(every).with_columns(*timed.rows.select(groups), pl.Series(MOVED, moved))
+    return _Found(sorted(rows, key=lambda row: row["time"]), subjects, [], series)
+
+
+def _of_streams(timed: Timed[Any], source: Any) -> _Found:
+    streams = [own for own in streams_in(source, timed.rows) if own.is_main or timed.name == "time"]
+    horizon = source.horizon if isinstance(source, Recording) and timed.name == "time" else None
+    subjects = _search_streams(streams, timed, horizon)
+    main = [own for own in streams if own.is_main]
+    kind = kind_of_rows(timed.rows) or REQUESTS
+    if len(main) == 1 and main[0].rows["sequence"].equals(timed.rows["sequence"]):
+        whole = subjects[streams.index(main[0])]
+    else:
+        label = _label(timed, (wording.pool_name(kind.noun) if streams else kind.name,))
+        whole = _search(label, _calls(timed.rows, timed, main), horizon, len(streams))
+    rows = _combine(whole, subjects, len(timed.rows))
+
+    drawn = [own for own in subjects if own.is_main or own.findings.anomalies]
+    series = pl.concat(
+        _plotted(own.calls).with_columns(
+            **{STREAM: pl.lit(own.label.name), IS_MAIN: own.is_main, MOVED: pl.lit(_moved(own))}
+        )
+        for own in (drawn if len(drawn) > 1 else [whole])
+    )
+    series = series if len(drawn) > 1 else series.drop(STREAM, IS_MAIN)
+    return _Found(rows, subjects or [whole], [whole], series)
 
 
 def _search_streams(
-    source: Any, timed: Timed[Any], by_start: pl.DataFrame, of_all: Search
+    streams: list[StreamRows], timed: Timed[Any], horizon: tuple[float, float] | None
 ) -> list[_Searched]:
-    streams, searched = streams_in(source, timed.rows), []
+    searched = []
     for stream in streams:
-        if stream.is_main and len(stream.rows) == len(by_start):
-            searched.append(_Searched(stream, by_start, of_all))
-        elif len(stream.rows) and (stream.is_main or timed.name == "time"):
-            ordered = _by_start(stream.rows, timed)
-            search = search_calls(ordered, most_blocks=blocks_for(streams))
-            searched.append(_Searched(stream, ordered, search))
+        label, calls = _label(timed, (stream.name,)), _calls(stream.rows, timed, [stream])
+        if stream.whole and not stream.is_main:
+            label = label._replace(noun=stream.whole.noun)
+        blocks = MOST_BLOCKS if len(stream.rows) == len(timed.rows) else blocks_for(len(streams))
+        own = _search(label, calls, horizon, len(streams), blocks)
+        searched.append(own._replace(is_main=stream.is_main))
     return searched
 
 
-def _combine(of_all: pl.DataFrame, streams: list[_Searched]) -> tuple[list[_Row], list[_Row]]:
-    """Return the rows of the result, and the periods that its caption describes.
+def _label(timed: Timed[Any], key: tuple[Any, ...]) -> Label:
+    noun = (kind_of_rows(timed.rows) or REQUESTS).noun
+    return Label(key, noun, unit=SECONDS if timed.about.is_seconds else NUMBER)
 
-    The caption prefers the period of a stream, because the other streams dilute its figures.
-    """
-    of_streams = [
-        period | {STREAM: stream.name, _WORDS: stream.words, IS_MAIN: stream.is_main}
-        for stream, _, search in streams
-        for period in search.periods.to_dicts()
-    ]
-    rows, stated = [], []
-    for period in of_all.to_dicts():
-        within = [own for own in of_streams if own[IS_MAIN] and _overlap(own, period)]
+
+def _calls(rows: pl.DataFrame, timed: Timed[Any], streams: Sequence[StreamRows]) -> Calls:
+    """Return the calls in some rows, followed by the unfinished work of their streams."""
+    ended = Calls.of_rows(rows, timed.name, has_dates=timed.origin is not None)
+    work = [own.whole.pieces for own in streams if own.whole and timed.name == "time"]
+    return Calls.joined([ended, *(calls_of(own[own.is_open]) for own in work)])
+
+
+def _search(
+    label: Label,
+    calls: Calls,
+    horizon: tuple[float, float] | None,
+    subjects: int,
+    blocks: int = MOST_BLOCKS,
+) -> _Searched:
+    if horizon is None or np.isinf(horizon[1]):
+        times = np.append(calls.start, calls.end[np.isfinite(calls.end)])
+        horizon = (float(times.min()), float(times.max())) if len(calls) else (0.0, 0.0)
+    findings, periods, order = search_work(calls, horizon, subjects, blocks)
+    rows = [row | {ROW: int(order[row[ROW]])} for row in describe_periods(calls[order], periods)]
+    return _Searched(label, calls, findings, sorted(rows, key=lambda row: row["time"]))
+
+
+# -- The result ------------------------------------------------------------------------------------
+
+
+def _combine(whole: _Searched, streams: list[_Searched], ended: int) -> list[_Row]:
+    """Return the periods of all calls, and then those that only one stream shows."""
+    of_streams = [(own, period) for own in streams for period in own.periods]
+    rows = []
+    for period in whole.periods:
+        within = [(own, each) for own, each in of_streams if own.is_main and _overlap(each, period)]
         # A single stream may also have a neighbouring period that touches this one.
         same = [
-            own for own in within if (own["time"], own["end"]) == (period["time"], period["end"])
+            pair for pair in within if all(pair[1][key] == period[key] for key in ("time", "end"))
         ]
-        clearest = max(same or within, key=lambda own: own["score"], default=None)
-        rows.append(period if clearest is None else period | _figures_of_stream(clearest))
-        stated += [period] if clearest is None else []
-    shared, is_single = list(rows), len(streams) == 1
-    for period in sorted(of_streams, key=lambda own: own["time"]):
-        if is_single or any(_overlap(period, row) for row in shared):
-            stated.append(period)
-        elif _is_large(period):  # among many streams, some have a slight period by chance
-            stated.append(period)
-            rows.append(period | _figures_of_stream(period) | {"episode": len(rows), ROW: None})
-    return rows, stated
+        clearest = max(same or within, key=lambda pair: pair[1]["score"], default=None)
+        row = period | {ROW: period[ROW] if period[ROW] < ended else None}
+        rows.append(row if clearest is None else row | _figures_of_stream(*clearest))
+    for own, period in sorted(of_streams, key=lambda pair: pair[1]["time"]):
+        intervals = ({"time": each.start, "end": each.end} for each in own.findings.anomalies)
+        is_reported = any(_overlap(period, interval) for interval in intervals)
+        if is_reported and not any(_overlap(period, shared) for shared in whole.periods):
+            rows.append(
+                period | _figures_of_stream(own, period) | {"episode": len(rows), ROW: None}
+            )
+    return rows
 
 
 def _overlap(first: _Row, second: _Row) -> bool:
     return bool(first["time"] <= second["end"] and second["time"] <= first["end"])
 
 
-def _figures_of_stream(period: _Row) -> _Row:
-    figures = period[STREAM], period["duration"], period["error_ratio"]
+def _figures_of_stream(stream: _Searched, period: _Row) -> _Row:
+    figures = stream.label.name, period["duration"], period["error_ratio"]
     return dict(zip(_OF_STREAM, figures, strict=True))
 
 
-def _is_large(period: _Row) -> bool:
-    is_slow = "slow" in period["finding"]
-    is_far_slower = is_slow and is_large_change(period["baseline"] or 0.0, period["duration"])
-    return is_far_slower or _fails_far_more(period)
+def _moved(subject: _Searched) -> str:
+    """Return the latency metric that moved most."""
+    delays = [each for each in subject.findings.anomalies if each.kind == RISE]
+    return max(delays, key=lambda each: each.size).metric if delays else "p50"
 
 
-def _fails_far_more(period: _Row) -> bool:
-    shares = period["usual_error_ratio"] or 0.0, period["error_ratio"]
-    return "failing" in period["finding"] and is_large_change_of_share(*shares)
-
-
-def _drawn_calls(
-    timed: Timed[Any], by_start: pl.DataFrame, streams: list[_Searched], stated: list[_Row]
-) -> pl.DataFrame:
-    """Return the rows for the plot; of other kinds of work, only streams that have a period."""
-    columns = ["time", *timed.about.groups, "duration", "outcome"]
-    series = by_start.select(*dict.fromkeys(columns))
-    affected = {period.get(STREAM) for period in stated}
-    drawn = [
-        ordered.select(
-            "time", pl.col("duration").cast(pl.Float64), pl.col("outcome").cast(str)
-        ).with_columns(pl.lit(stream.name).alias(STREAM), pl.lit(stream.is_main).alias(IS_MAIN))
-        for stream, ordered, _ in streams
-        if stream.is_main or stream.name in affected
-    ]
-    if len(drawn) > 1:
-        series = pl.concat(drawn)
-    return timed.with_given_times(series.sort("time", maintain_order=True), "time")
-
-
-# -- The caption -----------------------------------------------------------------------------------
-
-
-def _concluded(
-    timed: Timed[Frame],
-    source: Any,
-    stated: list[_Row],
-    of_all: Search,
-    streams: list[_Searched],
-    *,
-    plural: str,
-) -> Timed[Frame]:
-    """Return the calls with the outcome, the cautions and the notes of their result."""
-    names = timed.about.groups
-    groups = [(group, stream.words) for stream, _, search in streams for group in search.groups]
-    groups = groups or [(group, "") for group in of_all.groups]
-    doubts = [
-        dict(zip(names, group.key, strict=True)) | group.undecided | {_WORDS: words}
-        for group, words in groups
-        if group.undecided
-    ]
-    is_judged = any(group.is_judged for group in of_all.groups)
-    overdue = note_on_overdue(unmixed(source, names, with_peers=True))
-    # Work that hangs is the largest effect of all, but has no row that a test could see.
-    is_large = bool(stated or doubts or overdue or not is_judged)
-    is_clear = any(
-        group.has_clear_period for group in [*of_all.groups, *(own for own, _ in groups)]
+def _plotted(calls: Calls) -> pl.DataFrame:
+    columns = {"time": calls.start, "duration": calls.duration, "outcome": calls.failed}
+    outcome = pl.when(outcome=0).then(pl.lit("ok")).otherwise(pl.lit("error"))
+    return (
+        pl.DataFrame(columns, nan_to_null=True).drop_nulls("outcome").with_columns(outcome=outcome)
     )
-    outcome = Outcome.of(is_significant=bool(stated) and is_clear, is_large=is_large)
 
-    cautions = [undecided(_describe(doubt, timed), source) for doubt in doubts[:MOST_SENTENCES]]
-    if stated and not is_clear:
-        tail = f"the slowest 1 % of the other {plural} were about as slow as those in the periods"
-        cautions.append(f"undecided: {tail}; to decide, {next_step(source)}")
-    cautions += [*overdue, *_on_usual_failures(groups, plural, names, has_periods=bool(stated))]
-    notes = _list_periods(stated, timed)
-    if outcome is Outcome.NOT_FOUND:
-        notes = ["no period was unusually slow or had unusually many failures"]
-    too_few = f"cannot be judged: it takes {FEWEST_VALUES} {plural} to see the usual"
-    small = sum(not group.is_judged for group in of_all.groups)
-    if not is_judged:
-        subject = count_text(small, "group") if names else "these rows"
-        cautions.append(f"{subject} {too_few}; {next_step(source)}")
-    elif small:
-        notes.append(f"{count_text(small, 'group')} {too_few}")
-    drifting = [(group.drift, words) for group, words in groups if words and len(streams) > 1]
-    drift, words = max(drifting, default=(0.0, ""))
-    # Of many streams, a small one drifts a little by chance, so only a large change counts.
-    if is_large_change(1.0, math.exp(drift)):
-        cautions.append(
-            f"the durations of the {words} change steadily by a factor of {math.exp(drift):.2g}, "
-            "which counts as usual; analytics.trend shows it"
-        )
-    elif any(group.drift > math.log(_NOTABLE_DRIFT) for group in of_all.groups):
-        notes.append("a steady change of the durations counts as usual; analytics.trend shows it")
-    # The first note is also that of the plot, so the findings come before all others.
-    notes += [note for note in timed.about.notes if note not in overdue]
+
+def _verdict(subjects: list[_Searched], pools: list[_Searched], timed: Timed[Any]) -> Verdict:
+    summary = Summary(*({own.label: own.findings for own in part} for part in (subjects, pools)))
+    variant = Variant(0, "", "", Scope((), (0, 0), formatter_of(timed)), [summary])
+    return judge(Study(Query(), [variant], pl.DataFrame()))
+
+
+def _concluded(timed: Timed[Frame], source: Any, verdict: Verdict) -> Timed[Frame]:
+    """Return the calls with the headline, outcome, cautions and notes of their result."""
+    overdue = note_on_overdue(unmixed(source, timed.about.groups, with_peers=True))
+    has_stuck_work = (
+        isinstance(source, Recording) and not timed.about.groups and timed.name == "time"
+    )
+    missing = [] if has_stuck_work else overdue
+    headline, outcome = wording.headline(verdict), verdict.outcome
+    if missing and outcome is Outcome.NOT_FOUND:
+        headline, outcome = wording.STUCK_WORK_IS_MISSING, Outcome.UNDECIDED
+    notes = [note for note in timed.about.notes if note not in overdue]
     notes += note_on_other_work(source) or note_on_messages(source)
     about = replace(
-        timed.about, outcome=outcome, cautions=tuple(cautions), notes=tuple(dict.fromkeys(notes))
+        timed.about,
+        lead=(headline,),
+        outcome=outcome,
+        cautions=(*missing, *wording.cautions(verdict)),
+        notes=tuple(dict.fromkeys(notes)),
     )
     return replace(timed, about=about)
-
-
-def _on_usual_failures(
-    groups: list[tuple[Group, str]], plural: str, names: Sequence[str], *, has_periods: bool
-) -> list[str]:
-    """Return a caution for the groups that fail most often, if they do so at all times."""
-    failing = [
-        (group.usual_failures / group.usual_calls, group, words)
-        for group, words in groups
-        if group.usual_failures >= FEWEST_AFFECTED and not group.undecided
-    ]
-    failing.sort(key=lambda entry: -entry[0])
-    cautions = []
-    for share, group, words in failing[:MOST_SENTENCES]:
-        if is_large_change_of_share(0.0, share):
-            whose = f"{plural} of {' '.join(map(str, group.key))}" if names else words or plural
-            time = "also outside unusual periods" if has_periods else "throughout"
-            cautions.append(f"{share_text(share)} of the {whose} failed {time}")
-    return cautions
-
-
-def _list_periods(periods: list[_Row], timed: Timed[Any]) -> list[str]:
-    """Return a sentence for each of the clearest periods."""
-    clearest = sorted(periods, key=lambda period: -period["score"])[:MOST_SENTENCES]
-    clearest.sort(key=lambda period: period["time"])
-    sentences = [_describe(period, timed) for period in clearest]
-    if len(periods) > len(clearest):
-        sentences.append(f"these are the clearest of {len(periods):,} periods")
-    return sentences
-
-
-def _describe(period: _Row, timed: Timed[Any]) -> str:
-    is_seconds = timed.about.is_seconds and not timed.about.in_model_time
-    as_text = duration_text if is_seconds else "{:.3g}".format
-    whose = f" of the {period[_WORDS]}" if period.get(_WORDS) else ""
-    facts = []
-    if "slow" in period["finding"]:
-        now, usual = as_text(period["duration"]), as_text(period["baseline"] or 0.0)
-        facts.append(f"the median{whose and ' duration'}{whose} was {now} instead of {usual}")
-    if "failing" in period["finding"]:
-        now, usual = share_text(period["error_ratio"]), share_text(period["usual_error_ratio"] or 0)
-        facts.append(f"{now}{'' if facts else whose} failed instead of {usual}")
-    group = " ".join(str(period[name]) for name in timed.about.groups)
-    where = f"in {group}, " if group else ""
-    return f"{where}{when(timed, period['time'], period['end'])}, {' and '.join(facts)}"
 
 
 def _warn_of_other_periods(recording: Recording, groups: Sequence[str]) -> None:

@@ -7,10 +7,9 @@ from typing import Any, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.frames import Timed, as_polars
-from foundation_lab.analytics.metrics.streams import streams_of
+from foundation_lab.analytics.metrics.streams import Stream, streams_of
 from foundation_lab.analytics.named_series.of_frames import keys_of
 from foundation_lab.analytics.named_series.table import holds_series
-from foundation_lab.analytics.series.excursions import MOST_BLOCKS
 from foundation_lab.analytics.subjects import are_samples, lack_of_calls, measures_of
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
@@ -22,8 +21,8 @@ STREAM: Final = "stream"
 IS_MAIN: Final = "__is_main"
 """The column of `About.series` that tells the analysed work from that of further streams."""
 
-_FEWEST_BLOCKS: Final = 200
-"""With these, a stream still shows a period of 1 % of its work."""
+MOVED: Final = "__moved"
+"""The column of `About.series` that names the latency metric which moved most in a stream."""
 
 _IN_TURNS: Final = 0.9
 """If this share of the rows has another name than the row before, the names are those of series.
@@ -38,12 +37,14 @@ class StreamRows(NamedTuple):
         words: Its work as in "3 % of the ... failed".
         rows: Its rows, with times in seconds.
         is_main: Whether these are among the analysed rows, and not of another kind of work.
+        whole: The stream with its unfinished work, if the source is a recording.
     """
 
     name: str
     words: str
     rows: pl.DataFrame
     is_main: bool
+    whole: Stream | None = None
 
 
 def holds_calls(frame: Any) -> bool:
@@ -94,16 +95,11 @@ def streams_in(source: Any, calls: pl.DataFrame) -> list[StreamRows]:
     ]
 
 
-def blocks_for(streams: list[StreamRows]) -> int:
-    """Return the blocks for `find_excursions` in one stream, so that many take little longer."""
-    return min(max(2 * MOST_BLOCKS // max(len(streams), 1), _FEWEST_BLOCKS), MOST_BLOCKS)
-
-
 def _of_recording(recording: Recording, calls: pl.DataFrame) -> list[StreamRows]:
     main = (kind_of_rows(calls) or REQUESTS).name
     # Nobody waits for a single message of an agent, and an import may lack most of its messages.
     return [
-        StreamRows(stream.name, stream.words, stream.ended, is_main=stream.kind.name == main)
+        StreamRows(stream.name, stream.words, stream.ended, stream.kind.name == main, stream)
         for stream in streams_of(recording)
         if stream.kind.name == main or not (recording.facts.files or stream.kind == AGENT_MESSAGES)
     ]

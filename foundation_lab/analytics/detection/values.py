@@ -10,6 +10,12 @@ from typing import Any, Final, NamedTuple
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.anomaly_search.findings import strictness
+from foundation_lab.analytics.anomaly_search.of_series import (
+    find_shifts,
+    find_undecided_shift,
+    is_low_normal,
+)
 from foundation_lab.analytics.arguments import (
     group_columns,
     require_count,
@@ -17,11 +23,11 @@ from foundation_lab.analytics.arguments import (
     require_positive,
     require_unused_names,
 )
-from foundation_lab.analytics.detection.sources import holds_calls
 from foundation_lab.analytics.detection.trailing_spread import spread_before, trailing_spread
-from foundation_lab.analytics.detection.words import MOST_SENTENCES, in_unit, when
+from foundation_lab.analytics.detection.words import MOST_SENTENCES, formatter_of
 from foundation_lab.analytics.floats import tick_count, ticks
 from foundation_lab.analytics.frames import Frame, Rows, Timed, per_group
+from foundation_lab.analytics.metrics.significance import change_size
 from foundation_lab.analytics.named_series.grid import METRIC, STREAM
 from foundation_lab.analytics.named_series.of_work import FAILURES
 from foundation_lab.analytics.named_series.table import SeriesTable
@@ -29,20 +35,14 @@ from foundation_lab.analytics.outcomes import (
     Outcome,
     is_large_change,
     is_large_change_of_share,
-    next_step,
-    undecided,
 )
 from foundation_lab.analytics.series.anomaly_scores import FEWEST_VALUES, scores_both_ways
-from foundation_lab.analytics.series.excursions import (
-    OF_LOGARITHMS,
-    find_excursions,
-    find_undecided,
-    logarithms,
-)
 from foundation_lab.analytics.series.unusual_periods import NORMAL_MAD
 from foundation_lab.analytics.subjects import messages_instead
-from foundation_lab.formatting import count_text, share_text
-from foundation_lab.presentation.values import NUMBER, SHARE
+from foundation_lab.analytics.wording import anomalies as wording
+from foundation_lab.formatting import count_text
+from foundation_lab.presentation.prose import Note, code
+from foundation_lab.presentation.values import NUMBER, SECONDS, SHARE
 from foundation_lab.quantities import seconds
 
 _WINDOW: Final = 300.0
@@ -93,7 +93,13 @@ class _Flagged(NamedTuple):
 
 
 def unusual_values(
-    frame: Rows[Frame], column: str | None, by: str | Sequence[str], time: str, rule: Rule
+    frame: Rows[Frame],
+    column: str | None,
+    by: str | Sequence[str],
+    time: str,
+    rule: Rule,
+    *,
+    cautions: Sequence[str],
 ) -> Frame:
     """Return the result of `anomalies` for one column."""
     frame = messages_instead(frame, by, column)
@@ -110,34 +116,42 @@ def unusual_values(
     found = found.sort(_ROW).drop(_ROW, _TICK)
 
     timed = timed.used_by("anomalies", "Anomalies of {}", groups, keeps_series=True)
-    timed = _concluded(timed, frame, flagged, rule, is_found=len(found) > 0)
-    if holds_calls(frame):
-        timed = timed.noting("these are single calls; without further arguments, you get periods")
+    findings = [
+        wording.single_values(
+            len(found),
+            column,
+            (row["time"], row["baseline"], row[column]),
+            SECONDS if timed.about.is_seconds else NUMBER,
+            formatter_of(timed),
+        )
+        for row in found.sort(-pl.col("score").abs(), maintain_order=True)
+        .head(1)
+        .cast({column: float})
+        .to_dicts()
+    ]
+    timed = _concluded(timed, flagged, rule, findings, cautions=cautions)
     return timed.restored(found, "baseline", "spread")
 
 
-def unusual_values_of_series(table: SeriesTable[Frame], source: object, rule: Rule) -> Frame:
+def unusual_values_of_series(table: SeriesTable[Frame], rule: Rule) -> Frame:
     """Return the result of `anomalies` for named series."""
     rows = _prepared(table.rows, "value")
     parts = rows.partition_by("series", maintain_order=True) or [rows]
-    # The largest of many scores grows with the logarithm of their number.
-    rule = rule._replace(least_score=1 + math.log10(len(parts)))
+    rule = rule._replace(least_score=strictness(len(parts)))
     searched = [_search_series(part, table.window, rule) for part in parts]
     found = pl.concat(part.rows for part in searched).drop(_ROW, _TICK)
 
     timed = table.used_by("anomalies", f"Anomalies of {table.rows['series'].n_unique():,} series")
     quiet = [part for part, own in zip(parts, searched, strict=True) if own.rows.is_empty()]
-    doubts = [doubt for part in quiet if (doubt := _doubt(part, table.window, timed))]
-    cautions = [undecided(doubt, source) for doubt in doubts[:1] if found.is_empty()]
-    timed = timed.noting(*_list_values(found, table.window, timed))
-    timed = _concluded(timed, source, searched, rule, is_found=len(found) > 0, doubts=cautions)
+    doubts = [doubt for part in quiet if (doubt := _doubt(part, table.window, timed, len(parts)))]
+    findings, failing = _largest(found, table.window, timed), _on_usual_failures(quiet)
+    timed = _concluded(timed, searched, rule, findings, cautions=failing, doubts=doubts)
     about = replace(
         timed.about,
         column="value",
         groups=("series",),
         series=timed.with_given_times(table.rows, "time"),
         main_columns=("time", "end", "series", "unit", "value", "baseline", "score"),
-        cautions=(*timed.about.cautions, *_on_usual_failures(quiet)),
     )
     return replace(timed, about=about).converted(found, "time", "end")
 
@@ -212,30 +226,33 @@ def _episodes(ticks_of_flagged: Iterable[int], gap: int) -> Iterable[int]:
 
 def _concluded(
     timed: Timed[Frame],
-    source: object,
     parts: list[_Flagged],
     rule: Rule,
+    findings: Sequence[str],
     *,
-    is_found: bool,
+    cautions: Sequence[str],
     doubts: Sequence[str] = (),
 ) -> Timed[Frame]:
-    """Return the rows with the outcome of their search, and with what it could not judge."""
+    """Return the rows with the headline of their search, and with what it could not judge."""
     is_judged = any(part.judged for part in parts)
-    outcome = Outcome.of(is_significant=is_found, is_large=bool(doubts) or not is_judged)
-    cautions, notes = list(doubts), []
-    reason = f"it takes {rule.min_points} others in the window"
-    if outcome is Outcome.NOT_FOUND:
-        notes.append("no value was unusual")
+    outcome = Outcome.of(is_significant=bool(findings), is_large=bool(doubts) or not is_judged)
+    nothing = wording.NOTHING_FOUND if is_judged else wording.TOO_LITTLE_DATA
+    headline, *notes = findings or doubts[:1] or [nothing]
+    cautions, reason = list(cautions), f"it takes {rule.min_points} others in the window"
+    if doubts and not findings:
+        cautions.append(wording.on_undecided("more data"))
     if not is_judged:
-        cautions.append(f"the values cannot be judged: {reason}; {next_step(source)}")
+        cautions.append(Note(f"the values cannot be judged: {reason}", "analyse a longer period"))
     elif unjudged := sum(part.unjudged for part in parts):
         notes.append(f"{count_text(unjudged, 'value')} could not be judged: {reason}")
-    if is_found and (unchecked := sum(part.without_second_check for part in parts)):
+    if findings and (unchecked := sum(part.without_second_check for part in parts)):
         notes.append(
             f"{count_text(unchecked, 'value')} had fewer than {FEWEST_VALUES} others on each side, "
             "where skewed values are flagged far more often"
         )
-    about = replace(timed.about, outcome=outcome, cautions=tuple(cautions))
+    about = replace(
+        timed.about, lead=(headline,), outcome=outcome, cautions=(*timed.about.cautions, *cautions)
+    )
     return replace(timed, about=about).noting(*notes)
 
 
@@ -257,7 +274,7 @@ def matters(series: pl.DataFrame, first: float, second: float) -> bool:
 
 
 def _search_series(part: pl.DataFrame, step: float, rule: Rule) -> _Flagged:
-    """Return the lasting rises of a series, and its unusual values outside them."""
+    """Return the lasting shifts of a series, and its unusual values outside them."""
     length = rule.window or _default_window(part, (), rule.min_points)
     flagged = _flag(part, "value", length, rule)
     single = flagged.rows.with_columns(end=pl.col("time") + step)
@@ -269,53 +286,51 @@ def _search_series(part: pl.DataFrame, step: float, rule: Rule) -> _Flagged:
         is_far = ~pl.col("value").is_between(others[0] - room, others[-1] + room)
         has_score = ~np.isnan(scores_both_ways(values, part["time"].to_numpy()))
         single = single.filter(is_far | pl.col(_ROW).is_in(part[_ROW].filter(has_score).implode()))
-    rises = _lasting_rises(part, step).select(single.columns) if len(part) else single
-    for begin, end in rises.select("time", "end").rows():
+    shifts = _lasting_shifts(part, step).select(single.columns) if len(part) else single
+    for begin, end in shifts.select("time", "end").rows():
         single = single.filter(~pl.col("time").is_between(begin - step, end))
-    rows = pl.concat([rises, single]).sort("time")
+    rows = pl.concat([shifts, single]).sort("time")
     kept = [matters(part, *pair) for pair in rows.select("baseline", "value").rows()]
     rows = _with_episodes(rows.filter(pl.Series(kept, dtype=pl.Boolean)), rule)
     return flagged._replace(rows=rows.select(pl.exclude("end"), "end"), without_second_check=0)
 
 
-def _lasting_rises(part: pl.DataFrame, step: float) -> pl.DataFrame:
-    """Return the first row of each lasting rise, with the median of the rise as its value."""
+def _lasting_shifts(part: pl.DataFrame, step: float) -> pl.DataFrame:
+    """Return the first row of each lasting shift, with the median of the shift as its value."""
     values, times = part["value"].to_numpy(), part["time"].to_numpy()
-    scaled = logarithms(values)
-    rises = [] if scaled is None else find_excursions(scaled, OF_LOGARITHMS)
-    # The beginning of a long rise may also have been found on its own.
-    rises = [
-        rise
-        for rise in rises
-        if not any(other.begin <= rise.begin < rise.end < other.end for other in rises)
-    ]
+    shifts = find_shifts(values, only_rises=_is_low_normal(part))
     is_usual = np.ones(len(values), dtype=bool)
-    for begin, end, _ in rises:
+    for begin, end, _ in shifts:
         is_usual[begin:end] = False
     usual = values[is_usual]
     baseline = float(np.median(usual))
     spread = NORMAL_MAD * float(np.median(np.abs(usual - baseline)))
     figures = [
         (np.median(values[begin:end]), baseline, spread, score, times[end - 1] + step, len(usual))
-        for begin, end, score in rises
+        for begin, end, score in shifts
     ]
     schema = dict.fromkeys(["value", "baseline", "spread", "score", "end"], pl.Float64)
     table = pl.DataFrame(figures, {**schema, "points": pl.Int64}, orient="row")
-    return part[[rise.begin for rise in rises]].drop("value").hstack(table)
+    return part[[shift.begin for shift in shifts]].drop("value").hstack(table)
 
 
-def _doubt(part: pl.DataFrame, step: float, timed: Timed[Any]) -> str | None:
-    """Return the clause for a large and lasting rise of a series in which nothing was found."""
+def _is_low_normal(part: pl.DataFrame) -> bool:
+    return bool(len(part)) and is_low_normal(part["series"][0], part["unit"][0])
+
+
+def _doubt(part: pl.DataFrame, step: float, timed: Timed[Any], subjects: int) -> str | None:
+    """Return the clause for a large and lasting shift of a series in which nothing was found."""
     values = part["value"].to_numpy()
-    scaled = logarithms(values)
-    rise = None if scaled is None else find_undecided(scaled, OF_LOGARITHMS)
-    if rise is None:
+    shift = find_undecided_shift(values, subjects, only_rises=_is_low_normal(part))
+    if shift is None:
         return None
-    level, usual = float(np.median(values[rise])), float(np.median(np.delete(values, rise)))
+    level, usual = float(np.median(values[shift])), float(np.median(np.delete(values, shift)))
     if not matters(part, usual, level):
         return None
-    row = part.row(rise.start, named=True) | {"value": level, "baseline": usual}
-    return _describe(row | {"end": part["time"][rise.stop - 1] + step}, step, timed)
+    row = part.row(shift.start, named=True) | {"value": level, "baseline": usual}
+    return wording.unproven(
+        _describe(row | {"end": part["time"][shift.stop - 1] + step}, step, timed)
+    )
 
 
 def _on_usual_failures(parts: list[pl.DataFrame]) -> list[str]:
@@ -325,24 +340,29 @@ def _on_usual_failures(parts: list[pl.DataFrame]) -> list[str]:
         if len(part) and (part["role"][0], part["measure"][0]) == (STREAM, FAILURES):
             share = float((part["value"] * part["count"]).sum()) / float(part["count"].sum() or 1)
             if is_large_change_of_share(0.0, share):
-                whose = f"the work of {part['subject'][0]}"
-                cautions.append(f"{share_text(share)} of {whose} failed throughout")
+                cautions.append(wording.error_rate(part["subject"][0], share))
     return cautions[:MOST_SENTENCES]
 
 
-def _list_values(found: pl.DataFrame, step: float, timed: Timed[Any]) -> list[str]:
-    """Return a sentence for the main finding of some series, first those that users see."""
-    ranks = pl.col("role") == STREAM, pl.col("end") - pl.col("time"), pl.col("score").abs()
-    ranked = found.sort(ranks, descending=True, maintain_order=True)
-    clearest = ranked.unique("series", keep="first", maintain_order=True).head(MOST_SENTENCES)
-    sentences = [_describe(row, step, timed) for row in clearest.to_dicts()]
-    if len(found) > len(clearest):
-        sentences.append(f"these are the main ones of {len(found):,} findings")
-    return sentences
+def _largest(found: pl.DataFrame, step: float, timed: Timed[Any]) -> list[str]:
+    """Describe the largest change of some series: streams first, and shifts before spikes."""
+
+    def rank(row: dict[str, Any]) -> tuple[bool, bool, float]:
+        metric = "error_rate" if row["measure"] == FAILURES and row["unit"] == SHARE else "value"
+        size = abs(change_size(metric, row["baseline"], row["value"]))
+        return row["role"] == STREAM, not _is_single(row, step), size
+
+    largest: dict[str, dict[str, Any]] = {}
+    for row in sorted(found.to_dicts(), key=rank, reverse=True):
+        largest.setdefault(row["series"], row)
+    return [_describe(row, step, timed) for row in list(largest.values())[:MOST_SENTENCES]]
+
+
+def _is_single(row: dict[str, Any], step: float) -> bool:
+    return math.isclose(row["end"] - row["time"], step, rel_tol=1e-3)
 
 
 def _describe(row: dict[str, Any], step: float, timed: Timed[Any]) -> str:
-    is_single = math.isclose(row["end"] - row["time"], step, rel_tol=1e-3)
-    time = when(timed, row["time"], None if is_single else row["end"])
-    now, usual = (in_unit(row[name], row["unit"]) for name in ("value", "baseline"))
-    return f"{time}, the {row['series']} came to {now} instead of {usual}"
+    interval = row["time"], row["time" if _is_single(row, step) else "end"]
+    levels = row["baseline"], row["value"]
+    return wording.change(code(row["series"]), levels, interval, row["unit"], formatter_of(timed))

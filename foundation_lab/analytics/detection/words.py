@@ -7,18 +7,25 @@ from typing import Any, Final
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import share_text, value_text
-from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE
+from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE, Formatter
 
 MOST_SENTENCES: Final = 4
 """The number of findings that a caption describes."""
+
+
+def formatter_of(timed: Timed[Any]) -> Formatter:
+    """Return the formatter for the times and values of some rows."""
+    last = timed.rows["time"].cast(float).to_numpy().max(initial=0)
+    return Formatter(
+        Clock.of(timed.origin or timed.about.start, float(last)), timed.about.in_model_time
+    )
 
 
 def when(timed: Timed[Any], time: float, end: float | None = None) -> str:
     """Return ``at ...`` for a moment on the scale of some rows, or ``from ... to ...``."""
     if timed.about.in_model_time:
         return f"at time {time:,g}" if end is None else f"from time {time:,g} to {end:,g}"
-    last = timed.rows["time"].cast(float).to_numpy().max()
-    clock = Clock.of(timed.origin or timed.about.start, float(last))
+    clock = formatter_of(timed).clock
     if end is None:
         return f"at {clock.text(time)} {clock.zone}".rstrip()
     return f"from {clock.period(time, end)}"

@@ -7,6 +7,7 @@ from typing import Any, TypeAlias
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.explore import (
+    anomalies as _anomalies,
     correlations as _correlations,
     percentiles as _percentiles,
     trends as _trends,
@@ -163,6 +164,54 @@ def correlations(
     """
     query = Query(_names(stream), _names(by), start, end, column, time)
     return _correlations.conclude(study_of(data, query, _correlations.examine))
+
+
+@explains_keywords
+def anomalies(
+    data: Data,
+    *,
+    stream: Names = None,
+    by: Names = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
+    column: str | None = None,
+    time: str = "time",
+) -> Analysis:
+    """Return the intervals in which a stream or series departed from its baseline.
+
+    A stream is searched for a raised error rate, typical latency and tail latency, and for a
+    blockage. Stuck work counts as failed. A series is searched for rises and, unless it holds
+    latencies or errors, for drops. In a sweep, more seeds reveal smaller anomalies.
+
+    Args:
+        data: A run, a dict of runs, the results of `lab.sweep`, or a polars or pandas dataframe.
+            A dataframe with a `duration` column holds requests. In any other, each numeric column
+            is a series.
+        stream: The streams or series to keep. With ``by="service"``, the services.
+        by: Columns that subdivide each stream, such as ``route``. ``service`` selects the calls
+            that each service received instead.
+        start: Keep the work that started at this time or later: ``120``, ``"2m"`` or ``"12:05"``.
+        end: Keep the work that started before this time.
+        column: The column to analyse instead of `duration`, such as ``wait``.
+        time: The time column of a dataframe.
+
+    Returns:
+        A result with the columns `stream`, `metric` (the one that moved most), `start`, `end`,
+        `baseline` (outside all anomalies), `value`, `count` and `outcome`; the largest change is
+        first. Failures and a delay each have a row. A sweep adds the number of `seeds` over which
+        the values are averaged; `start` and `end` are null if the time differs between seeds.
+
+    Raises:
+        ValueError: A name is unknown, the selection is empty, or the data have no times.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> found = lab.anomalies(lab.run("slow_payments"), stream="buyers")
+        >>> found.outcome, round(found.frame["start"].min())
+        ('found', 20)
+    """
+    query = Query(_names(stream), _names(by), start, end, column, time)
+    return _anomalies.conclude(study_of(data, query, _anomalies.examine))
 
 
 def _names(names: Names) -> tuple[str, ...]:

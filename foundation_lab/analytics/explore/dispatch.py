@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics.explore import correlations, percentiles, trends
+from foundation_lab.analytics.explore import anomalies, correlations, percentiles, trends
 from foundation_lab.analytics.explore.source import Query, Scope, Source
 from foundation_lab.analytics.explore.study import Study, Variant
 from foundation_lab.analytics.runs import RUN, Sweep, key_column, require_runs
@@ -20,6 +20,7 @@ EXAMINERS: Final[tuple[Callable[[Source], Any], ...]] = (
     percentiles.examine,
     trends.examine,
     correlations.examine,
+    anomalies.examine,
 )
 """A sweep keeps no events. It reruns each run once, and computes all these summaries then."""
 

@@ -44,7 +44,7 @@ MOST_BLOCKS: Final = 2_000
 _MOST_CANDIDATES: Final = 100
 """What happens more often than this is usual."""
 
-_USUAL_SHARE: Final = 0.25
+USUAL_SHARE: Final = 0.25
 """The share of the values that must be healthy, unless they are the first ones."""
 
 _SECTIONS: Final = 20
@@ -111,9 +111,12 @@ class Excursion(NamedTuple):
 
 
 def find_excursions(
-    values: Numbers, scale: Scale, most_blocks: int = MOST_BLOCKS
+    values: Numbers, scale: Scale, most_blocks: int = MOST_BLOCKS, baseline: float | None = None
 ) -> list[Excursion]:
-    """Return the excursions of finite values, in their order. They may touch or overlap."""
+    """Return the excursions of finite values, in their order. They may touch or overlap.
+
+    Unless a `baseline` is given, the lowest quarter of the series is usual.
+    """
     if len(values) < FEWEST_VALUES:
         return []
     size = max(3, math.ceil(len(values) / most_blocks))
@@ -127,10 +130,10 @@ def find_excursions(
     parts = _divide(blocks, scale)
     lengths = np.diff(parts)
     levels = np.add.reduceat(blocks, parts[:-1]) / lengths
-    usual = float(np.quantile(np.repeat(levels, lengths), _USUAL_SHARE))
+    usual = float(np.quantile(np.repeat(levels, lengths), USUAL_SHARE))
 
     def above(level: float) -> list[Excursion]:
-        candidates = _find_candidates(blocks, parts, level, scale)
+        candidates = find_candidates(blocks, parts, level, scale)
         is_usual = np.ones(len(blocks), dtype=bool)
         for candidate in candidates:
             is_usual[candidate] = False
@@ -151,12 +154,12 @@ def find_excursions(
 
     # After an early collapse, even the best quarter of the values is bad.
     beginning = float(values[: max(bounds[parts[1]], FEWEST_VALUES)].mean())
-    if beginning < usual and scale.is_large(beginning, usual):
+    if baseline is None and beginning < usual and scale.is_large(beginning, usual):
         collapse = above(beginning)
         is_lasting = sum(end - begin for begin, end, _ in collapse) > len(values) / 2
         if is_lasting and collapse[0].begin >= FEWEST_VALUES:
             return collapse
-    return above(usual)
+    return above(usual if baseline is None else baseline)
 
 
 def find_undecided(values: Numbers, scale: Scale) -> slice | None:
@@ -213,6 +216,17 @@ def fit_drift(values: Numbers) -> Numbers:
     return np.linspace(0, slope * len(medians), len(values))
 
 
+def find_candidates(blocks: Numbers, bounds: Numbers, usual: float, scale: Scale) -> list[slice]:
+    """Return the stretches of neighbouring parts above the usual level, the strongest first."""
+    levels = np.add.reduceat(blocks, bounds[:-1]) / np.diff(bounds)
+    is_high = levels - usual > scale.least_rise
+    runs = np.flatnonzero(np.diff(is_high, prepend=False, append=False)).reshape(-1, 2)
+    sums = np.cumsum(np.append(0.0, blocks - usual))
+    found = [each for first, last in runs for each in _split_run(bounds[first : last + 1], sums)]
+    strongest = sorted(found, reverse=True)[:_MOST_CANDIDATES]
+    return [slice(begin, end) for _, begin, end in strongest]
+
+
 # -- private ---------------------------------------------------------------------------------------
 
 
@@ -244,17 +258,6 @@ def _divide(blocks: Numbers, scale: Scale) -> Numbers:
     variance = max(float(variance_of_steps(blocks)), scale.least_noise**2)
     changes = best_division(blocks, least=2, penalty=3 * variance * math.log(len(blocks)))
     return np.array([0, *changes, len(blocks)])
-
-
-def _find_candidates(blocks: Numbers, bounds: Numbers, usual: float, scale: Scale) -> list[slice]:
-    """Return the stretches of neighbouring parts above the usual level, the strongest first."""
-    levels = np.add.reduceat(blocks, bounds[:-1]) / np.diff(bounds)
-    is_high = levels - usual > scale.least_rise
-    runs = np.flatnonzero(np.diff(is_high, prepend=False, append=False)).reshape(-1, 2)
-    sums = np.cumsum(np.append(0.0, blocks - usual))
-    found = [each for first, last in runs for each in _split_run(bounds[first : last + 1], sums)]
-    strongest = sorted(found, reverse=True)[:_MOST_CANDIDATES]
-    return [slice(begin, end) for _, begin, end in strongest]
 
 
 def _split_run(bounds: Numbers, sums: Numbers) -> Iterator[tuple[float, int, int]]:

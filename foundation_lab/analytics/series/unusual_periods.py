@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from functools import cached_property
 from typing import Any, Final, NamedTuple
 
 import numpy as np
@@ -13,7 +12,6 @@ import polars as pl
 from numpy.lib.stride_tricks import sliding_window_view
 
 from foundation_lab.analytics.floats import Numbers
-from foundation_lab.analytics.frames import per_group
 from foundation_lab.analytics.outcomes import is_large_change_of_share
 from foundation_lab.analytics.series.excursions import (
     FEWEST_AFFECTED,
@@ -22,16 +20,14 @@ from foundation_lab.analytics.series.excursions import (
     OF_LOGARITHMS,
     Scale,
     find_excursions,
-    find_undecided,
     fit_drift,
 )
 from foundation_lab.analytics.series.gaps import find_gaps, waits_through
-from foundation_lab.analytics.series.slopes import finding_of
 
 NORMAL_MAD: Final = 1.4826
 """Standard deviation of a normal distribution, divided by its median absolute deviation."""
 
-_OF_FAILURES: Final = Scale(
+OF_FAILURES: Final = Scale(
     least_rise=0.01, huge_rise=0.5, least_noise=0.1, is_large=is_large_change_of_share
 )
 """For shares: the least noise is that of 1 % of failures, so that a few are no period."""
@@ -65,15 +61,95 @@ COLUMNS: Final[dict[str, Any]] = {
     "points": pl.Int64,
 }
 
+SLOW: Final = "slow"
+FAILING: Final = "failing"
+"""The values of the column `finding`."""
+
 ROW: Final = "__row"
-_END, _FAILED, _SLOWNESS = "__end", "__failed", "__slowness"
 
 IS_OK: Final = pl.col("outcome").cast(pl.String).eq_missing("ok")
 """Whether a call has succeeded."""
 
 
-class _Period(NamedTuple):
-    """The numbers of some calls in the order of their starts, and what is unusual about them."""
+@dataclass(frozen=True)
+class Calls:
+    """Calls or other work, with an entry in each array for each call.
+
+    Attributes:
+        start: When it started.
+        end: When it ended.
+        duration: Its latency, in any unit; NaN if that is unknown.
+        failed: 1 for a failure, 0 for a success, and NaN if the end of the run cut it off.
+        route: Calls with the same number share their usual duration.
+    """
+
+    start: Numbers
+    end: Numbers
+    duration: Numbers
+    failed: Numbers
+    route: Numbers
+
+    @classmethod
+    def of_rows(cls, rows: pl.DataFrame, time: str = "time", *, has_dates: bool = False) -> Calls:
+        """Return the calls in some rows, whose column `time` holds the user's column `time`."""
+        end = pl.col("time").cast(pl.Float64)
+        duration = pl.col("duration").cast(pl.Float64)
+        duration = pl.when(duration.is_finite()).then(duration)
+        length = duration.fill_null(0).clip(0)
+        if time == "start":
+            start, end = end, end + length
+        elif time != "time":  # the user chose another clock
+            start = end
+        elif rows.schema["start"].is_numeric() and not has_dates:
+            start = pl.col("start").cast(pl.Float64).fill_nan(None).fill_null(end)
+        else:
+            start = end - length
+        names = [name for name in _ROUTE if name in rows.columns]
+        route = pl.struct(names).hash().reinterpret(signed=True) if names else pl.lit(0)
+        failed = (~IS_OK).cast(pl.Float64)
+        columns = rows.select(start=start, end=end, duration=duration, failed=failed, route=route)
+        return cls(*(column.to_numpy() for column in columns))
+
+    @classmethod
+    def joined(cls, parts: Sequence[Calls]) -> Calls:
+        """Return the calls of several parts, one part after the other."""
+        return cls(*map(np.concatenate, zip(*(vars(part).values() for part in parts), strict=True)))
+
+    def __len__(self) -> int:
+        return len(self.start)
+
+    def __getitem__(self, chosen: Numbers) -> Calls:
+        return Calls(*(column[chosen] for column in vars(self).values()))
+
+    @property
+    def has_latency(self) -> Numbers:
+        """Whether each call succeeded, and its duration is known."""
+        return np.asarray((self.failed == 0) & ~np.isnan(self.duration))
+
+    def order(self) -> Numbers:
+        """Return the order for a search: by start, since calls end together after a freeze."""
+        # A log begins with an end. Of the calls that began earlier, it has only the slow ones.
+        is_early = self.start < self.end.min(initial=np.inf)
+        return np.argsort(np.where(is_early, self.end, self.start), kind="stable")
+
+    def slowness(self, chosen: Numbers) -> Numbers:
+        """Return the logarithm of each chosen duration, less the median of its route; else NaN.
+
+        So a time with more calls of a slow route is no slow period. Rare routes share one median.
+        """
+        slowness = np.full(len(self), np.nan)
+        if chosen.any():
+            logarithms = np.log(self.duration[chosen].clip(_SHORTEST))
+            usual = np.full(len(logarithms), np.median(logarithms))
+            for members in _positions_by_value(self.route[chosen]):
+                if len(members) >= FEWEST_VALUES:
+                    usual[members] = np.median(logarithms[members])
+            slowness[chosen] = logarithms - usual
+        return slowness
+
+
+class Period(NamedTuple):
+    """The ascending positions of some calls, and what is unusual about them."""
 
     calls: Numbers
     score: float
@@ -81,61 +157,35 @@ class _Period(NamedTuple):
 
     @property
     def begin(self) -> int:
+        """The position of its first call."""
         return int(self.calls[0])
 
     @property
     def end(self) -> int:
+        """The position after its last call."""
         return int(self.calls[-1]) + 1
 
 
-@dataclass(frozen=True, eq=False)
-class Group:
-    """What the search saw in the calls of one group, beside their periods.
-
-    Attributes:
-        key: Its values in the columns of the groups.
-        is_judged: Whether it has enough calls to show what is usual.
-        drift: The logarithm of the factor by which its durations changed steadily.
-        usual_calls: The number of its calls outside all periods.
-        usual_failures: How many of these failed.
-        doubt: The calls and a large rise in them that may be chance, if the group has no period.
-        has_clear_period: Whether it has a period that its heavy tail does not explain.
-    """
-
-    key: tuple[Any, ...]
-    is_judged: bool
-    drift: float
-    usual_calls: int
-    usual_failures: int
-    doubt: tuple[pl.DataFrame, _Period] | None
-    has_clear_period: bool
-
-    @cached_property
-    def undecided(self) -> dict[str, Any] | None:
-        """The row of that rise. It takes several queries, which a search of many groups avoids."""
-        if self.doubt is None:
-            return None
-        calls, rise = self.doubt
-        return dict(zip(COLUMNS, _describe_periods(calls, [rise])[0], strict=False))
-
-
 class Search(NamedTuple):
-    """The periods of some calls, with the `ROW` of each one's most unusual call, and the groups."""
+    """Periods, which may overlap; each call's `Calls.slowness`; and its steady drift."""
 
-    periods: pl.DataFrame
-    groups: list[Group]
+    periods: list[Period]
+    slowness: Numbers
+    drift: Numbers
 
 
 def periods_of_calls(calls: pl.DataFrame, groups: Sequence[str] = ()) -> pl.DataFrame:
     """Return the periods of a recording's calls, as if each group were given alone."""
-    return search_outermost(calls, groups).periods.drop(ROW)
-
-
-def search_outermost(calls: pl.DataFrame, groups: Sequence[str] = ()) -> Search:
-    """Search those of a recording's calls that are not part of another one of their group."""
-    outermost = drop_nested(calls, groups).with_row_index(ROW)
-    by_start = order_by_start(outermost, "time", groups, has_dates=False)
-    return search_calls(by_start, groups)
+    outermost = drop_nested(calls, groups)
+    every, rows = Calls.of_rows(outermost), []
+    for key, members in positions_by_group(outermost, groups, every).items():
+        own = every[members]
+        own = own[own.order()]
+        periods = merge_overlaps(find_periods(own).periods)
+        rows += [
+            dict(zip(groups, key, strict=True)) | row for row in describe_periods(own, periods)
+        ]
+    return pl.DataFrame(rows, {name: calls.schema[name] for name in groups} | COLUMNS)
 
 
 def drop_nested(calls: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:
@@ -147,124 +197,128 @@ def drop_nested(calls: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:
     return calls.join(enclosing, on=keys, how="anti", nulls_equal=True, maintain_order="left")
 
 
-def order_by_start(
-    calls: pl.DataFrame, time: str, groups: Sequence[str] = (), *, has_dates: bool
-) -> pl.DataFrame:
-    """Return the calls in the order in which they began, with that moment as their `time`.
+def positions_by_group(
+    rows: pl.DataFrame, groups: Sequence[str], calls: Calls
+) -> dict[tuple[Any, ...], Numbers]:
+    """Return the positions of each group's rows, with the groups ordered by their first end."""
+    if not groups:
+        return {(): np.arange(len(rows))}
+    numbered = rows.select(groups).with_row_index(ROW)
+    parts = numbered.partition_by(groups, as_dict=True, maintain_order=True)
+    positions = {key: part[ROW].to_numpy() for key, part in parts.items()}
+    return dict(sorted(positions.items(), key=lambda group: calls.end[group[1]].min()))
 
-    After a freeze, all waiting calls end together, so their ends would not show when it began.
+
+def find_periods(calls: Calls, most_blocks: int = MOST_BLOCKS) -> Search:
+    """Search the failures and the typical latency of calls with an outcome, in `Calls.order`."""
+    slowness, drift = calls.slowness(calls.has_latency), np.zeros(len(calls))
+    if len(calls) < FEWEST_VALUES:
+        return Search([], slowness, drift)
+    periods = [
+        Period(np.arange(begin, end), score, frozenset({FAILING}))
+        for begin, end, score in find_excursions(calls.failed, OF_FAILURES, most_blocks)
+    ]
+    timed = np.flatnonzero(calls.has_latency)
+    drift[timed] = fit_drift(slowness[timed])
+    if np.ptp(drift) >= OF_LOGARITHMS.huge_rise:  # an overload, which is not usual
+        drift[:] = 0
+    residuals = (slowness - drift)[timed]
+    for begin, end, score in find_excursions(residuals, OF_LOGARITHMS, most_blocks):
+        periods.append(
+            Period(np.arange(timed[begin], timed[end - 1] + 1), score, frozenset({SLOW}))
+        )
+    for stall in (*_find_freezes(calls), *_find_releases(calls, timed, residuals)):
+        if not any(each.begin < stall.end and stall.begin < each.end for each in periods):
+            periods.append(stall)
+    return Search(periods, slowness, drift)
+
+
+def merge_overlaps(periods: Sequence[Period], reach: float = 0) -> list[Period]:
+    """Return the periods in their order; those that touch become one.
+
+    So do two whose gap is at most the share `reach` of the shorter one.
     """
-    end = pl.col("time").cast(pl.Float64)
-    duration = pl.col("duration").cast(pl.Float64)
-    duration = pl.when(duration.is_finite()).then(duration).otherwise(0).clip(0)
-    if time == "start":
-        start, end = end, end + duration
-    elif time != "time":  # the user chose another clock
-        start = end
-    elif calls.schema["start"].is_numeric() and not has_dates:
-        start = pl.col("start").cast(pl.Float64).fill_nan(None).fill_null(end)
-    else:
-        start = end - duration
-    # A log begins with an end. Of the calls that began earlier, it has only the slow ones.
-    place = pl.when(pl.col("time") >= per_group(pl.min(_END), groups)).then("time").otherwise(_END)
-    return calls.with_columns(end.alias(_END), time=start).sort(place, maintain_order=True)
+    merged: list[Period] = []
+    for period in sorted(periods, key=lambda each: each.begin):
+        if not merged or period.begin - merged[-1].end > reach * min(
+            len(period.calls), len(merged[-1].calls)
+        ):
+            merged.append(period)
+            continue
+        last = merged[-1]
+        both, score = np.union1d(last.calls, period.calls), max(last.score, period.score)
+        merged[-1] = Period(both, score, last.findings | period.findings)
+    return merged
 
 
-def search_calls(
-    calls: pl.DataFrame, groups: Sequence[str] = (), most_blocks: int = MOST_BLOCKS
-) -> Search:
-    """Search each group in a result of `order_by_start`, which also has a column `ROW`.
+def outside(periods: Sequence[Period], count: int) -> Numbers:
+    """Return which of so many calls belong to no period."""
+    is_outside = np.ones(count, dtype=bool)
+    for period in periods:
+        is_outside[period.calls] = False
+    return is_outside
 
-    The columns are prepared for all groups at once, so a group without a period needs no query.
+
+def describe_periods(calls: Calls, periods: Sequence[Period]) -> list[dict[str, Any]]:
+    """Return the `COLUMNS` of each period, and as `ROW` the position of its most unusual call.
+
+    That is its slowest call; if calls failed in the period, the slowest of these.
     """
-    is_measured = IS_OK & pl.col("duration").cast(pl.Float64).is_finite().fill_null(value=False)
-    measured = calls.select(is_measured).to_series()
-    slowness = np.full(len(calls), np.nan)
-    slowness[measured.to_numpy()] = _relate_to_routes(calls.filter(measured), groups)
-    calls = calls.with_columns(
-        (~IS_OK).cast(pl.Float64).alias(_FAILED), pl.Series(_SLOWNESS, slowness)
-    )
-    parts = calls.partition_by(groups, maintain_order=True) if groups else [calls]
-    rows, seen = [], []
-    for part in filter(len, parts):
-        key = tuple(part.item(0, name) for name in groups)
-        is_judged = len(part) >= FEWEST_VALUES
-        periods, drift, doubt = _find_periods(part, most_blocks) if is_judged else ([], 0.0, None)
-        rows += [(*key, *row) for row in _describe_periods(part, periods)]
-        is_usual = _outside(periods, len(part))
-        failures = part[_FAILED].to_numpy()[is_usual]
-        is_clear = not all(_is_in_tail(period, part, is_usual) for period in periods)
-        counts = len(failures), int(failures.sum())
-        seen.append(Group(key, is_judged, drift, *counts, doubt and (part, doubt), is_clear))
-    schema = {name: calls.schema[name] for name in groups} | COLUMNS | {ROW: pl.UInt32}
-    return Search(pl.DataFrame(rows, schema=schema, orient="row"), seen)
+    if not periods:
+        return []
+    usual = calls[outside(periods, len(calls)) & ~np.isnan(calls.failed)]
+    baseline, usual_errors = _median_and_errors(usual)
+    deviations = np.abs(usual.duration[usual.has_latency] - (baseline or 0.0))
+    spread = NORMAL_MAD * float(np.median(deviations)) if len(deviations) else None
+    rows = []
+    for number, period in enumerate(periods):
+        inside = calls[period.calls]
+        duration, errors = _median_and_errors(inside)
+        when = float(inside.start.min()), float(inside.end.max())
+        what = " and ".join(sorted(period.findings, reverse=True)), len(inside)
+        how_much = duration, baseline, errors, usual_errors, period.score
+        values = (*when, *what, *how_much, number, True, spread, len(usual))
+        is_typical = inside.failed == (FAILING in period.findings)
+        worst = np.lexsort((np.nan_to_num(inside.duration, nan=-np.inf), is_typical))[-1]
+        rows.append(dict(zip(COLUMNS, values, strict=True)) | {ROW: int(period.calls[worst])})
+    return rows
 
 
 # -- private ---------------------------------------------------------------------------------------
 
 
-def _find_periods(
-    calls: pl.DataFrame, most_blocks: int
-) -> tuple[list[_Period], float, _Period | None]:
-    """Return the periods of one group, its `Group.drift`, and without periods an undecided one."""
-    failures, slowness = calls[_FAILED].to_numpy(), calls[_SLOWNESS].to_numpy()
-    periods = [
-        _Period(np.arange(begin, end), score, frozenset({"failing"}))
-        for begin, end, score in find_excursions(failures, _OF_FAILURES, most_blocks)
-    ]
-    numbers = np.flatnonzero(~np.isnan(slowness))
-    slowness = slowness[numbers]
-    drift = fit_drift(slowness)
-    change = float(np.ptp(drift)) if len(drift) else 0.0
-    if change >= OF_LOGARITHMS.huge_rise:  # an overload, which is not usual
-        drift, change = np.zeros(len(drift)), 0.0
-    for begin, end, score in find_excursions(slowness - drift, OF_LOGARITHMS, most_blocks):
-        inside = np.arange(numbers[begin], numbers[end - 1] + 1)
-        periods.append(_Period(inside, score, frozenset({"slow"})))
-    for stall in (*_find_freezes(calls), *_find_releases(calls, numbers, slowness - drift)):
-        if not any(each.begin < stall.end and stall.begin < each.end for each in periods):
-            periods.append(stall)
-    doubt = None if periods else _find_doubt(failures, numbers, slowness - drift)
-    if change >= OF_LOGARITHMS.least_rise and not _has_trend(slowness):  # chance tilts a line, too
-        change = 0.0
-    return _merge_overlaps(periods), change, doubt
+def _positions_by_value(values: Numbers) -> list[Numbers]:
+    order = np.argsort(values, kind="stable")
+    return np.split(order, np.flatnonzero(np.diff(values[order])) + 1)
 
 
-def _has_trend(slowness: Numbers) -> bool:
-    """Return whether `analytics.trend` would confirm a drift."""
-    values = slowness[:: len(slowness) // MOST_BLOCKS + 1]
-    places = np.arange(len(values), dtype=np.float64)
-    return finding_of(places, values, 0.95, is_seconds=False).trend.direction != "none"
+def _median_and_errors(calls: Calls) -> tuple[float | None, float | None]:
+    latencies = calls.duration[calls.has_latency]
+    median = float(np.median(latencies)) if len(latencies) else None
+    return median, float(np.mean(calls.failed == 1)) if len(calls) else None
 
 
-def _find_doubt(failures: Numbers, numbers: Numbers, slowness: Numbers) -> _Period | None:
-    """Return a large and lasting rise of the failures, or else of the calls with some numbers."""
-    if failures.sum() >= FEWEST_AFFECTED and (rise := find_undecided(failures, _OF_FAILURES)):
-        return _Period(np.arange(rise.start, rise.stop), 0.0, frozenset({"failing"}))
-    if rise := find_undecided(slowness, OF_LOGARITHMS):
-        return _Period(numbers[rise], 0.0, frozenset({"slow"}))
-    return None
-
-
-def _find_freezes(calls: pl.DataFrame) -> Iterator[_Period]:
+def _find_freezes(calls: Calls) -> Iterator[Period]:
     """Yield the far slower calls during which no other began, although many were due.
 
     If a system with few users freezes, each user has only one slow call.
     """
-    starts = calls["time"].sort().to_numpy()
+    starts = np.sort(calls.start)
     for gap in find_gaps(starts, starts, np.ones(len(starts)), _FREEZE_FACTOR):
-        slowness = _relate_to_routes(calls)
-        has_waited = calls.select(waits_through(gap.start, gap.end, pl.col("time"), pl.col(_END)))
-        is_frozen = has_waited.to_series().to_numpy() & (slowness >= _OF_STALLS.least_rise)
+        slowness = calls.slowness(~np.isnan(calls.duration))
+        has_waited = waits_through(gap.start, gap.end, pl.lit(calls.start), pl.lit(calls.end))
+        is_frozen = pl.select(has_waited).to_series().to_numpy() & (
+            slowness >= _OF_STALLS.least_rise
+        )
         if len(frozen := np.flatnonzero(is_frozen)):
             others = slowness[np.isfinite(slowness) & ~is_frozen]
             noise = max(float(others.std()), _OF_STALLS.least_noise)
             score = float(slowness[frozen].mean()) * math.sqrt(len(frozen)) / noise
-            succeeded = calls[frozen].select(IS_OK).to_series()
-            yield _Period(frozen, score, frozenset("slow" if ok else "failing" for ok in succeeded))
+            findings = frozenset(FAILING if failed else SLOW for failed in calls.failed[frozen])
+            yield Period(frozen, score, findings)
 
 
-def _find_releases(calls: pl.DataFrame, numbers: Numbers, slowness: Numbers) -> Iterator[_Period]:
+def _find_releases(calls: Calls, numbers: Numbers, slowness: Numbers) -> Iterator[Period]:
     """Yield the far slower calls that ended together, as when a lock is released.
 
     By their starts, they lie among calls of usual length. As with failures, less than 1 % of those
@@ -273,92 +327,15 @@ def _find_releases(calls: pl.DataFrame, numbers: Numbers, slowness: Numbers) -> 
     Args:
         calls: All calls of a group.
         numbers: Those of them that succeeded.
-        slowness: The result of `_relate_to_routes` for these.
+        slowness: The result of `Calls.slowness` for these.
     """
     if len(slowness) < FEWEST_VALUES:
         return
-    by_end = np.argsort(calls[_END].to_numpy()[numbers], kind="stable")
+    by_end = np.argsort(calls.end[numbers], kind="stable")
     values = slowness[by_end]
     if sliding_window_view(values, FEWEST_AFFECTED).mean(axis=1).max() < _OF_STALLS.least_rise:
         return  # this saves the second search in most groups
     for begin, end, score in find_excursions(values, _OF_STALLS):
-        period = _Period(np.sort(numbers[by_end[begin:end]]), score, frozenset({"slow"}))
-        if end - begin >= _OF_FAILURES.least_rise * (period.end - period.begin):
+        period = Period(np.sort(numbers[by_end[begin:end]]), score, frozenset({SLOW}))
+        if end - begin >= OF_FAILURES.least_rise * (period.end - period.begin):
             yield period
-
-
-def _relate_to_routes(calls: pl.DataFrame, groups: Sequence[str] = ()) -> np.ndarray:
-    """Return the logarithm of each duration, less the median of its route in its group.
-
-    So a time with more calls of a slow route is no slow period. Rare routes share one median.
-    """
-    logarithm = pl.col("duration").cast(pl.Float64).clip(lower_bound=_SHORTEST).log()
-    usual = per_group(logarithm.median(), groups)
-    if route := [name for name in _ROUTE if name in calls.columns and name not in groups]:
-        is_frequent = pl.len().over([*groups, *route]) >= FEWEST_VALUES
-        usual = (
-            pl.when(is_frequent).then(logarithm.median().over([*groups, *route])).otherwise(usual)
-        )
-    return calls.select(logarithm - usual).to_series().to_numpy()
-
-
-def _merge_overlaps(periods: list[_Period]) -> list[_Period]:
-    """Return the periods in their order; those that touch become one."""
-    merged: list[_Period] = []
-    for period in sorted(periods, key=lambda each: each.begin):
-        if not merged or period.begin > merged[-1].end:
-            merged.append(period)
-            continue
-        last = merged[-1]
-        both, score = np.union1d(last.calls, period.calls), max(last.score, period.score)
-        merged[-1] = _Period(both, score, last.findings | period.findings)
-    return merged
-
-
-def _is_in_tail(period: _Period, calls: pl.DataFrame, is_usual: Numbers) -> bool:
-    """Return whether a period is far slower than usual, but hardly slower than the usual p99.
-
-    With heavy tails, a single long call lets a queue grow tenfold. Three in four of the periods in
-    such healthy queues were of this kind, and none in queues with exponential times and a fault.
-    """
-    slowness = calls[_SLOWNESS].to_numpy()
-    inside, usual = (part[~np.isnan(part)] for part in (slowness[period.calls], slowness[is_usual]))
-    if period.findings != {"slow"} or len(inside) < FEWEST_VALUES or not len(usual):
-        return False
-    level, (middle, tail) = float(np.median(inside)), np.quantile(usual, [0.5, 0.99])
-    is_huge = bool(level - middle >= OF_LOGARITHMS.huge_rise)
-    return is_huge and (level <= tail or not OF_LOGARITHMS.is_large(tail, level))
-
-
-def _outside(periods: list[_Period], count: int) -> Numbers:
-    """Return which of so many calls belong to no period."""
-    is_outside = np.ones(count, dtype=bool)
-    for period in periods:
-        is_outside[period.calls] = False
-    return is_outside
-
-
-def _describe_periods(calls: pl.DataFrame, periods: list[_Period]) -> list[tuple[Any, ...]]:
-    """Return a row with the values of `COLUMNS` for each period, and its most unusual call.
-
-    That is its slowest call; if calls failed in the period, the slowest of these.
-    """
-    if not periods:
-        return []
-    is_usual = _outside(periods, len(calls))
-    seconds = pl.col("duration").cast(pl.Float64).fill_nan(None)
-    figures = seconds.filter(IS_OK).median(), (~IS_OK).mean()
-    usual = calls.select("duration", "outcome").filter(is_usual)
-    baseline, usual_errors = usual.select(figures).row(0)
-    spread = usual.select(NORMAL_MAD * (seconds.filter(IS_OK) - figures[0]).abs().median()).item()
-    rows = []
-    for number, period in enumerate(periods):
-        inside = calls[period.calls]
-        duration, errors = inside.select(figures).row(0)
-        when = inside["time"].min(), inside[_END].max()
-        what = " and ".join(sorted(period.findings, reverse=True)), len(inside)
-        how_much = duration, baseline, errors, usual_errors, period.score
-        keys = [~IS_OK, seconds] if "failing" in period.findings else [IS_OK, seconds]
-        worst = inside.select(pl.col(ROW).sort_by(keys, maintain_order=True).last()).item()
-        rows.append((*when, *what, *how_much, number, True, spread, len(usual), worst))
-    return rows

@@ -1,4 +1,4 @@
-"""`anomalies` and `change_points` across seeds: what most seeds show at the same time.
+"""Changes of level and unusual single values across seeds: what most seeds show at the same time.
 
 Each stream of each run is searched as usual. A large rise that one run leaves undecided counts,
 too: if most seeds have it at the same time, it is no chance.
@@ -6,7 +6,6 @@ too: if most seeds have it at the same time, it is no chance.
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
@@ -17,16 +16,21 @@ import numpy as np
 import polars as pl
 
 from foundation_lab import analytics
+from foundation_lab.analytics.anomaly_search.coincidences import (
+    NEARLY_ALL,
+    PLACES,
+    SOME,
+    Span,
+    coinciding,
+)
 from foundation_lab.analytics.arguments import require_count, require_positive
 from foundation_lab.analytics.detection.words import in_unit
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
 from foundation_lab.analytics.runs import AcrossSeeds
 from foundation_lab.analytics.series.excursions import FEWEST_AFFECTED
 from foundation_lab.analytics.series.levels import find_levels
-from foundation_lab.analytics.series.unusual_periods import ROW, order_by_start, search_calls
 from foundation_lab.clock import Clock
 from foundation_lab.experiments.across_seeds import answers, courses
-from foundation_lab.experiments.across_seeds.coincidences import PLACES, Span, coinciding
 from foundation_lab.experiments.across_seeds.repeats import Repeats, Run, repeat
 from foundation_lab.experiments.across_seeds.work import Part, Subject, Work, work_in
 from foundation_lab.formatting import share_text
@@ -38,16 +42,6 @@ if TYPE_CHECKING:
 
 _Row = dict[str, Any]
 
-_NEARLY_ALL: Final = 0.75
-"""If this share of the seeds has findings at times of their own, the system produces them, as it
-does with faults at random times. With heavy tails, a third of the healthy runs has one."""
-
-_SOME: Final = 1 / 3
-"""From this share of the seeds on, large findings at different times are undecided."""
-
-_LASTING: Final = 0.1
-"""A large finding that lasts this share of its run is undecided even in a single seed."""
-
 _MOST_VALUES: Final = 2_000
 """A run with more values is searched for changes in windows. Its times are no less exact than they
 differ between seeds, and the search of each run takes milliseconds instead of seconds."""
@@ -58,7 +52,7 @@ _IS_DOUBT: Final = "is_doubt"
 _COUNTS: Final = {"found_in": pl.Int64, "seeds": pl.Int64}
 _FIGURES: Final = ("duration", "baseline", "error_ratio", "usual_error_ratio")
 _ENDS: Final = ("duration_low", "duration_high", "error_ratio_low", "error_ratio_high")
-_PERIODS: Final = {
+PERIODS: Final = {
     **dict.fromkeys(("time", "end"), pl.Float64),
     "finding": pl.String,
     **dict.fromkeys((*_FIGURES, *_ENDS), pl.Float64),
@@ -117,21 +111,23 @@ class _Detection(NamedTuple):
     is_rare: bool = True
 
 
-def anomalies(
-    results: Results, column: str | None, by: str | Sequence[str], time: str, **rule: Any
+def unusual_values(
+    results: Results,
+    column: str | None,
+    by: str | Sequence[str],
+    time: str,
+    rule: dict[str, Any],
+    *,
+    cautions: Sequence[str],
 ) -> pl.DataFrame:
-    """Return a row for each period that most seeds share; see `analytics.anomalies`.
-
-    `rule` has the further arguments for single values.
-    """
-    defaults = inspect.signature(analytics.anomalies).parameters
-    is_of_periods = column is None and all(rule[name] == defaults[name].default for name in rule)
-    search = _periods if is_of_periods else partial(_unusual_values, **rule)
+    """Return a row for each unusual value that most seeds share; see `analytics.anomalies`."""
+    search = partial(_unusual_values, **rule)
     repeats = repeat(results, partial(_of_run, search=search, column=column, by=by, time=time))
-    about = AcrossSeeds("anomalies", "Unusual periods" if is_of_periods else "Unusual values")
-    noun = "an unusual period" if is_of_periods else "unusual values"
-    detection = _Detection(about, noun, _PERIODS, _period, _period_text, _is_large_period)
-    return _answer(repeats, detection._replace(is_rare=is_of_periods))
+    about = AcrossSeeds("anomalies", "Unusual values", cautions=tuple(cautions))
+    detection = _Detection(
+        about, "unusual values", PERIODS, _value, _value_text, bool, is_rare=False
+    )
+    return _answer(repeats, detection)
 
 
 def change_points(
@@ -154,22 +150,59 @@ def change_points(
     )
 
 
+def as_frame(
+    repeats: Repeats[Any],
+    places: Sequence[int],
+    rows: Sequence[_Row],
+    about: AcrossSeeds,
+    *,
+    subject: Subject,
+    columns: dict[str, Any],
+) -> pl.DataFrame:
+    """Return findings as a frame: the settings at `places`, the groups, `columns` and the seeds."""
+    times = [name for name in ("duration", "baseline", *_ENDS[:2]) if subject.is_seconds]
+    about = replace(
+        about,
+        column=subject.column,
+        is_seconds=subject.is_seconds,
+        seconds=[name for name in times if name in columns],
+        groups=subject.groups,
+        main_columns=(*subject.groups, *(name for name in columns if name not in _ENDS), *_COUNTS),
+        in_model_time=subject.in_model_time,
+    )
+    keys = [tuple(row[name] for name in subject.groups) for row in rows]
+    schema = answers.key_schema(subject.groups, keys) | columns | _COUNTS
+    return answers.answer(
+        repeats, places, [dict.fromkeys(schema) | row for row in rows], schema, about
+    )
+
+
+def means_of(**seeds: Sequence[float]) -> _Row:
+    """Return the mean of some columns of `PERIODS` across seeds, with its confidence interval."""
+    row: _Row = {}
+    for name, values in seeds.items():
+        mean = courses.mean_of(
+            np.array(values), answers.CONFIDENCE, is_share=name.endswith("_ratio")
+        )
+        row |= dict(zip((name, f"{name}_low", f"{name}_high"), mean, strict=True))
+    return {name: value for name, value in row.items() if name in PERIODS}
+
+
 # -- The answer ------------------------------------------------------------------------------------
 
 
 def _answer(repeats: Repeats[_OfRun], detection: _Detection) -> pl.DataFrame:
     subject = repeats.every[0].subject
-    places, keys, rows, outcomes = [], [], [], []
+    places, rows, outcomes = [], [], []
     lead: list[str] = []
     minor: list[str] = []
-    cautions: list[str] = []
+    cautions = list(detection.about.cautions)
     notes: list[str] = []
     lines: dict[bool, list[pl.DataFrame]] = {True: [], False: []}
     for place, key, runs in answers.gathered(repeats, lambda found: found.parts):
         by_seed = repeats.by_setting[place]
         verdict = _judged(detection, key, by_seed)
         places += [place] * len(verdict.rows)
-        keys += [key] * len(verdict.rows)
         rows += [dict(zip(subject.groups, key, strict=True)) | row for row in verdict.rows]
         outcomes.append(verdict.outcome)
         for texts, own in (
@@ -184,28 +217,16 @@ def _answer(repeats: Repeats[_OfRun], detection: _Detection) -> pl.DataFrame:
     outcome = Outcome.of_all(outcomes)
     if outcome is Outcome.NOT_FOUND:
         lead = [f"at no time do most seeds have {detection.noun}"]
-    times = [name for name in ("duration", "baseline", *_ENDS[:2]) if subject.is_seconds]
     drawn = [*lines[True], *lines[False]]
     about = replace(
         detection.about,
-        column=subject.column,
-        is_seconds=subject.is_seconds,
-        seconds=[name for name in times if name in detection.columns],
-        groups=subject.groups,
-        main_columns=(
-            *subject.groups,
-            *(name for name in detection.columns if name not in _ENDS),
-            *_COUNTS,
-        ),
-        in_model_time=subject.in_model_time,
         lead=answers.first_of([*lead, *minor], "row"),
         notes=answers.first_of(notes, "note"),
         outcome=outcome,
         cautions=answers.first_of(cautions, "caution"),
         lines=pl.concat(drawn) if drawn else None,
     )
-    schema = answers.key_schema(subject.groups, keys) | detection.columns | _COUNTS
-    return answers.answer(repeats, places, rows, schema, about)
+    return as_frame(repeats, places, rows, about, subject=subject, columns=detection.columns)
 
 
 class _Verdict(NamedTuple):
@@ -264,16 +285,11 @@ def _judged(detection: _Detection, key: tuple[Any, ...], by_seed: dict[int, _OfR
             f"the {part.words} have {detection.noun} at {'other' if rows else 'varying'} times "
             f"{answers.in_seeds(count, seeds)}; with seed {example.seed}, {text(example.row)}"
         )
-        is_common = len({span.seed for span in large}) >= max(_SOME * seeds, LEAST_RUNS)
-        is_lasting = (
-            bool(large)
-            and "end" in example.row
-            and example.end - example.start >= _LASTING * length
-        )
-        if not rows and count >= _NEARLY_ALL * seeds:
+        is_common = len({span.seed for span in large}) >= max(SOME * seeds, LEAST_RUNS)
+        if not rows and count >= NEARLY_ALL * seeds:
             rows.append(dict.fromkeys(detection.columns) | {"found_in": count, "seeds": seeds})
             lead.append(clause)
-        elif is_common or is_lasting:
+        elif is_common:
             is_doubtful = True
             cautions.append(f"undecided: {clause}")
         else:
@@ -283,7 +299,7 @@ def _judged(detection: _Detection, key: tuple[Any, ...], by_seed: dict[int, _OfR
     if not rows and is_large_change_of_share(0.0, failed):
         cautions.append(f"{share_text(failed)} of the {part.words} failed, at no particular time")
     drifting = sum(_drifts(own.levels) for own in searched.values())
-    if not rows and drifting >= _NEARLY_ALL * seeds:
+    if not rows and drifting >= NEARLY_ALL * seeds:
         cautions.append(
             f"the {part.series} changes gradually {answers.in_seeds(drifting, seeds)}, which "
             "counts as usual; see analytics.trend"
@@ -336,18 +352,7 @@ def _lines(runs: Sequence[_Searched], subject: Subject, setting: str) -> list[pl
     return [line.with_columns(group=pl.lit(" ".join(map(str, part.key)))) for line in lines]
 
 
-# -- Periods ---------------------------------------------------------------------------------------
-
-
-def _periods(part: Part, _: Work) -> tuple[dict[object, list[_Row]], bool]:
-    starts = part.times - part.values
-    calls = pl.DataFrame({"start": starts, "time": part.times, "duration": part.values})
-    calls = calls.with_columns(outcome=pl.Series(np.where(part.is_ok, "ok", "error")))
-    search = search_calls(order_by_start(calls.with_row_index(ROW), "time", has_dates=False))
-    doubts = [group.undecided | {_IS_DOUBT: True} for group in search.groups if group.undecided]
-    return {"": [*search.periods.to_dicts(), *doubts]}, any(
-        group.is_judged for group in search.groups
-    )
+# -- Single values ---------------------------------------------------------------------------------
 
 
 def _unusual_values(part: Part, _: Work, **rule: Any) -> tuple[dict[object, list[_Row]], bool]:
@@ -359,37 +364,15 @@ def _unusual_values(part: Part, _: Work, **rule: Any) -> tuple[dict[object, list
     return findings, len(points) > rule["min_points"]
 
 
-def _period(rows: Sequence[_Row]) -> _Row:
-    period = {name: median(row[name] for row in rows) for name in ("time", "end")}
-    findings = [
-        finding
-        for finding in ("slow", "failing", "high", "low")
-        if 2 * sum(finding in row["finding"].split() for row in rows) >= len(rows)
-    ]
-    for name in _FIGURES:
-        values = np.array([row.get(name) for row in rows], dtype=np.float64)
-        found = courses.mean_of(values, answers.CONFIDENCE, is_share=name.endswith("_ratio"))
-        columns = zip((name, f"{name}_low", f"{name}_high"), found, strict=True)
-        period |= {column: value for column, value in columns if column in _PERIODS}
-    return period | {"finding": " and ".join(findings)}
+def _value(rows: Sequence[_Row]) -> _Row:
+    time = median(row["time"] for row in rows)
+    means = means_of(**{name: [row[name] for row in rows] for name in ("duration", "baseline")})
+    return {"time": time, "end": time, "finding": rows[0]["finding"], **means}
 
 
-def _period_text(row: _Row, part: Part, unit: str) -> str:
-    facts = []
-    if row["finding"] != "failing" and row["duration"] is not None:
-        now, usual = (in_unit(row[name] or 0.0, unit) for name in ("duration", "baseline"))
-        figure = "median " * ("slow" in row["finding"])
-        facts.append(f"the {figure}{part.series} was {now} instead of {usual}")
-    if "failing" in row["finding"]:
-        now, usual = (share_text(row[name] or 0.0) for name in _FIGURES[2:])
-        facts.append(f"{now}{'' if facts else f' of the {part.words}'} failed instead of {usual}")
-    return " and ".join(facts)
-
-
-def _is_large_period(row: _Row) -> bool:
-    duration, baseline, failed, usually_failed = (row.get(name) or 0.0 for name in _FIGURES)
-    is_far_slower = "slow" in row["finding"] and is_large_change(baseline, duration)
-    return is_far_slower or is_large_change_of_share(usually_failed, failed)
+def _value_text(row: _Row, part: Part, unit: str) -> str:
+    before, after = (in_unit(row[name] or 0.0, unit) for name in ("baseline", "duration"))
+    return f"the {part.series} went from {before} to {after}"
 
 
 # -- Changes ---------------------------------------------------------------------------------------

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.selection import Selection
 from foundation_lab.analytics.subjects import refuse_several
+from foundation_lab.experiments.across_seeds.anomalies import anomalies
 from foundation_lab.experiments.across_seeds.changes import what_changed
 from foundation_lab.experiments.across_seeds.correlations import correlations
-from foundation_lab.experiments.across_seeds.detections import anomalies, change_points
+from foundation_lab.experiments.across_seeds.detections import change_points
 from foundation_lab.experiments.across_seeds.percentiles import percentiles
 from foundation_lab.experiments.across_seeds.time_series import time_series
 from foundation_lab.experiments.across_seeds.trends import trends

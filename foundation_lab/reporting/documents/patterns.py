@@ -18,7 +18,7 @@ from foundation_lab.analytics.relations.findings import in_brief
 from foundation_lab.analytics.relations.what_users_see import explain
 from foundation_lab.analytics.series.excursions import FEWEST_VALUES
 from foundation_lab.analytics.series.latency_drift import Drift, drift_of
-from foundation_lab.analytics.series.unusual_periods import search_outermost
+from foundation_lab.analytics.series.unusual_periods import periods_of_calls
 from foundation_lab.formatting import duration_text
 from foundation_lab.presentation.card import Card
 from foundation_lab.recording.work.kinds import REQUESTS, Kind, work_named
@@ -83,8 +83,7 @@ def _anomalies(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> Pattern:
         rows = evidence.sample.requests
     if len(rows) < FEWEST_VALUES:
         return Pattern(_ANOMALIES, f"There are too few {kind.plural} to tell.")
-    search = search_outermost(rows)
-    periods = search.periods.sort("count", descending=True, maintain_order=True)
+    periods = periods_of_calls(rows).sort("count", descending=True, maintain_order=True)
     texts = [
         f"{finding} from {evidence.recording.clock.period(start, end)}"
         for finding, start, end in periods.select("finding", "time", "end").rows()
@@ -95,10 +94,6 @@ def _anomalies(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> Pattern:
         return Pattern(_ANOMALIES, as_sentence(listed(of_streams)))
     if evidence.is_searched and len(evidence.periods):
         return Pattern(_ANOMALIES, "Only the incidents stand out.")
-    for doubt in filter(None, (group.undecided for group in search.groups)):
-        period = evidence.recording.clock.period(doubt["time"], doubt["end"])
-        effect = f"the {kind.plural} were {doubt['finding']} from {period}"
-        return Pattern(_ANOMALIES, f"Undecided: {effect}, but that may be chance.")
     return Pattern(_ANOMALIES, f"No period stands out among the {kind.plural} that ended.")
 
 

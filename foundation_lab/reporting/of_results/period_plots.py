@@ -10,10 +10,9 @@ from typing import Any, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.detection.sources import IS_MAIN, STREAM
+from foundation_lab.analytics.detection.sources import IS_MAIN, MOVED, STREAM
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import per_group
-from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.runs import RUN
 from foundation_lab.analytics.series.unusual_periods import IS_OK
 from foundation_lab.formatting import count_text, number_text, share_text
@@ -115,15 +114,18 @@ def _together(
         if most_failed:
             failures = Line(name or "failed", x, failed, panel=1, unit="%", width=2)
             add_line(canvas, replace(failures, colour=colour if name else RED))
+    for name, rows, colour in groups:
+        for line in _moved(rows, time, y):
+            add_line(
+                canvas, replace(line, name=f"{name} {line.name}", colour=colour) if name else line
+            )
     clearest = found.sort("score", descending=True, maintain_order=True).head(_MOST_PERIODS)
     if are_runs:
         _periods_in_rows(canvas, time, dict(parts_of(clearest, about.groups)), groups, panels[-1])
     else:
         _shade_periods(canvas, time, clearest, panels)
         _label_periods(canvas, time, clearest, about, room=_LABEL_WIDTH * np.ptp(time.at(times)))
-    if len(found) <= 1 and about.outcome != Outcome.UNDECIDED and about.notes and not are_runs:
-        canvas.notes.append(about.notes[0])
-    elif len(found) or are_runs or about.outcome != Outcome.UNDECIDED:
+    if len(found) > 1 or are_runs:
         canvas.notes.append(count_text(len(found), "unusual period"))
     return canvas.finish()
 
@@ -166,6 +168,7 @@ def _of_streams(found: pl.DataFrame, windows: pl.DataFrame, about: About) -> Cha
         headings=[""] * len(panels),
         panel_height=height,
     )
+    further = []
     for panel, (name, finding, periods) in enumerate(panels):
         rows = by_stream[name]
         if finding == "failing":
@@ -175,14 +178,30 @@ def _of_streams(found: pl.DataFrame, windows: pl.DataFrame, about: About) -> Cha
             )
         else:
             y = ValueAxis(about, rows["duration"], name="median duration")
-            canvas.set_heading(panel, f"{name}: {y.title}")
+            moved = [replace(each, panel=panel) for each in _moved(rows, time, y)]
+            further += moved
+            canvas.set_heading(
+                panel, f"{name}: {' and '.join([*(each.name for each in moved), y.title])}"
+            )
             line = Line("median", time.at(rows["time"]), y.at(rows["duration"]), unit=y.unit)
         add_line(canvas, replace(line, panel=panel, width=2))
         _shade_periods(canvas, time, periods, [panel])
+    for line in further:
+        add_line(canvas, line)
     canvas.notes.append(f"{count_text(len(found), 'unusual period')}, marked where clearest")
     if len(panels) < len(every):
         canvas.notes.append(f"not drawn: {some_names(name for name, _, _ in every[len(panels) :])}")
     return canvas.finish(has_joint_tooltip=True)
+
+
+def _moved(windows: pl.DataFrame, time: TimeColumn, y: ValueAxis) -> list[Line]:
+    """Return a line for each latency metric that moved more than the median."""
+    times = time.at(windows["time"])
+    return [
+        Line(metric, times, y.at(windows[f"__{metric}"]), BLACK, unit=y.unit, dash="dash")
+        for metric in ("p99", "mean")
+        if MOVED in windows.columns and metric in windows[MOVED]
+    ]
 
 
 def _as_their_streams(found: pl.DataFrame) -> pl.DataFrame:
@@ -213,6 +232,9 @@ def _summarise(calls: pl.DataFrame, found: pl.DataFrame, about: About) -> pl.Dat
         .agg(
             pl.col("time").mean(),
             pl.col("duration").filter(IS_OK).median(),
+            pl.first(MOVED),
+            __p99=pl.col("duration").filter(IS_OK).quantile(0.99, "linear"),
+            __mean=pl.col("duration").filter(IS_OK).mean(),
             error_ratio=(~IS_OK).mean(),
         )
     )
@@ -295,8 +317,12 @@ def _label_periods(
 def _describe(row: dict[str, Any]) -> str:
     facts = []
     if "slow" in row["finding"]:
-        ratio = round(row["duration"] / row["baseline"], 1) if row["baseline"] else 1
-        facts.append(f"{number_text(ratio)} × as slow" if ratio > 1 else "slow")
+        ratio = (
+            round(row["duration"] / row["baseline"], 1)
+            if row["baseline"] and row["duration"]
+            else 1
+        )
+        facts.append(f"median × {number_text(ratio)}" if ratio > 1 else "slow")
     if "failing" in row["finding"]:
         facts.append(f"{share_text(round(row['error_ratio'], 3))} failed")
     return "\n".join(facts)

@@ -18,6 +18,13 @@ PLACES: Final = 40
 """A finding without a length, such as a change, counts for one of this many parts of the run. A
 queue follows its cause with a delay, so the same cause does not show at the same instant."""
 
+NEARLY_ALL: Final = 0.75
+"""If this share of the seeds has findings at times of their own, the system produces them, as it
+does with faults at random times. With heavy tails, a third of the healthy runs has one."""
+
+SOME: Final = 1 / 3
+"""From this share of the seeds on, large findings at different times are undecided."""
+
 _CHANCE: Final = 0.05
 """How often findings at random times may coincide anywhere in a run."""
 
@@ -28,7 +35,7 @@ class Span(NamedTuple):
     seed: int
     start: float
     end: float
-    row: dict[str, Any]
+    row: Any
 
 
 def coinciding(

@@ -1,0 +1,160 @@
+"""Anomalies, and the metric by which each is reported."""
+
+from __future__ import annotations
+
+import math
+from statistics import fmean
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.metrics.definitions import Metrics, measure, measure_windows
+from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
+from foundation_lab.analytics.metrics.significance import change_size
+from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.anomaly_search.profiles import Profile
+    from foundation_lab.analytics.floats import Numbers
+
+Interval = tuple[float, float]
+
+ERROR_RATE: Final = "error_rate"
+THROUGHPUT: Final = "throughput"
+RISE: Final = "rise"
+DROP: Final = "drop"
+"""The kinds of anomalies. The last two concern latency, or the values of a series."""
+
+_PLOTTED: Final = ("error_rate", "throughput", "p50", "mean", "p99")
+
+
+class Anomaly(NamedTuple):
+    """An interval in which one subject departed from its baseline.
+
+    Attributes:
+        kind: What was tested.
+        start: The start of the interval; NaN if it differs from seed to seed.
+        end: Its end, which it excludes.
+        inside: The metrics of the interval, in each seed that shows it.
+        outside: The metrics of the time without anomalies, in the same seeds.
+        outcome: Whether it is significant, or only large.
+        is_of_series: Whether its values are samples, whose tail means nothing.
+    """
+
+    kind: str
+    start: float
+    end: float
+    inside: Sequence[Metrics]
+    outside: Sequence[Metrics]
+    outcome: Outcome = Outcome.FOUND
+    is_of_series: bool = False
+
+    @property
+    def metric(self) -> str:
+        """The metric that moved most.
+
+        The mean stands in if both percentiles miss most of the change, as when cache misses double.
+        """
+        if self.kind in {ERROR_RATE, THROUGHPUT}:
+            return self.kind
+        best = "p50" if self.is_of_series else max(("p50", "p99"), key=self._size_of)
+        return "mean" if self._size_of("mean") > 2 * self._size_of(best) else best
+
+    @property
+    def levels(self) -> tuple[float, float]:
+        """The baseline and the value of `metric`."""
+        return self._levels_of(self.metric)
+
+    @property
+    def size(self) -> float:
+        """The `change_size` of `metric`; it is positive in the direction of its `kind`."""
+        return self._size_of(self.metric)
+
+    @property
+    def is_large(self) -> bool:
+        """Whether it matters even if it may be chance."""
+        is_large = is_large_change_of_share if self.kind == ERROR_RATE else is_large_change
+        return is_large(*self.levels)
+
+    def overlaps(self, other: Anomaly) -> bool:
+        """Return whether another one is of the same kind, and may be at the same time."""
+        return self.kind == other.kind and not (self.end <= other.start or other.end <= self.start)
+
+    def _levels_of(self, metric: str) -> tuple[float, float]:
+        return mean_of(self.outside, metric), mean_of(self.inside, metric)
+
+    def _size_of(self, metric: str) -> float:
+        size = change_size(metric, *self._levels_of(metric))
+        return -size if self.kind in {DROP, THROUGHPUT} else size
+
+
+class Timeline(NamedTuple):
+    """The edges of the windows of a plot, and each metric in them."""
+
+    edges: Numbers
+    metrics: dict[str, Numbers]
+
+    @classmethod
+    def of(
+        cls, work: Pieces, horizon: Interval, anomalies: Sequence[Anomaly], windows: int
+    ) -> Timeline:
+        """Return windows that cross no edge of an anomaly, so that a short one has its height."""
+        regular, step = np.linspace(*horizon, windows + 1, retstep=True)
+        fixed = np.array([horizon, *((each.start, each.end) for each in anomalies)]).ravel()
+        is_apart = np.abs(regular[:, None] - fixed).min(axis=1) > step / 2
+        edges = np.union1d(regular[is_apart], fixed) if step else np.array(horizon)
+        metrics = measure_windows(work, horizon, edges)
+        return cls(edges, {name: metrics[name].to_numpy() for name in _PLOTTED})
+
+
+class Findings(NamedTuple):
+    """One subject in one run.
+
+    Attributes:
+        anomalies: Its significant and its undecided anomalies.
+        baseline: Its metrics outside these.
+        is_testable: Whether it has enough values to show what is normal.
+        drift: The logarithm of the factor by which its values changed gradually.
+        timeline: Its metrics over time.
+        profile: What the test across seeds needs.
+    """
+
+    anomalies: Sequence[Anomaly]
+    baseline: Metrics
+    is_testable: bool
+    drift: float
+    timeline: Timeline
+    profile: Profile
+
+
+def mean_of(seeds: Sequence[Metrics], metric: str) -> float:
+    """Return the mean of a metric over the seeds in which it is defined."""
+    known = [value for seed in seeds if not math.isnan(value := getattr(seed, metric))]
+    return fmean(known) if known else math.nan
+
+
+def measure_outside(work: Pieces, horizon: Interval, intervals: Sequence[Interval]) -> Metrics:
+    """Return the metrics of the work that started in none of some intervals."""
+    is_outside = np.ones(len(work), dtype=bool)
+    reached, length = horizon[0], horizon[1] - horizon[0]
+    for start, end in sorted(intervals):
+        cuts = start - ROUNDING, end - ROUNDING if end < horizon[1] else math.inf
+        is_outside[slice(*work.start.searchsorted(cuts))] = False
+        length -= max(end - max(start, reached), 0)
+        reached = max(reached, end)
+    return measure(work[is_outside], (horizon[0], horizon[0] + length))
+
+
+def as_pieces(starts: Numbers, durations: Numbers, is_failed: Numbers) -> Pieces:
+    """Return ended work in the form that `measure` takes; an unknown duration is NaN."""
+    none, is_timed = np.zeros(len(starts), dtype=bool), np.isfinite(durations)
+    waits = np.where(is_timed, durations, 0.0)
+    work = Pieces(starts, waits, is_failed, none, none, none.astype(int), is_timed=is_timed)
+    return work[np.argsort(starts, kind="stable")]
+
+
+def strictness(subjects: int) -> float:
+    """Return the factor on a threshold among many subjects, whose extremes grow logarithmically."""
+    return 1 + math.log10(max(subjects, 1))

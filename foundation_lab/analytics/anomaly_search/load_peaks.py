@@ -1,0 +1,53 @@
+"""Periods in which latency follows a peak of the load.
+
+By its latency alone, a rush hour looks like a queue that formed by chance. The arrival rate dates
+it independently, so the latency then only has to be clearly higher.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+
+from foundation_lab.analytics.autocorrelation import variance_of_steps
+from foundation_lab.analytics.series.excursions import FEWEST_VALUES, OF_LOGARITHMS, find_candidates
+from foundation_lab.analytics.series.segmentation import best_division
+from foundation_lab.analytics.series.unusual_periods import SLOW, Period, outside
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.floats import Numbers
+
+_WINDOWS: Final = 60
+_SHORTEST: Final = 4
+"""The windows of a peak; shorter bursts belong to the usual traffic."""
+
+_LEAST_RISE: Final = 0.2
+"""The share by which a peak exceeds the mean arrival rate."""
+
+
+def find_slow_peaks(starts: Numbers, slowness: Numbers) -> list[Period]:
+    """Return the peaks of the arrival rate in which the `slowness` of calls doubles."""
+    if np.isfinite(slowness).sum() < FEWEST_VALUES or not np.ptp(starts):
+        return []
+    counts, _ = np.histogram(starts - starts.min(), _WINDOWS)
+    mean, positions = float(counts.mean()), np.append(0, counts.cumsum())
+    penalty = 4 * max(float(variance_of_steps(counts)), mean) * math.log(_WINDOWS)
+    bounds = np.array([0, *best_division(counts, 1, penalty), _WINDOWS])
+    peaks = [
+        Period(np.arange(positions[own.start], positions[own.stop]), 0.0, frozenset({SLOW}))
+        for own in find_candidates(
+            counts, bounds, mean, OF_LOGARITHMS._replace(least_rise=_LEAST_RISE * mean)
+        )
+        if own.stop - own.start >= _SHORTEST
+    ]
+    usual, periods = slowness[outside(peaks, len(starts)) & ~np.isnan(slowness)], []
+    for peak in peaks:
+        inside = slowness[peak.calls][~np.isnan(slowness[peak.calls])]
+        if min(len(inside), len(usual)) >= FEWEST_VALUES and OF_LOGARITHMS.is_large(
+            usual.mean(), max(inside.mean(), usual.mean())
+        ):
+            error = float(np.nanstd(slowness)) / math.sqrt(len(inside))
+            periods.append(peak._replace(score=float(inside.mean() - usual.mean()) / error))
+    return periods

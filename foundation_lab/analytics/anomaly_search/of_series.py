@@ -1,0 +1,161 @@
+"""The anomalies of one series in one run: lasting rises and drops, and spikes."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+
+from foundation_lab.analytics.anomaly_search.findings import (
+    DROP,
+    RISE,
+    Anomaly,
+    Findings,
+    Interval,
+    Timeline,
+    measure_outside,
+    strictness,
+)
+from foundation_lab.analytics.anomaly_search.profiles import Profile
+from foundation_lab.analytics.metrics.definitions import measure
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.series.excursions import (
+    FEWEST_VALUES,
+    OF_LOGARITHMS,
+    USUAL_SHARE,
+    Excursion,
+    find_excursions,
+    find_undecided,
+    fit_drift,
+    logarithms,
+)
+from foundation_lab.presentation.values import SECONDS
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.metrics.ledger import Pieces
+
+_LATENCY_OR_ERRORS: Final = re.compile(
+    r"latenc|duration|delay|wait|response.?time|error|fail|5xx|(?<![a-z])p\d\d", re.IGNORECASE
+)
+
+_MOST_WINDOWS: Final = 200
+
+
+def is_low_normal(name: str, unit: str) -> bool:
+    """Return whether a series holds latencies or errors, whose drops are no anomalies."""
+    return unit == SECONDS or bool(_LATENCY_OR_ERRORS.search(name))
+
+
+def find_shifts(values: Numbers, *, only_rises: bool) -> list[Excursion]:
+    """Return the lasting departures of finite values from their baseline; drops score below 0.
+
+    The baseline is the median, unless the first quarter of the series has another level.
+    """
+    if len(values) < FEWEST_VALUES:
+        return []
+    scaled = _scaled(values)
+    if only_rises:
+        shifts = find_excursions(scaled, OF_LOGARITHMS)
+    else:
+        shifts = _both_ways(scaled, float(np.median(scaled)))
+        quarter = int(USUAL_SHARE * len(values))
+        early = sum(max(min(end, quarter) - begin, 0) for begin, end, _ in shifts)
+        at_both_ends = len(shifts) > 1 and (shifts[0].begin, shifts[-1].end) == (0, len(values))
+        if early >= quarter or at_both_ends:
+            shifts = _both_ways(scaled, float(np.median(scaled[: shifts[0].end]))) or shifts
+    # The beginning of a long shift may also have been found on its own.
+    return [
+        shift
+        for shift in shifts
+        if not any(other.begin <= shift.begin < shift.end < other.end for other in shifts)
+    ]
+
+
+def find_undecided_shift(values: Numbers, subjects: int, *, only_rises: bool) -> slice | None:
+    """Return a large and lasting departure of a series in which `find_shifts` finds none."""
+    scaled = logarithms(values)
+    if scaled is None:
+        return None
+    signs = (1,) if only_rises else (1, -1)
+    found = (find_undecided(sign * scaled / strictness(subjects), OF_LOGARITHMS) for sign in signs)
+    return max(filter(None, found), key=lambda own: own.start, default=None)
+
+
+def search_series(
+    samples: Pieces, horizon: Interval, subjects: int, *, only_rises: bool
+) -> Findings:
+    """Search one of several `subjects`, whose values are the latencies of `samples`."""
+    samples = samples[samples.has_latency]
+    times, values, outcome = samples.start, samples.wait, Outcome.FOUND
+    shifts = [slice(begin, end) for begin, end, _ in find_shifts(values, only_rises=only_rises)]
+    stretches = [*shifts, *_spikes(values, shifts, subjects)]
+    scaled = _scaled(values)
+    drift = float(fit_drift(scaled)[-1]) if len(values) else 0.0
+    if not stretches and (doubt := find_undecided_shift(values, subjects, only_rises=only_rises)):
+        stretches, outcome = [doubt], Outcome.UNDECIDED
+
+    ends = np.append(times, horizon[1])[times.searchsorted(times, "right")]
+    intervals = [(float(times[own.start]), float(ends[own.stop - 1])) for own in stretches]
+    whole = horizon[0], np.inf  # the last sample is an interval of its own
+    baseline, anomalies = measure_outside(samples, horizon, intervals), []
+    for stretch, interval in zip(stretches, intervals, strict=True):
+        inside = measure(samples[stretch], whole)
+        kind = RISE if inside.mean > baseline.mean else DROP
+        if kind == RISE or not only_rises:
+            anomalies.append(
+                Anomaly(kind, *interval, [inside], [baseline], outcome, is_of_series=True)
+            )
+    windows = min(max(len(values) // 2, 1), _MOST_WINDOWS)
+    signals = {RISE: scaled} if only_rises else {RISE: scaled, DROP: -scaled}
+    return Findings(
+        anomalies,
+        baseline,
+        len(values) >= FEWEST_VALUES,
+        drift if logarithms(values) is not None else 0.0,
+        Timeline.of(samples, horizon, anomalies, windows),
+        Profile.of(samples, horizon, times, signals),
+    )
+
+
+def _scaled(values: Numbers) -> Numbers:
+    """Return logarithms; with negative values, twice their standard deviation is the unit."""
+    scaled = logarithms(values)
+    if scaled is None and values.any():
+        return np.asarray(values / (2 * values.std() or 1.0))
+    return values if scaled is None else scaled
+
+
+def _both_ways(scaled: Numbers, baseline: float) -> list[Excursion]:
+    """Search the heavier side first, and the other side without what was found there."""
+    shifts, deviations = [], scaled - baseline
+    for sign in (1, -1) if deviations.mean() >= 0 else (-1, 1):
+        for begin, end, score in find_excursions(sign * deviations, OF_LOGARITHMS, baseline=0.0):
+            shifts.append(Excursion(begin, end, sign * score))
+            deviations[begin:end] = 0
+    return sorted(shifts)
+
+
+def _spikes(values: Numbers, shifts: list[slice], subjects: int) -> list[slice]:
+    """Return the runs of values that lie far outside the range of nearly all others."""
+    is_usual = np.ones(len(values), dtype=bool)
+    for shift in shifts:
+        is_usual[max(shift.start - 1, 0) : shift.stop + 1] = False
+    if is_usual.sum() < FEWEST_VALUES:
+        return []
+    usual = np.sort(values[is_usual])
+    trimmed = 4
+    low, high = usual[trimmed], usual[-1 - trimmed]
+    middle = np.median(usual)
+    # Skewed values have a long tail on one side, which ratios describe better than distances.
+    reach = 1.5 + strictness(subjects) / 2
+    top = middle + reach * max(high - middle, middle - low)
+    bottom = middle - reach * max(high - middle, middle - low)
+    if middle > 0:
+        top = max(top, middle * (high / middle) ** reach)
+    else:
+        top += high - middle
+    is_spike = is_usual & ((values > top) | (values < bottom)) & ~np.isclose(values, middle, atol=0)
+    edges = np.flatnonzero(np.diff(is_spike, prepend=False, append=False))
+    return [slice(begin, end) for begin, end in edges.reshape(-1, 2)]

@@ -1,0 +1,278 @@
+"""The anomalies of one stream in one run: error rate, typical and tail latency, and blockage."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.anomaly_search.findings import (
+    ERROR_RATE,
+    RISE,
+    THROUGHPUT,
+    Anomaly,
+    Findings,
+    Interval,
+    Timeline,
+    as_pieces,
+    measure_outside,
+    strictness,
+)
+from foundation_lab.analytics.anomaly_search.load_peaks import find_slow_peaks
+from foundation_lab.analytics.anomaly_search.profiles import Profile
+from foundation_lab.analytics.anomaly_search.tails import find_slow_tails
+from foundation_lab.analytics.metrics.definitions import measure, percentiles_of
+from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
+from foundation_lab.analytics.metrics.significance import mean_effect
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.series.excursions import (
+    FEWEST_AFFECTED,
+    FEWEST_VALUES,
+    MOST_BLOCKS,
+    OF_LOGARITHMS,
+    find_undecided,
+)
+from foundation_lab.analytics.series.slopes import trend_of
+from foundation_lab.analytics.series.unusual_periods import (
+    FAILING,
+    OF_FAILURES,
+    SLOW,
+    Calls,
+    Period,
+    Search,
+    find_periods,
+    merge_overlaps,
+    outside,
+)
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.floats import Numbers
+
+_FEWEST_BLOCKS: Final = 200
+"""With these, a stream still shows a period of 1 % of its work."""
+
+_BLOCKED: Final = 10
+"""A blocked stream has waited this many times its p99, and lacks this many completions."""
+
+_SECTIONS: Final = 10
+_CONFIDENCE: Final = 0.99
+
+_BRIEF_DIP: Final = 0.5
+"""A dip between two delays is no recovery if it is shorter than this share of both."""
+
+_APART_FROM_ZERO: Final = 0.3
+"""If p10 of the positive durations exceeds this share of their median, zeros are a class of their
+own, such as cache hits. For the waits in a queue, the share is 0.15."""
+
+_KINDS: Final = {FAILING: ERROR_RATE, SLOW: RISE}
+
+_IN_WINDOW: Final = 20
+_MOST_WINDOWS: Final = 60
+"""A plot has at most so many windows, and each has at least so many calls on average."""
+
+
+class Searched(NamedTuple):
+    """The `findings` of some calls, and their `periods` as positions in `order`."""
+
+    findings: Findings
+    periods: list[Period]
+    order: Numbers
+
+
+class _Candidate(NamedTuple):
+    kind: str
+    period: Period
+    outcome: Outcome
+
+
+def calls_of(work: Pieces, route: int = 0, *, has_ends: bool = True) -> Calls:
+    """Return work as calls. It `has_ends` if its durations have the unit of its times."""
+    is_timed = ~work.is_open if work.is_timed is None else work.is_timed & ~work.is_open
+    return Calls(
+        work.start,
+        work.end if has_ends else work.start,
+        np.where(is_timed, work.wait, np.nan),
+        np.where(work.is_open & ~work.is_overdue, np.nan, ~work.is_ok),
+        np.full(len(work), route),
+    )
+
+
+def blocks_for(subjects: int) -> int:
+    """Return the blocks for `find_excursions` in one subject, so that many take little longer."""
+    return min(max(2 * MOST_BLOCKS // max(subjects, 1), _FEWEST_BLOCKS), MOST_BLOCKS)
+
+
+def search_work(
+    calls: Calls, horizon: Interval, subjects: int = 1, blocks: int = MOST_BLOCKS
+) -> Searched:
+    """Search the calls of one of several `subjects`."""
+    order = calls.order()
+    has_outcome = ~np.isnan(calls.failed[order])
+    judged = _rescaled(calls[order[has_outcome]])
+    order = np.append(order[has_outcome], order[~has_outcome])
+    calls = calls[order]
+
+    search = find_periods(judged, blocks)
+    residuals = search.slowness - search.drift
+    periods = _all_periods(judged, search.periods, residuals)
+    candidates = _candidates(periods, search.slowness, subjects)
+    blockage = _blockage(calls, horizon)
+    if blockage and not any(
+        kind == ERROR_RATE and own.end > blockage.begin for kind, own, _ in candidates
+    ):
+        periods.append(blockage)
+        candidates.append(_Candidate(THROUGHPUT, blockage, Outcome.FOUND))
+    candidates = candidates or _undecided(judged.failed, residuals, subjects)
+
+    work = _as_work(calls, horizon)
+    starts = np.sort(judged.start)
+    intervals = [_interval(calls[each.period.calls], starts, horizon) for each in candidates]
+    baseline = measure_outside(work, horizon, intervals)
+    anomalies = [
+        Anomaly(kind, *interval, [measure(work, horizon, *interval)], [baseline], outcome)
+        for (kind, _, outcome), interval in zip(candidates, intervals, strict=True)
+    ]
+    (tail,) = percentiles_of(residuals[judged.has_latency], [0.99])
+    is_in_tail = np.heaviside(residuals - tail, 0)
+    signals = {"error_rate": judged.failed, "p50": search.slowness, "p99": is_in_tail}
+    windows = min(max(len(work) // _IN_WINDOW, _IN_WINDOW), _MOST_WINDOWS)
+    findings = Findings(
+        [anomaly for anomaly in anomalies if anomaly.size > 0],
+        baseline,
+        len(judged) >= FEWEST_VALUES,
+        _confirmed_drift(search),
+        Timeline.of(work, horizon, anomalies, windows),
+        Profile.of(work, horizon, judged.start, signals),
+    )
+    return Searched(findings, merge_overlaps(periods), order)
+
+
+def _all_periods(calls: Calls, found: list[Period], slowness: Numbers) -> list[Period]:
+    """Add slow tails, rush hours and growing error rates to the periods that stand out sharply."""
+    is_usual = outside(found, len(calls))
+    periods = [*found, *find_slow_tails(calls, np.where(is_usual, slowness, np.nan))]
+    is_usual = outside(periods, len(calls))
+    peaks = find_slow_peaks(calls.start, np.where(is_usual, slowness, np.nan))
+    periods += [peak for peak in peaks if is_usual[peak.calls].all()]
+    if not any(FAILING in each.findings for each in periods):
+        periods += _sustained_failures(calls.failed)
+    return periods
+
+
+def _sustained_failures(failed: Numbers) -> list[Period]:
+    """Return a large and lasting rise of the error rate, if all its sections agree on it."""
+    rise = find_undecided(failed, OF_FAILURES)
+    if rise is None or failed[rise].sum() < FEWEST_VALUES:
+        return []
+    sections = np.array([own.mean() for own in np.array_split(failed[rise], _SECTIONS)])
+    usual = float(np.delete(failed, rise).mean())
+    low = mean_effect(sections, _CONFIDENCE, are_sections=True).low
+    if low is None or low <= 2 * usual:
+        return []
+    score = float(sections.mean() - usual) * math.sqrt(len(failed[rise])) / float(failed.std())
+    return [Period(np.arange(rise.start, rise.stop), score, frozenset({FAILING}))]
+
+
+def _rescaled(calls: Calls) -> Calls:
+    """Return calls whose durations have no unit, and are raised so that zeros have a logarithm.
+
+    For the waits in a queue, the amount that is added is about one service time.
+    """
+    latencies = calls.duration[calls.has_latency]
+    positive = latencies[latencies > 0]
+    if not len(positive):
+        return calls
+    zeros = 1 - len(positive) / len(latencies)
+    low, median = percentiles_of(positive, [0.1, 0.5])
+    offset = zeros / 1000 if low > _APART_FROM_ZERO * median else zeros
+    return replace(calls, duration=calls.duration.clip(0) / median + offset)
+
+
+def _as_work(calls: Calls, horizon: Interval) -> Pieces:
+    calls = calls[np.argsort(calls.start, kind="stable")]
+    is_open, is_failed = _is_open(calls, horizon), calls.failed == 1
+    work = as_pieces(calls.start, calls.duration, is_failed & ~is_open)
+    return replace(work, is_open=is_open, is_overdue=is_open & is_failed)
+
+
+def _is_open(calls: Calls, horizon: Interval) -> Numbers:
+    is_stuck = (calls.failed == 1) & np.isnan(calls.duration) & (calls.end >= horizon[1] - ROUNDING)
+    return np.asarray(is_stuck | np.isnan(calls.failed))
+
+
+def _candidates(periods: list[Period], slowness: Numbers, subjects: int) -> list[_Candidate]:
+    """Return the periods of each kind, so that failures and a delay are dated separately."""
+    usual = slowness[outside(periods, len(slowness))]
+    median, tail = percentiles_of(usual[~np.isnan(usual)], [0.5, 0.99])
+    candidates = []
+    for finding, kind in _KINDS.items():
+        own = [each for each in periods if finding in each.findings]
+        for period in merge_overlaps(own, _BRIEF_DIP if kind == RISE else 0):
+            inside = slowness[period.calls]
+            outcome = Outcome.FOUND
+            if kind == RISE:
+                outcome = _outcome_of_delay(
+                    inside[~np.isnan(inside)] - median, tail - median, period.score, subjects
+                )
+            if outcome is not Outcome.NOT_FOUND:
+                candidates.append(_Candidate(kind, period, outcome))
+    return candidates
+
+
+def _outcome_of_delay(slowness: Numbers, tail: float, score: float, subjects: int) -> Outcome:
+    level = float(np.median(slowness))
+    if len(slowness) >= FEWEST_VALUES and OF_LOGARITHMS.huge_rise <= level < tail + math.log(2):
+        return Outcome.UNDECIDED
+    return Outcome.FOUND
+
+
+def _blockage(calls: Calls, horizon: Interval) -> Period | None:
+    """Return the last calls, if none of them ended for a long time.
+
+    Users who wait for a reply send nothing further, so these calls may be very few.
+    """
+    is_open = _is_open(calls, horizon)
+    ended = calls[~is_open]
+    waiting = np.flatnonzero(is_open & (calls.start >= ended.start.max(initial=-np.inf)))
+    if len(ended) < _BLOCKED or not len(waiting):
+        return None
+    since = float(calls.start[waiting].min())
+    silence, elapsed = min(horizon[1], calls.end[waiting].max()) - since, since - horizon[0]
+    (tail,) = percentiles_of(ended.end - ended.start, [0.99])
+    if elapsed <= 0 or silence < _BLOCKED * max(tail, elapsed / len(ended)):
+        return None
+    finding = FAILING if np.any(calls.failed[waiting] == 1) else SLOW
+    return Period(waiting, math.sqrt(len(ended) * silence / elapsed), frozenset({finding}))
+
+
+def _undecided(failed: Numbers, slowness: Numbers, subjects: int) -> list[_Candidate]:
+    """Return a large and lasting rise of the error rate, or else of latency, if there is one."""
+    for kind, values, scale in ((ERROR_RATE, failed, OF_FAILURES), (RISE, slowness, OF_LOGARITHMS)):
+        known = np.flatnonzero(~np.isnan(values))
+        rise = find_undecided(values[known] / strictness(subjects), scale)
+        if rise and np.count_nonzero(values) >= FEWEST_AFFECTED:
+            return [_Candidate(kind, Period(known[rise], 0.0, frozenset()), Outcome.UNDECIDED)]
+    return []
+
+
+def _interval(calls: Calls, starts: Numbers, horizon: Interval) -> Interval:
+    """Return the interval from the first start until the calls ended, or the next one started."""
+    last, ended = calls.start.max() + 2 * ROUNDING, calls.end.max()
+    following = starts[starts.searchsorted(last, "right") :][:1].min(initial=horizon[1])
+    return float(calls.start.min()), float(
+        ended if last < ended < following - ROUNDING else following
+    )
+
+
+def _confirmed_drift(search: Search) -> float:
+    """Return the change of a drift if a trend test confirms it; chance tilts a line, too."""
+    is_known = ~np.isnan(search.slowness)
+    change = float(search.drift[is_known][-1]) if is_known.any() else 0.0
+    if abs(change) < OF_LOGARITHMS.least_rise:
+        return 0.0
+    values = search.slowness[is_known][:: is_known.sum() // MOST_BLOCKS + 1]
+    places = np.arange(len(values), dtype=np.float64)
+    trend = trend_of(places, values, 0.95, is_seconds=False)
+    return 0.0 if trend.direction == "none" else change

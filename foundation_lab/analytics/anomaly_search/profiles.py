@@ -1,0 +1,98 @@
+"""One subject of one run in equal windows, which is all that the test across seeds needs."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.anomaly_search.findings import Interval, as_pieces
+from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.floats import Numbers
+
+WINDOWS: Final = 60
+
+_KEPT: Final = 1 - np.linspace(1, 0, 50) ** 2
+"""The quantiles that stand for the latencies of a full window; they are densest in the tail."""
+
+
+class Profile(NamedTuple):
+    """The windows of one subject.
+
+    Attributes:
+        edges: Their edges.
+        signals: The mean of each tested signal in each window. Unlike a percentile, a mean does not
+            depend on the amount of work in the window.
+        failures: The failures in each window.
+        successes: The successes with a latency.
+        latencies: Their latencies, or the `_KEPT` quantiles of many.
+    """
+
+    edges: Numbers
+    signals: dict[str, Numbers]
+    failures: Numbers
+    successes: Numbers
+    latencies: list[Numbers]
+
+    @classmethod
+    def of(
+        cls, work: Pieces, horizon: Interval, times: Numbers, signals: dict[str, Numbers]
+    ) -> Profile:
+        """Return the profile of some work, and of signals with a value or NaN at some `times`."""
+        edges = np.linspace(*horizon, WINDOWS + 1)
+        cuts = edges[1:-1] - ROUNDING
+        windows, means = cuts.searchsorted(times), {}
+        for name, values in signals.items():
+            counts = np.bincount(windows[~np.isnan(values)], minlength=WINDOWS)
+            sums = np.bincount(windows, np.nan_to_num(values), WINDOWS)
+            means[name] = sums / np.where(counts, counts, np.nan)
+        failed = work.start[work.is_failed | (work.is_open & work.is_overdue)]
+        timed = work[work.has_latency]
+        latencies = np.split(timed.wait, timed.start.searchsorted(cuts))
+        return cls(
+            edges,
+            means,
+            np.bincount(cuts.searchsorted(failed), minlength=WINDOWS),
+            np.array([len(own) for own in latencies]),
+            [_condensed(np.sort(own)) for own in latencies],
+        )
+
+    def restored(self) -> Pieces:
+        """Return work with the same metrics, in which each item starts in its window's middle."""
+        latencies = [
+            np.interp(np.linspace(0, 1, count), _KEPT, kept) if count > len(kept) else kept
+            for count, kept in zip(self.successes, self.latencies, strict=True)
+        ]
+        durations = np.concatenate([*latencies, np.full(self.failures.sum(), np.nan)])
+        starts = np.repeat(
+            np.tile(middles(self.edges), 2), np.append(self.successes, self.failures)
+        )
+        return as_pieces(starts, durations, np.isnan(durations))
+
+
+def middles(edges: Numbers) -> Numbers:
+    """Return the middle of each window."""
+    return np.asarray((edges[:-1] + edges[1:]) / 2)
+
+
+def aligned(seeds: list[tuple[Numbers, Numbers]]) -> tuple[Numbers, Numbers]:
+    """Return common edges and a row of values for each seed, given its own edges and values.
+
+    Runs that end when their work is done differ in length; the median one gives the edges.
+    """
+    common = sorted((edges for edges, _ in seeds), key=lambda own: (own[-1], len(own)))[
+        len(seeds) // 2
+    ]
+    rows = [
+        np.concatenate([[np.nan], values, [np.nan]])[edges.searchsorted(middles(common))]
+        for edges, values in seeds
+    ]
+    return common, np.array(rows)
+
+
+def _condensed(ascending: Numbers) -> Numbers:
+    if len(ascending) <= len(_KEPT):
+        return ascending
+    return np.asarray(np.interp(_KEPT, np.linspace(0, 1, len(ascending)), ascending))

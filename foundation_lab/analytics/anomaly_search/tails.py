@@ -1,0 +1,110 @@
+"""Periods in which a few calls are far slower, while the typical latency stays as it is.
+
+The calls above a high percentile should be spread evenly over a run. A scan statistic finds the
+stretch in which they are densest (Kulldorff, "A spatial scan statistic", 1997). In a healthy queue
+they come in clusters, so a cluster counts once, until latency has returned to its median.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+
+from foundation_lab.analytics.autocorrelation import neighbour_correlation
+from foundation_lab.analytics.metrics.definitions import percentiles_of
+from foundation_lab.analytics.series.excursions import FEWEST_AFFECTED, FEWEST_VALUES, USUAL_SHARE
+from foundation_lab.analytics.series.unusual_periods import SLOW, Calls, Period, outside
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.floats import Numbers
+
+_QUANTILES: Final = (0.9, 0.95, 0.975, 0.99, 0.995, 0.998, 0.9995)
+"""The thresholds that are tried, since the share of the slow calls is unknown."""
+
+_LEAST_EVIDENCE: Final = 13.0
+"""The log-likelihood ratio of a period."""
+
+_LONGEST_GAP: Final = 9
+"""The mean gaps after which a period is over. One random gap in 8,000 is this long."""
+
+_MOST_EDGES: Final = 150
+_MOST_SCANS: Final = 10
+
+_LEAST_RISE: Final = math.log(2)
+_LEAST_RISE_OF_QUEUE: Final = math.log(5)
+_QUEUE_CORRELATION: Final = 0.3
+"""If successive slow calls are this alike, they share a queue, whose p99 doubles by chance."""
+
+_SUSTAINED: Final = 8
+"""The backlog behind one long call is gone after this many times its duration."""
+
+
+def find_slow_tails(calls: Calls, slowness: Numbers) -> list[Period]:
+    """Return the periods with a far higher p99, among the calls whose `slowness` is not NaN."""
+    candidates: list[Period] = []
+    rest = np.flatnonzero(~np.isnan(slowness))
+    for _ in range(_MOST_SCANS):
+        evidence, slow = _densest(slowness[rest])
+        if evidence < _LEAST_EVIDENCE:
+            break
+        gaps = np.diff(slow)
+        mean_gap = max(float(np.median(gaps)) / math.log(2), float(gaps.mean()) / 2)
+        bursts = np.split(rest[slow], np.flatnonzero(gaps > _LONGEST_GAP * mean_gap) + 1)
+        score = math.sqrt(2 * evidence)
+        candidates += [
+            Period(burst, score, frozenset({SLOW}))
+            for burst in bursts
+            if len(burst) >= FEWEST_AFFECTED
+        ]
+        rest = np.delete(rest, slice(slow[0], slow[-1] + 1))
+    periods = [each._replace(calls=np.arange(each.begin, each.end)) for each in candidates]
+    baseline = _p99(slowness[outside(periods, len(calls))])
+    return [
+        period
+        for period, slow in zip(periods, candidates, strict=True)
+        if _p99(slowness[period.calls]) - baseline >= _least_rise(calls[slow.calls])
+    ]
+
+
+def _densest(values: Numbers) -> tuple[float, Numbers]:
+    """Return the evidence for the densest stretch of high values, and their positions."""
+    best = 0.0, np.arange(0)
+    if len(values) < FEWEST_VALUES:
+        return best
+    median, *thresholds = percentiles_of(values, (0.5, *_QUANTILES))
+    clusters = np.cumsum(values <= median)
+    for threshold in thresholds:
+        high = np.flatnonzero((values >= threshold) & (values > median))
+        high = high[np.diff(clusters[high], prepend=-1) > 0]
+        if len(high) > FEWEST_AFFECTED:
+            evidence, stretch = _scan(high, len(values))
+            best = max(best, (evidence, high[stretch]), key=lambda found: found[0])
+    return best
+
+
+def _scan(events: Numbers, length: int) -> tuple[float, slice]:
+    """Return the highest log-likelihood ratio for a raised Poisson rate, and its events."""
+    edges = np.linspace(0, len(events) - 1, min(len(events), _MOST_EDGES)).round().astype(int)
+    first, last = (edges[each] for each in np.triu_indices(len(edges), 1))
+    inside = (last - first) / len(events)
+    expected = (events[last] - events[first]) / length
+    ratio = inside * np.log(inside / expected) + (1 - inside) * np.log(
+        (1 - inside) / (1 - expected)
+    )
+    ratio[(inside <= expected) | (expected > 1 - USUAL_SHARE)] = 0
+    best = ratio.argmax()
+    return len(events) * float(ratio[best]), slice(first[best], last[best] + 1)
+
+
+def _least_rise(slow: Calls) -> float:
+    """Return the logarithm of the factor by which p99 must rise, given a period's slow calls."""
+    if neighbour_correlation(slow.duration - slow.duration.mean()) < _QUEUE_CORRELATION:
+        return _LEAST_RISE
+    is_sustained = np.ptp(slow.start) >= _SUSTAINED * np.max(slow.end - slow.start)
+    return _LEAST_RISE_OF_QUEUE if is_sustained else math.inf
+
+
+def _p99(values: Numbers) -> float:
+    return percentiles_of(values[~np.isnan(values)], [0.99])[0]

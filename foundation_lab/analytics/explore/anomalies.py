@@ -1,0 +1,285 @@
+"""The intervals in which a metric of a subject departed from its baseline."""
+
+from __future__ import annotations
+
+import math
+from statistics import fmean
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.anomaly_search.findings import (
+    ERROR_RATE,
+    THROUGHPUT,
+    Anomaly,
+    Findings,
+    mean_of,
+)
+from foundation_lab.analytics.anomaly_search.of_series import is_low_normal, search_series
+from foundation_lab.analytics.anomaly_search.of_work import blocks_for, calls_of, search_work
+from foundation_lab.analytics.anomaly_search.profiles import aligned, middles
+from foundation_lab.analytics.anomaly_search.replicates import across_seeds
+from foundation_lab.analytics.explore.result import Analysis, Curve
+from foundation_lab.analytics.explore.study import ROW_UNIT, Row, Study, Variant
+from foundation_lab.analytics.metrics.definitions import LATENCY, UNITS
+from foundation_lab.analytics.metrics.significance import mean_effect
+from foundation_lab.analytics.outcomes import Outcome, is_large_change_of_share
+from foundation_lab.analytics.series.excursions import FEWEST_AFFECTED
+from foundation_lab.analytics.series.unusual_periods import Calls
+from foundation_lab.analytics.wording import anomalies as wording
+from foundation_lab.presentation.values import COUNT, SECONDS, TEXT, TIME
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.explore.source import Source
+    from foundation_lab.analytics.explore.subjects import Label
+
+_COLUMNS: Final = {
+    "metric": TEXT,
+    "start": TIME,
+    "end": TIME,
+    "baseline": ROW_UNIT,
+    "value": ROW_UNIT,
+    "count": COUNT,
+    "outcome": TEXT,
+}
+
+_CONFIDENCE: Final = 0.95
+_NOTABLE_DRIFT: Final = math.log(1.5)
+_MOST_PANELS: Final = 12
+
+_REGULAR: Final = 0.15
+"""Anomalies recur regularly if most gaps between them are within this share of the median gap."""
+
+
+class Summary(NamedTuple):
+    """The findings of each subject, and of the `pools` of all subjects with one kind of work.
+
+    A pool shows an incident that is spread too thinly over many small streams.
+    """
+
+    subjects: dict[Label, Findings]
+    pools: dict[Label, Findings]
+
+
+class Tested(NamedTuple):
+    """One subject of one variant, with its findings in each seed."""
+
+    variant: Variant[Summary]
+    label: Label
+    seeds: Sequence[Findings]
+
+    @property
+    def error_rate(self) -> float:
+        """Its error rate outside anomalies."""
+        return mean_of([seed.baseline for seed in self.seeds], ERROR_RATE)
+
+    @property
+    def stuck(self) -> int:
+        """Its stuck work outside anomalies."""
+        return sum(seed.baseline.stuck for seed in self.seeds)
+
+    @property
+    def drift(self) -> float:
+        """The mean `Findings.drift` of its seeds."""
+        return fmean(seed.drift for seed in self.seeds)
+
+    def unit_of(self, metric: str) -> str:
+        """Return the unit of one of its metrics."""
+        return UNITS[metric] if metric in {ERROR_RATE, THROUGHPUT} else self.label.unit
+
+
+class Entry(NamedTuple):
+    """An anomaly and its subject."""
+
+    subject: Tested
+    anomaly: Anomaly
+
+
+class Verdict(NamedTuple):
+    """What a study shows.
+
+    Attributes:
+        subjects: All that were examined.
+        entries: The significant anomalies and then the undecided ones, the largest first.
+        rare: The large anomalies of too few seeds to speak for the system.
+        failing: The subjects with a high error rate outside anomalies, the highest first.
+        stuck: Those with stuck work outside anomalies.
+        drifting: Those without anomalies whose values change gradually.
+        untested: Those with too little data.
+        has_data: Whether anything could be tested.
+    """
+
+    subjects: Sequence[Tested]
+    entries: Sequence[Entry]
+    rare: Sequence[Entry]
+    failing: Sequence[Tested]
+    stuck: Sequence[Tested]
+    drifting: Sequence[Tested]
+    untested: Sequence[Tested]
+    has_data: bool
+
+    @property
+    def outcome(self) -> Outcome:
+        """The outcome of the whole result."""
+        if self.entries:
+            return self.entries[0].anomaly.outcome
+        return Outcome.of(is_significant=False, is_large=bool(self.stuck) or not self.has_data)
+
+    @property
+    def with_pools(self) -> list[Tested]:
+        """The subjects, and then the pools that have an entry."""
+        every = (*self.subjects, *(entry.subject for entry in self.entries))
+        return list({(own.variant, own.label): own for own in every}.values())
+
+    @property
+    def recurrence(self) -> tuple[int, float | None]:
+        """The number of anomalies like the first, and the time between them if it is regular."""
+        subject, first = self.entries[0]
+        starts = [
+            each.start
+            for own, each in self.entries
+            if own is subject and (each.kind, each.outcome) == (first.kind, first.outcome)
+            if not math.isnan(each.start)
+        ]
+        gaps = np.diff(sorted(starts))
+        if len(gaps) <= 1:
+            return len(starts), None
+        gap = float(np.median(gaps))
+        return len(starts), gap if np.quantile(np.abs(gaps - gap), 0.75) <= _REGULAR * gap else None
+
+
+def examine(source: Source) -> Summary:
+    """Search each subject of one run."""
+    source.require_times()
+    horizon, count = source.scope.period, len(source.subjects)
+    found: dict[Label, Findings] = {}
+    pools: dict[Label, list[Calls]] = {}
+    for route, subject in enumerate(source.subjects):
+        label = subject.label
+        if not label.noun or not (
+            label.quantity == LATENCY or is_low_normal(label.quantity, label.unit)
+        ):
+            only_rises = is_low_normal(label.quantity or label.name, label.unit)
+            found[label] = search_series(subject.work, horizon, count, only_rises=only_rises)
+            continue
+        has_ends = label.unit == SECONDS or source.scope.write.in_model_time
+        calls = calls_of(subject.work, route, has_ends=has_ends)
+        found[label] = search_work(calls, horizon, count, blocks_for(count)).findings
+        if source.scope.keys == ("stream",):
+            pools.setdefault(label._replace(key=(wording.pool_name(label.noun),)), []).append(calls)
+    pooled = {
+        label: search_work(Calls.joined(parts), horizon, count).findings
+        for label, parts in pools.items()
+        if len(parts) > 1
+    }
+    return Summary(found, pooled)
+
+
+def conclude(study: Study[Summary]) -> Analysis:
+    """Return a row for each anomaly, the largest first."""
+    verdict = judge(study)
+    return study.result(
+        "anomalies",
+        wording.headline(verdict),
+        _COLUMNS | ({"seeds": COUNT} if study.is_sweep else {}),
+        [_row(*entry) for entry in verdict.entries],
+        outcome=verdict.outcome,
+        footer=wording.footer(verdict),
+        cautions=wording.cautions(verdict),
+        curves=_curves(verdict),
+    )
+
+
+def judge(study: Study[Summary]) -> Verdict:
+    """Combine the seeds of each subject, and rank the anomalies."""
+    subjects = [Tested(*each) for each in study.by_subject(lambda run: run.subjects)]
+    pools = [Tested(*each) for each in study.by_subject(lambda run: run.pools)]
+    of_subjects, of_pools = (
+        [Entry(own, each) for own in group for each in across_seeds(own.seeds, len(subjects))]
+        for group in (subjects, pools)
+    )
+    entries = [*of_subjects, *(each for each in of_pools if _adds_to(of_subjects, *each))]
+    entries.sort(key=lambda each: (each.anomaly.outcome is not Outcome.FOUND, -each.anomaly.size))
+    shown = [each for each in entries if each.anomaly.outcome is not Outcome.NOT_FOUND]
+    rare = [each for each in entries if each.anomaly.outcome is Outcome.NOT_FOUND]
+    failing = [
+        own
+        for own in subjects
+        if is_large_change_of_share(0.0, own.error_rate)
+        and sum(seed.baseline.failed for seed in own.seeds) >= FEWEST_AFFECTED
+    ]
+    drifting = [own for own in subjects if abs(own.drift) >= _NOTABLE_DRIFT]
+    return Verdict(
+        subjects,
+        shown,
+        rare=[each for each in rare if each.anomaly.is_large],
+        failing=sorted(failing, key=lambda own: -own.error_rate),
+        stuck=[own for own in subjects if own.stuck],
+        drifting=[own for own in drifting if not any(each.subject is own for each in shown)],
+        untested=[own for own in subjects if not any(seed.is_testable for seed in own.seeds)],
+        has_data=any(seed.is_testable for own in (*subjects, *pools) for seed in own.seeds),
+    )
+
+
+def curve_of(subject: Tested, metric: str) -> Curve:
+    """Return a metric over time; across seeds, its mean and confidence interval."""
+    timelines = [seed.timeline for seed in subject.seeds]
+    edges, seeds = aligned([(own.edges, own.metrics[metric]) for own in timelines])
+    values, band = seeds[0], None
+    if len(seeds) > 1:
+        values, low, high = np.array(
+            [mean_effect(own, _CONFIDENCE)[:3] for own in seeds.T], float
+        ).T
+        low = low if np.any(seeds < 0) else low.clip(0)
+        band = low, high.clip(max=1) if metric == ERROR_RATE else high
+    panel = wording.subject_metric(subject.label, metric)
+    return Curve(panel, subject.variant.name, subject.unit_of(metric), middles(edges), values, band)
+
+
+def _adds_to(entries: Sequence[Entry], pool: Tested, anomaly: Anomaly) -> bool:
+    """Return whether a pool has a significant anomaly that none of its streams shows."""
+    return anomaly.outcome is Outcome.FOUND and not any(
+        (own.variant, own.label.noun) == (pool.variant, pool.label.noun)
+        and each.outcome is Outcome.FOUND
+        and each.overlaps(anomaly)
+        for own, each in entries
+    )
+
+
+def _row(subject: Tested, anomaly: Anomaly) -> Row:
+    baseline, value = anomaly.levels
+    values = {
+        "metric": anomaly.metric if subject.label.noun else "value",
+        "start": anomaly.start,
+        "end": anomaly.end,
+        "baseline": baseline,
+        "value": value,
+        "count": sum(seed.total for seed in anomaly.inside),
+        "outcome": anomaly.outcome.value,
+        "seeds": len(anomaly.inside),
+    }
+    return Row(subject.variant, subject.label, values, subject.unit_of(anomaly.metric))
+
+
+def _curves(verdict: Verdict) -> list[Curve]:
+    """Return the metrics that moved, in every variant; without anomalies, the main metrics."""
+    panels = [(own.label, each.metric) for own, each in verdict.entries]
+    panels += [(own.label, ERROR_RATE) for own in (*verdict.failing, *verdict.stuck)]
+    if not verdict.entries:
+        labels = [own.label for own in (*verdict.drifting, *verdict.subjects)]
+        panels += [(label, "p50") for label in labels]
+        panels += [(label, "p99") for label in labels if label.noun]
+    curves = []
+    for label, metric in list(dict.fromkeys(panels))[:_MOST_PANELS]:
+        for subject in (own for own in verdict.with_pools if own.label == label):
+            anomalies = [each for own, each in verdict.entries if own is subject]
+            kinds = {each.kind for each in anomalies if each.metric == metric}
+            spans = [
+                (each.start, each.end)
+                for each in anomalies
+                if each.kind in kinds and not math.isnan(each.start)
+            ]
+            curves.append(curve_of(subject, metric)._replace(spans=spans))
+    return curves

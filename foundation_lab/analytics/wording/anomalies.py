@@ -1,0 +1,158 @@
+"""The headline, the footer and the cautions of `lab.anomalies` and `analytics.anomalies`."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.wording.phrases import metric_name, moved, with_variant
+from foundation_lab.formatting import count_text, first_few, share_text
+from foundation_lab.presentation.prose import Note, code, statement_of
+from foundation_lab.presentation.values import SECONDS, Formatter
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.explore.anomalies import Entry, Tested, Verdict
+    from foundation_lab.analytics.explore.subjects import Label
+
+NOTHING_FOUND: Final = "no anomalies found"
+TOO_LITTLE_DATA: Final = "too little data to detect anomalies"
+STUCK_WORK_IS_MISSING: Final = "no anomalies in the work that ended, but other work got stuck"
+
+ONLY_SINGLE_VALUES: Final = Note(
+    "these arguments select the search for single values, which misses outages and slow periods",
+    "omit them to find periods, or confirm with `method='values'`",
+)
+
+_MOST_NAMED: Final = 3
+
+
+def headline(verdict: Verdict) -> str:
+    """Restate the largest anomaly, or else what "no anomalies" would hide."""
+    if not verdict.entries:
+        clause = NOTHING_FOUND if verdict.has_data else TOO_LITTLE_DATA
+        return ", but ".join([clause, *map(statement_of, _lasting_problems(verdict)[:1])])
+    subject, anomaly = first = verdict.entries[0]
+    clause = with_variant(subject.variant.phrase, describe(first))
+    count, gap = verdict.recurrence
+    if math.isnan(anomaly.start):
+        return clause
+    if anomaly.outcome is Outcome.UNDECIDED:
+        return unproven(clause)
+    if gap is None:
+        return f"{clause} (largest of {count:,} periods)" if count > 1 else clause
+    apart = subject.variant.scope.write.value(float(f"{gap:.2g}"), SECONDS)
+    return f"{clause} (largest of {count:,} periods, about {apart} apart)"
+
+
+def describe(entry: Entry) -> str:
+    """Return a clause such as "`web` p99 latency rose from 95 ms to 12 s between 30 s and 92 s"."""
+    subject, anomaly = entry
+    name, unit = subject_metric(subject.label, anomaly.metric), subject.unit_of(anomaly.metric)
+    write = subject.variant.scope.write
+    if not math.isnan(anomaly.start):
+        return change(name, anomaly.levels, (anomaly.start, anomaly.end), unit, write)
+    time = "at varying times" if len(anomaly.inside) > 1 else "for a time"
+    seeds = f"{len(anomaly.inside):,} of {count_text(len(subject.seeds), 'seed')}"
+    return f"{name} {moved(*anomaly.levels, unit, write)} {time} in {seeds}"
+
+
+def change(
+    name: str,
+    levels: tuple[float, float],
+    interval: tuple[float, float],
+    unit: str,
+    write: Formatter,
+) -> str:
+    """Return the clause for a change from a baseline to a value in an interval, or at a moment."""
+    first, last = map(write.time, interval)
+    times = f"at {first}" if first == last else f"between {first} and {last}"
+    return f"{name} {moved(*levels, unit, write)} {times} {write.clock.zone}".rstrip()
+
+
+def single_values(
+    count: int, column: str, first: tuple[float, float, float], unit: str, write: Formatter
+) -> str:
+    """Return the headline for single values, given time, baseline and value of the most unusual."""
+    time, baseline, value = first
+    clause = change(code(column), (baseline, value), (time, time), unit, write)
+    return f"{clause} (one of {count:,} unusual values)" if count > 1 else clause
+
+
+def error_rate(name: str, rate: float, *, has_anomaly: bool = False) -> str:
+    """Return the caution for an error rate that is high at all times."""
+    time = "even outside anomalies" if has_anomaly else "overall"
+    return f"{code(name)} error rate is {share_text(rate)} {time}"
+
+
+def unproven(clause: str) -> str:
+    """Mark a change as undecided."""
+    return f"{clause}, but this may be random variation"
+
+
+def subject_metric(label: Label, metric: str) -> str:
+    """Return a noun such as "`web` p99 latency"; the name of a series says what it measures."""
+    if not label.noun:
+        return f"mean {code(label.name)}" if metric == "mean" else code(label.name)
+    return f"{code(label.name)} {metric_name(metric, label.quantity)}"
+
+
+def pool_name(noun: str) -> str:
+    """Return the name for all streams of one kind together."""
+    return f"all {noun}s"
+
+
+def footer(verdict: Verdict) -> list[str]:
+    """Return what the values of the table are."""
+    if not verdict.entries:
+        return []
+    has_seeds = any(len(own.seeds) > 1 for own in verdict.subjects)
+    return [
+        "the baseline is the time outside anomalies",
+        *["values are means across seeds"] * has_seeds,
+    ]
+
+
+def cautions(verdict: Verdict) -> list[str]:
+    """Return what the table does not show."""
+    texts = _lasting_problems(verdict)
+    texts += [
+        with_variant(each.subject.variant.phrase, describe(each))
+        for each in verdict.rare[:_MOST_NAMED]
+    ]
+    if verdict.untested:
+        names = first_few(
+            (_in_variant(code(own.label.name), own) for own in verdict.untested), _MOST_NAMED
+        )
+        texts.append(Note(f"too little data to test {names}", "analyse a longer period"))
+    if verdict.entries and verdict.outcome is Outcome.UNDECIDED:
+        subject = verdict.entries[0].subject
+        more = "more data" if subject.variant.scope.seed is None else "`lab.sweep(model, seeds=10)`"
+        texts.append(on_undecided("more seeds" if len(subject.seeds) > 1 else more))
+    return texts
+
+
+def on_undecided(remedy: str) -> str:
+    """Return the caution of a result whose largest change is undecided."""
+    return Note("the change is large but not statistically significant", f"use {remedy} to decide")
+
+
+def _lasting_problems(verdict: Verdict) -> list[str]:
+    texts = []
+    for own in verdict.failing[:_MOST_NAMED]:
+        has_anomaly = any(entry.subject is own for entry in verdict.entries)
+        texts.append(
+            _in_variant(error_rate(own.label.name, own.error_rate, has_anomaly=has_anomaly), own)
+        )
+    for own in verdict.stuck[:_MOST_NAMED]:
+        work = count_text(own.stuck, f"{code(own.label.name)} {own.label.noun}")
+        texts.append(_in_variant(f"{work} got stuck", own))
+    for own in verdict.drifting[:_MOST_NAMED]:
+        name = f"{code(own.label.name)} {own.label.quantity}".rstrip()
+        drift = f"{name} {'rises' if own.drift > 0 else 'falls'} gradually"
+        texts.append(Note(_in_variant(drift, own), "see `lab.trends`"))
+    return texts
+
+
+def _in_variant(text: str, subject: Tested) -> str:
+    return f"{text} {subject.variant.phrase}".rstrip()
