@@ -27,7 +27,7 @@ from foundation_lab import analytics, lab
 
 SEEDS = 10
 
-_ONE_RUN = "Intervals rest on one run"
+_ONE_RUN = "Single run"
 _LEVEL = 0.05
 
 

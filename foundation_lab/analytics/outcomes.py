@@ -71,7 +71,7 @@ def is_large_correlation(coefficient: float) -> bool:
     return abs(coefficient) >= _LARGE_CORRELATION
 
 
-def undecided(effect: str, source: object) -> Note:
+def undecided(effect: str, source: object) -> str:
     """Return the caution for a large effect that is not significant.
 
     Args:
@@ -84,7 +84,7 @@ def undecided(effect: str, source: object) -> Note:
     return Note(f"inconclusive: {effect} (not statistically significant)", next_step(source))
 
 
-def rests_on_one_run(source: object) -> Note:
+def rests_on_one_run(source: object) -> str:
     """Return the caution for intervals that come from one run of correlated values.
 
     Every such interval gets it. A run cannot show whether it is typical: the one that happened to

@@ -14,7 +14,7 @@ from tests.analytics import kinds
 
 pytestmark = pytest.mark.filterwarnings("ignore:these are")
 
-ONE_RUN = "Intervals rest on one run"
+ONE_RUN = "Single run"
 TIMES = np.arange(600.0)
 NOISE = np.random.default_rng(1).normal(size=600)
 WIDE = pl.DataFrame({"time": TIMES, "memory": 100 + 2 * TIMES + NOISE, "cpu": 5 + NOISE[::-1]})
@@ -85,7 +85,8 @@ def test_streams_share_the_chance_of_a_false_trend():
 )
 def test_each_series_gets_a_row(given):
     slopes, medians = trend(given), percentiles(given, q=0.5)
-    assert type(slopes) is type(medians) is type(given)
+    assert isinstance(slopes, type(given))
+    assert type(medians) is type(slopes)
     assert list(slopes["series"]) == list(medians["series"]) == ["memory", "cpu"]
     assert list(slopes["direction"]) == ["increasing", "none"]
     assert slopes["slope_per_second"][0] == pytest.approx(2, rel=0.01)

@@ -244,7 +244,7 @@ def test_first_other_kinds_of_work_are_named_also_for_rows_that_an_analysis_chos
         sim.telemetry.emit(f"shop.{name}", {"duration": 1})
     notes = subjects.note_on_other_work(sim.recording)
     assert notes == [
-        f"for the shop.{name} events, give recording.work('shop.{name}')" for name in "abc"
+        f"for the shop.{name} events, pass `recording.work('shop.{name}')`" for name in "abc"
     ]
     assert subjects.note_on_other_work(subjects.unmixed(sim.recording)) == notes
     assert subjects.warn_of_rows(sim.recording, ["service"]) == tuple(notes)
@@ -298,8 +298,9 @@ def test_rates_of_other_work_say_what_counts_as_a_failure():
 def test_column_that_messages_lack_is_taken_from_the_calls_of_a_broker(analyse):
     broker = kinds.broker()
     figures = [repr(analyse(rows, "parent")).splitlines() for rows in (broker, broker.calls)]
-    # Only the next step in a caution differs, because a frame does not know that it was simulated.
-    assert len({tuple(line for line in own if "sweep" not in line) for own in figures}) == 1
+    # Only the notes differ, because a frame knows nothing of its run.
+    notes = ("Caution", "Only the dataframe")
+    assert len({tuple(line for line in own if not line.startswith(notes)) for own in figures}) == 1
 
 
 def test_empty_results_of_trees_say_why_in_their_captions():

@@ -38,7 +38,7 @@ def test_sweep_shows_intervals_and_resumes_with_the_table_of_python(run, tmp_pat
 
 
 def test_compare_has_intervals_only_with_several_seeds(run, tmp_path):
-    assert "One seed gives no interval" in run("compare", "sweep: {seeds: 9}").stdout
+    assert "One seed, so" in run("compare", "sweep: {seeds: 9}").stdout
     assert "95 % confidence intervals" in run("compare --seeds 3 --out page.html").stdout
     assert "failing" in (tmp_path / "page.html").read_text(encoding="utf-8")
     row = json.loads(run("compare --seeds 3 --json").stdout)["summary"][1]

@@ -64,7 +64,8 @@ def test_consumers_are_in_the_default_summary_and_on_the_page(system):
     results = lab.sweep(system(), {"services.mailer.workers": [1, 4]}, seeds=1, workers=0)
     p99 = results.summary().filter(metric="mailer.p99")["estimate"].to_list()
     assert p99 == pytest.approx([6, 2], rel=0.02)
-    assert "<b>mailer.p99 from publishing:</b> better with" in results.view().page()
+    assert "mailer.p99 from publishing" in results.view().page()
+    assert "`mailer` p99 latency fell" in results.headline
     assert not [name for name in results.frame.columns if name.startswith("mailer.")]
 
 

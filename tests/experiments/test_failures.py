@@ -110,9 +110,10 @@ def test_shortfall_counts_the_runs_and_names_the_first_error():
 def test_find_says_first_that_runs_failed_and_does_not_accept_their_value():
     found = lab.find(wait, "servers", [1, 2, 3], "value", at_most=0.6, workers=0)
     assert found.value == 3
-    failures, answer = str(found).split(f"{PLACE}. ")
+    (failures,) = found.cautions
+    assert PLACE in failures
     assert "runs failed, so their values count as misses" in failures
-    assert answer.startswith("servers=3 is the first")
+    assert found.headline.endswith("runs failed.")
     assert not lab.find(wait, "servers", [1, 2], "value", at_most=0.6, workers=0)
 
 

@@ -15,6 +15,7 @@ import msgspec
 from foundation_lab.output.ownership import VIEW
 from foundation_lab.output.pages import write_page
 from foundation_lab.output.reservation import expanded, reserved
+from foundation_lab.presentation.markup import inline
 from foundation_lab.reporting.views.drawing import safe
 from foundation_lab.reporting.workbook import workbook
 
@@ -78,7 +79,7 @@ class Opening(NamedTuple):
     def html(self) -> str:
         """Return the sentence and its evidence."""
         if self.card is not None:
-            return self.card.html()
+            return f"<p>{inline(self.card.headline)}</p>{replace(self.card, headline='').html()}"
         reasons = "".join(
             f"<dt>{safe(heading)}</dt><dd>{'<br/>'.join(_safe_lines(text))}</dd>"
             for heading, text in self.reasons

@@ -1,6 +1,7 @@
 """Reports on sweeps and comparisons, and the formats of their files. Seeds 0 to 3."""
 
 import os
+import re
 import select
 import shutil
 import subprocess
@@ -74,17 +75,15 @@ def commands(monkeypatch):
 
 def test_sweep_of_one_number_opens_with_its_trend(sweep, tmp_path):
     text, page = verdict(sweep, tmp_path, sections="## Advice\nBuy.", title="Disks")
-    assert text.startswith("The mean latency rises from 19.6 ms at mean=0.02 to 482 ms at mean=0.5")
+    assert text.startswith("Mean latency rose from 19.6 ms at mean=0.02 to 482 ms at mean=0.5")
     assert [each["id"] for each in page.select("section")] == ["answer", "own-1", "view"]
     assert page.h1.text == "Disks"
-    assert text in sweep.view().svg()
+    assert text in re.sub("</?code>", "", sweep.view().svg())
 
 
 def test_sweep_without_a_difference_says_so(tmp_path):
     same = lab.sweep(shop, {"colour": ["red", "blue"]}, seeds=2, workers=0)
-    assert verdict(same, tmp_path)[0].startswith(
-        "colour=blue does not differ clearly from colour=red."
-    )
+    assert verdict(same, tmp_path)[0].startswith("No setting differs clearly from colour=red.")
 
 
 def test_comparison_opens_in_plain_words(run, tmp_path):
@@ -122,7 +121,7 @@ def test_workbook_opens_with_the_answer_and_has_own_tables(run, tmp_path):
 
 def test_view_of_a_sweep_has_a_workbook(sweep, tmp_path):
     found = sheets(sweep.view().save(tmp_path / "r.xlsx"))
-    assert found["answer"][0][1].startswith("The mean latency rises")
+    assert found["answer"][0][1].startswith("Mean latency rose")
     assert len(found["runs"]) == 1 + 16
 
 
@@ -234,7 +233,7 @@ def test_sweep_of_two_parameters_opens_with_its_extremes_and_its_plot(tmp_path):
     text = write_report(results, tmp_path / "r.html").read_text(encoding="utf-8")
     page = BeautifulSoup(text, "html.parser")
     assert (page.h1.text, page.section["id"]) == ("value by a and b", "answer")
-    assert "value ranges from" in page.section.text
+    assert "value ranged from" in page.section.text
     assert "b=3" in page.select_one(".fl > .figure:first-child svg").text
     assert not results.view().body.startswith('<div class="figure"')
 

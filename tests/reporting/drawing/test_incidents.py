@@ -10,9 +10,9 @@ from foundation_lab.reporting.drawing.marks import Box, Label
 @pytest.mark.parametrize(
     ("second_start", "labels", "keys"),
     [
-        (50, ["errors of db", "crash of a and b"], ["fault on"] * 2),
-        (15, ["1", "2"], ["1: errors of db", "2: crash of a and b"]),
-        (10.5, [], ["fault on: errors of db, crash of a and b"] * 2),
+        (50, ["db errors", "a and b crash"], ["fault on"] * 2),
+        (15, ["1", "2"], ["1: db errors", "2: a and b crash"]),
+        (10.5, [], ["fault on: db errors, a and b crash"] * 2),
     ],
 )
 def test_names_that_would_touch_go_into_the_legend(second_start, labels, keys):

@@ -68,7 +68,7 @@ def test_failed_requests_stand_out_in_the_picture_and_the_caption():
     found = analytics.trend(requests)
     failed = requests.filter(outcome="error").sort("time")["duration"]
     assert list(marks(plot(found))["failed"].y) == pytest.approx(list(1000 * failed))
-    assert "The failed ones count, too" in found._repr_html_()
+    assert "The table includes failures" in found._repr_html_()
 
 
 def test_heat_map_of_a_long_time_joins_its_windows():

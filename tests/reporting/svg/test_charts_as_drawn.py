@@ -44,7 +44,7 @@ def test_alerts_stand_where_they_fire_and_end():
 
 
 def test_report_names_faults_and_the_periods_of_spans():
-    assert "fault on: slowdown of db" in InReport(line_charts.latency(RECORDING), (0, 10)).legend
+    assert "fault on: db slowdown" in InReport(line_charts.latency(RECORDING), (0, 10)).legend
     spans = InReport(bars.incidents(RECORDING), (0, 10))
     assert spans.tooltips("fault") == [f"fault: {RECORDING.clock.period(2, 5)}"]
 
