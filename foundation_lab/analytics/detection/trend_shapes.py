@@ -6,6 +6,7 @@ import math
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
+import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.display import About
@@ -60,12 +61,14 @@ def of_part(part: Part, timed: Timed[Any], about: About) -> History:
         is_ok = pl.col("outcome").cast(pl.String).eq_missing("ok")
     is_work = has_outcomes or part.column == "duration"
     has_starts = "start" in rows.columns and rows["start"].dtype.is_numeric()
-    if is_work and has_starts and timed.name == "time" and timed.origin is None:
-        rows = rows.with_columns(time=pl.coalesce("start", "time"))
-    rows = rows.select("time", value=pl.col(part.column), is_ok=is_ok)
+    by_start = is_work and has_starts and timed.name == "time" and timed.origin is None
+    time = pl.coalesce("start", "time") if by_start else pl.col("time")
+    rows = rows.select(time=time, value=pl.col(part.column), is_ok=is_ok)
     rows = finite_rows(rows, "value", ["is_ok"]).filter(pl.col("time").is_finite()).sort("time")
     work = as_work(*(rows[name].to_numpy() for name in ("time", "value", "is_ok")))
-    period = (rows["time"][0], rows["time"][-1]) if len(rows) else (0.0, 0.0)
+    every = timed.rows.select(time).to_series().cast(pl.Float64).to_numpy()
+    every = np.append(every[np.isfinite(every)], work.start)
+    period = (every.min(), every.max()) if len(every) else (0.0, 0.0)
     write = Formatter(Clock.of(timed.origin or about.start, about.span), about.in_model_time)
     quantity = LATENCY if part.column == "duration" else part.column if is_work else ""
     unit = SECONDS if part.is_seconds else NUMBER

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 import numpy as np
 
-from foundation_lab.analytics.ranks import median_slope
+from foundation_lab.analytics.floats import without_mean
 from foundation_lab.analytics.shapes.templates import SHORTEST, WINDOWS, Shape, spans_of
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ class Change(NamedTuple):
         end: When it ended. A step lasts until the end of the data.
         baseline: The metric before the change.
         value: The metric between `start` and `end`, or at the end of a gradual change.
-        slope: The Theil-Sen slope of the windows of a gradual change, per second.
+        slope: The least-squares slope of the windows of a gradual change, per second.
         peaks: How often a temporary change occurred.
         fit: The evidence; ``None`` for a flat metric.
     """
@@ -67,13 +67,14 @@ def change_of(fit: Fit | None, windows: Windows, measure: Callable[[Span], float
         return Change(Shape.FLAT, windows.edges[0], windows.edges[-1], level, level)
     known = np.flatnonzero(np.isfinite(fit.curve))
     curve, values, count = fit.curve[known], windows.values[known], len(known)
-    sign = np.sign(np.cov(curve, fit.levels[known])[0, 1])
+    sign = np.sign(fit.levels[known[curve.argmax()]] - fit.levels[known[curve.argmin()]])
     slope, peaks = None, []
     if fit.shape is Shape.GRADUAL:
         first, last = during = spans_of((curve > 0) & (curve < 1))[0]
         tenth = math.ceil(count / 10)
         before, after = (0, max(first, tenth)), (min(last, count - tenth), count)
-        slope = median_slope(windows.times[known][first:last], values[first:last], 0)[0]
+        times = without_mean(windows.times[known][first:last])
+        slope = float(times @ without_mean(values[first:last]) / (times @ times))
     elif fit.shape is Shape.STEP:
         first = max(int(np.argmax(curve > 0.25)), 1)
         before, during, after = (0, first), (first, count), (first, count)

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 _TAIL_LEAD: Final = math.log(1.5)
 """A tail percentile is noisier than the median, so it must move this much further to be named."""
 
-_SUSPECT: Final = 0.2
+_SUSPECT: Final = 0.4
 """The corrected p-value below which a large, lasting change is undecided."""
 
 _FALSE_ALARMS: Final = 0.02
@@ -102,6 +102,18 @@ class Finding(NamedTuple):
         if self.metric == ERROR_RATE and values[place] * count < _FEWEST_FAILURES:
             return None
         return place if values[place] > _OUTLIER * abs(usual) else None
+
+    @property
+    def lingers(self) -> bool:
+        """Whether the last tenth of the run is still far from the baseline after a single peak."""
+        change, values = self.change, self.windows.values
+        if change.peaks != 1 or self.affected:
+            return False
+        return all(
+            (value > change.baseline) == (change.value > change.baseline)
+            and _is_large(self.metric, change.baseline, value)
+            for value in values[np.isfinite(values)][-len(values) // 10 :]
+        )
 
     def band(self, confidence: float) -> tuple[Numbers, Numbers]:
         """Return the confidence interval of each window's mean across seeds."""

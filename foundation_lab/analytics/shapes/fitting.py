@@ -27,9 +27,9 @@ CLEAR: Final = 0.001
 _CORRELATIONS: Final = np.array([0, 0.2, 0.4, 0.55, 0.7, 0.8, 0.9, 0.96])[:, None, None]
 """The correlations between neighbouring windows over which the likelihood is maximised."""
 
-_WANDERING: Final = 8
-"""The penalty of a shape per unit of that correlation. A busy queue's excursions are more
-pronounced than those of an autoregression."""
+_WANDERING: Final = 0.5
+"""That correlation raises a family's penalty by up to this fraction, because a busy queue's
+excursions are more pronounced than those of an autoregression."""
 
 _SPIKE: Final = 5
 """A spike lies this many typical steps away from the median of its neighbours."""
@@ -93,10 +93,8 @@ def fit_shape(signal: Signal) -> Fit | None:
     if fit and _is_warm_up(fit):
         signal = signal.without(np.arange(WINDOWS) < _WARM_UP)
         fit = _best_fit(signal)
-    if fit and fit.shape is Shape.TEMPORARY:  # an incident must not hide a leak
-        rest = _best_fit(signal.without(fit.curve > 0.5))
-        if rest and rest.p_value < CLEAR and _grows_throughout(rest, fit):
-            return rest
+    if fit and fit.shape is Shape.TEMPORARY:
+        return _underlying_trend(signal, fit) or fit
     return fit
 
 
@@ -113,12 +111,13 @@ def _spikes(values: Numbers) -> Numbers:
     if len(known) < 2 * FEWEST_WINDOWS:
         return flags
     neighbours = sliding_window_view(np.pad(values[known], 2, "reflect"), 5)
-    excess = values[known] - np.median(neighbours, axis=1)
-    # A low start may precede a collapse, and the end may show a collapse or a recovery.
-    excess[:2], excess[-2:] = excess[:2].clip(min=0), 0
+    medians = np.median(neighbours, axis=1)
+    excess, steps = values[known] - medians, np.diff(values[known])
+    # A low start may precede a collapse, and a low end may be a recovery.
+    excess[:2], excess[-2:] = excess[:2].clip(min=0), (0, max(steps[-1], 0))
     largest = np.argsort(np.abs(excess), kind="stable")[-2:]
-    step = np.median(np.abs(np.diff(values[known])))
-    flags[known[largest]] = np.abs(excess[largest]) > _SPIKE * step
+    step = np.median(np.abs(steps))
+    flags[known[largest]] = np.abs(excess[largest]) > max(_SPIKE * step, np.ptp(medians) / 2)
     return flags
 
 
@@ -129,10 +128,19 @@ def _is_warm_up(fit: Fit) -> bool:
     return bool(is_early and (last < first or fit.score < _COLLAPSE * len(fit.effects)))
 
 
-def _grows_throughout(rest: Fit, incident: Fit) -> bool:
-    """Return whether a fit is gradual, and longer than the flank of an incident could be."""
-    is_changing = (rest.curve > 0) & (rest.curve < 1) & (incident.curve < 0.1)
-    return rest.shape is Shape.GRADUAL and bool(is_changing.sum() >= WINDOWS / 3)
+def _underlying_trend(signal: Signal, peaks: Fit) -> Fit | None:
+    """Return a gradual change, such as a leak, that an incident or a daily cycle would hide."""
+    is_peak = peaks.curve > 0.5
+    if len(templates.spans_of(is_peak)) > 1:
+        cycle = peaks.levels - peaks.levels[np.nanargmin(peaks.curve)]
+        signal = signal._replace(values=signal.values - cycle, halves=signal.halves - cycle)
+    else:
+        is_peak = peaks.curve > 0
+    rest = _best_fit(signal.without(is_peak))
+    if not rest or rest.shape is not Shape.GRADUAL or rest.p_value >= CLEAR:
+        return None
+    # A shorter change may be the flank of a peak.
+    return rest if np.sum((rest.curve > 0) & (rest.curve < 1)) >= WINDOWS / 3 else None
 
 
 def _best_fit(signal: Signal) -> Fit | None:
@@ -179,16 +187,18 @@ def _fits(values: Numbers, weights: Numbers, least_noise: float) -> tuple[float,
     closest = [(family, _closest(family, mean, weights.mean(axis=0))) for family in families]
     chosen = [(family, curve) for family, curve in closest if curve is not None]
     curves = np.array([np.zeros(WINDOWS), *(curve for _, curve in chosen)])
-    flat, *likelihoods = _likelihoods(values, weights, curves, least_noise)
+    penalties = np.array([0, *(family.penalty for family, _ in chosen)])
+    penalties = penalties * (1 + _WANDERING * _CORRELATIONS[:, 0] / len(values))
+    flat, *scores = (_likelihoods(values, weights, curves, least_noise) - penalties).max(axis=0)
     fits = []
-    for (family, curve), likelihood in zip(chosen, likelihoods, strict=True):
+    for (family, curve), score in zip(chosen, scores, strict=True):
         shown = np.where(np.isfinite(values), curve, np.nan)
         centred = shown - np.nanmean(shown, axis=1, keepdims=True)
         products, squares = np.nansum(centred * values, axis=1), np.nansum(centred**2, axis=1)
         effect = products.sum() / max(squares.sum(), _ROUNDING)
         levels = np.nanmean(values - effect * curve) + effect * curve
         effects = products / squares.clip(min=_ROUNDING)
-        fits.append(Fit(family.shape, likelihood - family.penalty, curve, levels, effects))
+        fits.append(Fit(family.shape, score, curve, levels, effects))
     return flat, fits
 
 
@@ -213,8 +223,8 @@ def _closest(family: Family, values: Numbers, weights: Numbers) -> Numbers | Non
 
 def _likelihoods(
     values: Numbers, weights: Numbers, curves: Numbers, least_noise: float
-) -> list[float]:
-    """Return twice the maximum log likelihood of each curve, by Prais-Winsten regression."""
+) -> Numbers:
+    """Return twice the log likelihood for each correlation and curve (Prais-Winsten)."""
     parts = []
     for row, weight in zip(values, weights, strict=True):
         terms = (np.vstack([np.ones(WINDOWS), row, curves]) * weight)[:, np.isfinite(row)]
@@ -226,8 +236,7 @@ def _likelihoods(
     noise = errors.clip(min=least_noise)
     degrees = joined.shape[2] - len(values) - 2
     of_start = len(values) * np.log(1 - _CORRELATIONS[:, 0] ** 2)
-    doubt = _WANDERING / len(values) * _CORRELATIONS[:, 0] * np.any(curves > 0, axis=1)
-    return list((of_start - doubt - degrees * (np.log(noise) + errors / noise)).max(axis=0))
+    return np.asarray(of_start - degrees * (np.log(noise) + errors / noise))
 
 
 def _residuals(values: Numbers, term: Numbers) -> Numbers:

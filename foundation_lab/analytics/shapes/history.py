@@ -102,6 +102,8 @@ def history_of(topic: Topic, work: Pieces, period: tuple[float, float]) -> Histo
     # Where the run's end cut off most of the work, only the fast and the rejected are left.
     cut_off = np.array([1 - part.judged / len(part) if len(part) else 0 for part in parts])
     is_cut_off = cut_off > 0.5
+    # The latency of an initial backlog reflects each item's place in the queue, not its time.
+    is_backlog = (np.arange(WINDOWS) == 0) & (len(parts[0]) > 3 * max(map(len, parts[1:])))
 
     def measured(field: str, span: Span) -> float:
         return float(getattr(measure(work, period, *edges[list(span)]), field))
@@ -116,7 +118,7 @@ def history_of(topic: Topic, work: Pieces, period: tuple[float, float]) -> Histo
         else:
             is_biased = is_cut_off | _lacks_slow_work(cut_off, _QUANTILES.get(metric, 0.5))
             tested = _equally_many(samples, metric) if metric in _FEWEST_FOR_TAIL else samples
-            signal = _signal(tested, metric).without(is_biased)
+            signal = _signal(tested, metric).without(is_biased | is_backlog)
         windows = Windows(edges, times, values)
         change = change_of(fit_shape(signal), windows, partial(measured, field))
         tracks[metric] = Track(windows, signal, change, measured(field, (0, WINDOWS)))

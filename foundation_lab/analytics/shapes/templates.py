@@ -59,6 +59,7 @@ def families() -> tuple[Family, ...]:
     ramps = [_ramp(start, end) for start, end in pairs if end - start >= _SHORTEST_RAMP]
     long_ramps = [_ramp(start, end) for start, end in pairs if end - start >= 2 * _SHORTEST_RAMP]
     curved = [curve for ramp in long_ramps for curve in (ramp**2, np.log10(1 + 9 * ramp))]
+    jumps = [_ramp(start, start + 1) for start in np.arange(0.5, WINDOWS - 1, 0.5).tolist()]
     steps = [_ramp(start, end) for start, end in pairs if end - start < _SHORTEST_RAMP]
     plateaus = [
         (start < _MIDDLES) & (end > _MIDDLES)
@@ -78,13 +79,13 @@ def families() -> tuple[Family, ...]:
         for sharpness in (2, 8)
     ]
     return (
-        Family(Shape.GRADUAL, 0.5, np.array([_ramp(0, WINDOWS)])),
-        Family(Shape.GRADUAL, 13, np.array(ramps + curved)),
-        Family(Shape.STEP, 10, np.triu(np.ones((WINDOWS, WINDOWS)))[1:]),
-        Family(Shape.STEP, 13, np.array(steps)),
-        Family(Shape.TEMPORARY, 17, np.array(plateaus, dtype=float)),
-        Family(Shape.TEMPORARY, 18, np.array(humps)),
-        Family(Shape.TEMPORARY, 17, np.array(waves)),
+        Family(Shape.GRADUAL, 2, np.array([_ramp(0, WINDOWS)])),
+        Family(Shape.GRADUAL, 14, np.array(ramps + curved)),
+        Family(Shape.STEP, 11, np.array(jumps)),
+        Family(Shape.STEP, 15, np.array(steps)),
+        Family(Shape.TEMPORARY, 19, np.array(plateaus, dtype=float)),
+        Family(Shape.TEMPORARY, 21, np.array(humps)),
+        Family(Shape.TEMPORARY, 19, np.array(waves)),
     )
 
 
@@ -108,5 +109,5 @@ def spans_of(flags: Numbers) -> list[tuple[int, int]]:
     return list(zip(edges[::2], edges[1::2], strict=True))
 
 
-def _ramp(start: int, end: int) -> Numbers:
+def _ramp(start: float, end: float) -> Numbers:
     return np.asarray(((_MIDDLES - start) / (end - start)).clip(0, 1))

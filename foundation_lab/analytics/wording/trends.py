@@ -63,11 +63,18 @@ def cautions(trends: Trends) -> list[str]:
     """Return what the shapes leave out, each for the first metric that it concerns."""
     unfinished = [row for row in trends.rows if any(seed.unfinished > 1 for seed in row.seeds)]
     scattered = [row for row in trends.rows if row.affected]
+    lingering = [row for row in trends.rows if row.lingers]
     return [
+        *map(_on_partial_recovery, lingering[:1]),
         *map(_on_outlier, trends.outliers[:1]),
         *map(_on_unfinished_work, unfinished[:1]),
         *map(_on_scattered_changes, scattered[:1]),
     ]
+
+
+def _on_partial_recovery(found: Finding) -> str:
+    text = f"{subject(found)} had not settled at its baseline by the end"
+    return with_variant(found.topic.variant, text)
 
 
 def _on_outlier(found: Finding) -> Note:
