@@ -538,8 +538,7 @@ def _drawn(anchor: str, chart: Chart, evidence: Evidence, clock: Clock) -> Secti
         return Section(anchor, chart.title, "<p>There is no data.</p>")
     incidents = evidence.unusual_spans if evidence.is_searched else []
     view = inline(chart, evidence.recording._extent, clock, incidents)
-    notes = [note for note in chart.notes if not note.startswith("downsampled")]
-    return Section(anchor, chart.title, view.fragment(), replace(chart, notes=notes).subtitle)
+    return Section(anchor, chart.title, view.fragment(), chart.subtitle)
 
 
 def _services(evidence: Evidence) -> Section:

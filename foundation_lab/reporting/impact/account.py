@@ -18,6 +18,9 @@ MOST_REPEATED_EVENTS: Final = 1_000_000
 """A report repeats a run only if it has at most this many events. Simulating so many takes a few
 seconds, which a user will wait for a report."""
 
+MOST_REPEATED_WORK: Final = 50_000
+"""Nor does it repeat a run with more requests or messages, whose own past is a good baseline."""
+
 
 @dataclass(frozen=True)
 class Faults:
@@ -55,7 +58,9 @@ def faults_of(run: Recording, *, may_call_function: bool, most_events: int | Non
         return Faults()
     measured = FaultEffects(run)
     counterfactual: Counterfactual | str
-    if len(run) > (MOST_REPEATED_EVENTS if most_events is None else most_events):
+    most_events = MOST_REPEATED_EVENTS if most_events is None else most_events
+    work = max(map(len, measured.ledger.pieces.values()), default=0)
+    if len(run) > most_events or work > MOST_REPEATED_WORK:
         counterfactual = "that would take long"
     elif run.facts.function is not None and not may_call_function:
         counterfactual = "only lab.impact and lab.report repeat a model function"

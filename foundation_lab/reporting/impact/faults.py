@@ -69,12 +69,6 @@ class InjectedFault(NamedTuple):
         return f"{self.name} {_times(occurrences, clock)}"
 
 
-def named(faults: Sequence[Occurrence]) -> str:
-    """Return words such as "the crash of a and b and the outage of db"."""
-    labels = fault_labels((fault.kind, fault.target) for fault in faults)
-    return " and ".join(f"the {label}" for label in labels)
-
-
 def when(times: pl.Series, clock: Clock) -> str:
     """Return the span of some times, as "from 20 s to 30 s" or "at 20 s"."""
     first, last = times.sort()[[0, -1]]
