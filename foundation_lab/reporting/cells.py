@@ -1,4 +1,4 @@
-"""What a notebook shows for a recording, and for the frames that analyses return.
+"""What a notebook shows for a recording and for its summary.
 
 The HTML has no script and no colours of its own except one bar, so it follows the theme and
 survives in notebooks that are not trusted. Values are written as in the terminal and the report.
@@ -7,9 +7,6 @@ Only the picture of a SimPy model is a view, with the script of views.
 
 from __future__ import annotations
 
-import html
-import re
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
@@ -24,6 +21,7 @@ from foundation_lab.formatting import (
 )
 from foundation_lab.presentation import markup
 from foundation_lab.presentation.card import Card
+from foundation_lab.presentation.table import TextTable
 from foundation_lab.recording import overview
 from foundation_lab.reporting.answer import answer
 from foundation_lab.reporting.imported_tables import has_outcomes, with_known_outcomes
@@ -67,13 +65,8 @@ MOST_CHANGES: Final = 3_000_000
 MOST_REQUESTS: Final = 5_000_000
 """The figures of more requests take seconds, and hundreds of megabytes."""
 
-_ADVICE = re.compile(
-    r"(?i)(;|(?<=\.)(?= )|^) ?(?:(?:to|for) [^,;]+, )?(?:give|filter by|use|see) .*?\.(?= |$)"
-)
-"""Matches an imperative clause, up to the end of its sentence."""
-
 _MOST_ROWS: Final = 24
-"""Of a longer frame, the first and the last rows are shown."""
+"""The rows that a folded table shows."""
 
 _FRAMES: Final = "`run.periods`, `run.errors`, `run.retries`, `run.breakers` and `run.queues`"
 
@@ -85,23 +78,7 @@ _MAIN_COLUMNS: Final = {
 }
 """The tables that a recording shows, with their columns; ``None`` for all of them."""
 
-_MOMENTS: Final = (
-    "time",
-    "start",
-    "end",
-    "sent",
-    "arrived",
-    "handled",
-    "first_at",
-    "last_at",
-    "peak_at",
-)
-"""Three digits would make neighbouring times look the same."""
-
 _LONGEST_TEXT: Final = 120
-_SOFT: Final = "opacity:0.75;font-size:90%"
-_NO_FORMULAS: Final = "tex2jax_ignore mathjax_ignore"
-"""The classes that keep notebooks from reading the text between two dollar signs as TeX."""
 
 _SHOWN: Final[WeakKeyDictionary[Recording, str]] = WeakKeyDictionary()
 
@@ -112,44 +89,20 @@ def recording_cell(recording: Recording) -> str:
         try:
             findings = _findings(recording)
         except Exception as error:  # noqa: BLE001  (a damaged recording must still show its name)
-            findings = [_note(f"No summary: {type(error).__name__}: {error}")]
+            findings = [markup.small_print(f"No summary: {type(error).__name__}: {error}")]
         parts = [_headline(recording), *findings, *_origin(recording)]
-        _SHOWN[recording] = f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
+        _SHOWN[recording] = markup.cell(*parts)
     return _SHOWN[recording]
-
-
-def without_advice(text: str) -> str:
-    """Return the notes of a result without the clauses that tell a programmer what to call.
-
-    >>> without_advice("5 calls. Failures count; to omit them, filter by outcome. See run.calls.")
-    '5 calls. Failures count.'
-    """
-    return _ADVICE.sub(lambda found: "." if found[1] == ";" else "", text).strip()
-
-
-def comparison_cell(
-    verdict: str, table: Sequence[Sequence[str]], notes: Sequence[str], details: Sequence[str]
-) -> str:
-    """Return the verdict on two runs above their table, whose first line has the headings."""
-    headings, *rows = table
-    columns = [Column(heading, "text") for heading in headings]
-    parts = [
-        f"<b>{_paragraph(verdict)}</b>",
-        _grid(columns, rows, {*headings} - {"stream", "run"}),
-        *map(_note, notes),
-        _folded("Details", "".join(map(_paragraph, details))) if details else "",
-    ]
-    return f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
 
 
 def summary_cell(summary: Summary) -> str:
     """Return the figures of a summary as HTML, and its tables folded."""
     shown = with_known_outcomes(tables(summary), summary)
-    folded = [_folded(_safe(table.title), _table(table, None)) for table in shown]
+    folded = [markup.folded(table.title, _table(table, None)) for table in shown]
     figures = _figures(summary, has_outcomes=has_outcomes(summary))
     made_by = f", made by {summary.run.call}" if summary.run.call else ""
-    parts = [_paragraph(f"Summary of {summary.run.name}{made_by}"), figures, *folded]
-    return f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
+    parts = [markup.paragraph(f"Summary of {summary.run.name}{made_by}"), figures, *folded]
+    return markup.cell(*parts)
 
 
 # -- The parts of a recording's cell ---------------------------------------------------------------
@@ -164,7 +117,9 @@ def _headline(recording: Recording) -> str:
         length = length_text(facts.until - facts.since, is_simpy_model=is_model)
         about = [f"seed {facts.seed}", length, facts.status]
         about += [] if facts.function is None else [str(facts.function)]
-    return f"<div><b>{_safe(facts.name)}</b> · {' · '.join(map(_safe, about))}</div>"
+    return (
+        f"<div><b>{markup.escaped(facts.name)}</b> · {' · '.join(map(markup.escaped, about))}</div>"
+    )
 
 
 def _findings(recording: Recording) -> list[str]:
@@ -200,7 +155,7 @@ def _findings(recording: Recording) -> list[str]:
 def _whole_run(evidence: Evidence, summary: Summary) -> str:
     """Return the metrics of each stream, unless the answer has them already."""
     is_shown = not evidence.faults.findings and not summary.run.is_simpy_model
-    if is_shown or evidence.work is None:
+    if is_shown or not evidence.has_latencies:
         return ""
     card = evidence.analysis(percentiles)._card
     return Card("Whole run", card.table, [summary.run.estimate or ""]).html()
@@ -226,7 +181,7 @@ def _quick_findings(recording: Recording) -> list[str]:
 def _resources(recording: Recording, summary: Summary) -> list[str]:
     """Return the picture of the resources of a SimPy model, and the notes on its recording."""
     view = resources_of(recording, summary, _MAIN_ROWS)
-    return [] if view is None else [view.output(), *map(_note, summary.imported)]
+    return [] if view is None else [view.output(), *map(markup.small_print, summary.imported)]
 
 
 def _answer(card: Card, colour: str) -> str:
@@ -236,7 +191,7 @@ def _answer(card: Card, colour: str) -> str:
 
 def _figures(summary: Summary, *, has_outcomes: bool) -> str:
     requests = summary.requests
-    notes = _note(summary.run.estimate) if summary.run.estimate else ""
+    notes = markup.small_print(summary.run.estimate) if summary.run.estimate else ""
     if not (judged := requests.finished + requests.overdue):
         return notes
     figures = {
@@ -247,7 +202,7 @@ def _figures(summary: Summary, *, has_outcomes: bool) -> str:
     if requests.latency.p50 is not None:
         figures["p50"] = duration_text(requests.latency.p50)
         figures["p99"] = duration_text(requests.latency.p99)
-        notes = (_note(ONLY_SUCCESSFUL) if has_outcomes else "") + notes
+        notes = (markup.small_print(ONLY_SUCCESSFUL) if has_outcomes else "") + notes
     return _tiles(figures) + notes
 
 
@@ -259,7 +214,7 @@ def _figures_of_agents(recording: Recording, summary: Summary) -> str:
 def _tiles(figures: dict[str, str]) -> str:
     tiles = "".join(
         '<div style="display:inline-block;margin:4px 28px 4px 0">'
-        f'<div style="font-size:140%">{_safe(value)}</div>{_note(name)}</div>'
+        f'<div style="font-size:140%">{markup.escaped(value)}</div>{markup.small_print(name)}</div>'
         for name, value in figures.items()
     )
     return f"<div>{tiles}</div>"
@@ -290,8 +245,8 @@ def _folded_tables(recording: Recording, summary: Summary) -> list[str]:
         count = _rows_shown(len(table.rows), _MOST_ROWS)
         shown = _on_the_clock(table._replace(rows=table.rows[:count]), recording.clock)
         more = f" The frame has all {len(table.rows):,} rows." if len(table.rows) > count else ""
-        content = _table(shown, None) + _note(table.note + more)
-        folded.append(_folded(f"{_safe(table.title)} · <code>{_safe(frame)}</code>", content))
+        content = _table(shown, None) + markup.small_print(table.note + more)
+        folded.append(markup.folded(f"{table.title} · `{frame}`", content))
     return folded
 
 
@@ -314,14 +269,15 @@ def _origin(recording: Recording) -> list[str]:
     facts = recording.facts
     if not facts.files:
         counts = [(event_text(name), count) for name, count in recording.counts.items()]
-        grid = _grid([Column("event", "text"), Column("count", "count")], counts, {"count"})
-        error = [] if facts.error is None else [_note(facts.error)]
-        return [*error, _folded(f"{len(recording):,} events", grid)]
+        grid = _grid([Column("event", "text"), Column("count", "count")], counts)
+        error = [] if facts.error is None else [markup.small_print(facts.error)]
+        return [*error, markup.folded(f"{len(recording):,} events", grid)]
     texts = overview.understood(facts)
-    warnings = [text for text in texts if text in facts.doubts or text.startswith("not read:")]
-    others = "".join(_note(text) for text in texts if text not in warnings)
-    folded = [_folded("What was read", others)] if others else []
-    return [*(f"<div>⚠ {_safe(text)}</div>" for text in warnings), *folded]
+    notes = {*map(printable, facts.notes)}
+    warnings = [text for text in texts if text in facts.doubts or text not in notes]
+    others = "".join(markup.small_print(text) for text in texts if text not in warnings)
+    folded = [markup.folded("What was read", others)] if others else []
+    return [*(f"<div>⚠ {markup.escaped(text)}</div>" for text in warnings), *folded]
 
 
 # -- HTML ------------------------------------------------------------------------------------------
@@ -333,37 +289,15 @@ def _table(table: Table, names: Sequence[str] | None) -> str:
     ]
     columns = [table.columns[place] for place in places]
     rows = table.rows if names is None else table.rows[: _rows_shown(len(table.rows), _MAIN_ROWS)]
-    numeric = {each.name for each in columns if each.kind != "text"}
-    grid = _grid(columns, ([row[place] for place in places] for row in rows), numeric)
+    grid = _grid(columns, ([row[place] for place in places] for row in rows))
     hidden = len(table.rows) - len(rows)
-    return grid + (_note(f"and {hidden:,} more in the report") if hidden else "")
+    return grid + (markup.small_print(f"and {hidden:,} more in the report") if hidden else "")
 
 
-def _grid(
-    columns: Sequence[Column],
-    rows: Iterable[Sequence[Any] | None],
-    right: set[str],
-    longest: int | None = _LONGEST_TEXT,
-) -> str:
-    """Return a table; the columns in `right` are aligned to the right, and ``None`` is a gap."""
-    alignments = ("right;white-space:nowrap" if each.name in right else "left" for each in columns)
-    # The padding is that of Jupyter; other front ends, such as marimo, give cells none.
-    styles = [f"padding:.5em;text-align:{each}" for each in alignments]
-
-    def line(tag: str, texts: Iterable[str]) -> str:
-        cells = zip(styles, texts, strict=True)
-        return "".join(f'<{tag} style="{style}">{_safe(text)}</{tag}>' for style, text in cells)
-
-    head = line("th", (each.name for each in columns))
-    texts = (
-        ["…"] * len(columns) if row is None else map(partial(_text, longest=longest), row, columns)
-        for row in rows
-    )
-    body = "".join(f"<tr>{line('td', each)}</tr>" for each in texts)
-    return (
-        '<div style="overflow-x:auto"><table style="margin:8px 0 4px;table-layout:auto">'
-        f"<thead><tr>{head}</tr></thead><tbody>{body}</tbody></table></div>"
-    )
+def _grid(columns: Sequence[Column], rows: Iterable[Sequence[Any]]) -> str:
+    numeric = {column.name for column in columns if column.kind != "text"}
+    cells = [[*map(_text, row, columns)] for row in rows]
+    return TextTable([column.name for column in columns], cells, numeric).html()
 
 
 def _rows_shown(count: int, most: int) -> int:
@@ -371,24 +305,6 @@ def _rows_shown(count: int, most: int) -> int:
     return count if count <= most + 1 else most
 
 
-def _text(value: Any, column: Column, longest: int | None) -> str:
-    is_moment = column.kind == "text" and column.name in _MOMENTS and isinstance(value, float)
-    text = f"{value:,.3f}" if is_moment else cell_text(value, column.kind)
-    return text if longest is None or len(text) <= longest else f"{text[: longest - 1]}…"
-
-
-def _folded(heading: str, content: str) -> str:
-    style = f"{_SOFT};cursor:pointer;margin-top:6px"
-    return f'<details><summary style="{style}">{heading}</summary>{content}</details>'
-
-
-def _paragraph(text: str) -> str:
-    return f'<div style="max-width:60em">{_safe(text)}</div>' if text else ""
-
-
-def _note(text: str) -> str:
-    return f'<div style="{_SOFT}">{_safe(text)}</div>'
-
-
-def _safe(text: str) -> str:
-    return html.escape(printable(text))
+def _text(value: Any, column: Column) -> str:
+    text = cell_text(value, column.kind)
+    return text if len(text) <= _LONGEST_TEXT else f"{text[: _LONGEST_TEXT - 1]}…"

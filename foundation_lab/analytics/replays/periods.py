@@ -140,21 +140,24 @@ def _starts_less_often(whole: Pair, first_fault: float, start: float, end: float
     calm = whole.horizons[1][0], first_fault
     usual, later = whole.after.begun_in(*calm), whole.after.begun_in(start, end)
     pair = Pair(whole.kind, whole.group, usual, later, (calm, (start, end)))
-    return len(usual) >= FEW and start < end and bool(is_worse(pair, "rate", *WHOLE_RUN))
+    is_lower = len(later) * (calm[1] - calm[0]) < (1 - TOLERANCE) * len(usual) * (end - start)
+    return len(usual) >= FEW and is_lower and bool(is_worse(pair, "rate", *WHOLE_RUN))
 
 
 def _worse_measures(whole: Pair, usual: Pieces, later: Pieces) -> tuple[Measure, ...]:
     pair = Pair(whole.kind, whole.group, usual, later, whole.horizons)
 
-    def rose(measure: Measure) -> bool:
-        found = pair.overall(measure)
-        if not found.before > 0:  # there was no such trouble before, or no work at all
-            return bool(found.after > 0)
-        return bool(found.after > found.before and found.is_clear(DEVIATIONS))
+    def rose(measure: Measure, by: float = 0) -> bool:
+        values = (pair.values(measure, work)[1] for work in pair.runs)
+        before, after = (own.mean() if len(own) else 0.0 for own in values)
+        if after <= before + by:  # the noise costs far more to estimate than these means
+            return False
+        is_new = before == 0 and measure != "tail"
+        return is_new or bool(pair.overall(measure).is_clear(DEVIATIONS))
 
     losses = tuple(filter(rose, _LOSSES))
     has_known_tail = usual.is_ok.sum() * TAIL >= 1
     is_slower = (is_much_slower(later, usual) and rose("wait")) or (
-        has_known_tail and len(later) >= FEW and is_worse(pair, "tail", *WHOLE_RUN)
+        has_known_tail and len(later) >= FEW and rose("tail", by=TAIL)
     )
     return (*losses, "wait") if is_slower else losses

@@ -10,9 +10,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.explore import api
+from foundation_lab.analytics.metrics.ledger import pieces_of
 from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import sentence
+from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting.answer.problems import Problem, kinds_in_fault_table, problems_of
 from foundation_lab.reporting.answer.trouble import other_trouble
 from foundation_lab.reporting.answer.wording import LISTED, Answer, Line
@@ -114,7 +116,7 @@ def _with_faults(evidence: Evidence) -> Card:
 
 
 def _without_faults(evidence: Evidence) -> Card:
-    if evidence.work is None:
+    if not evidence.has_latencies:
         return Card(silence(evidence.recording) or _nothing_ended(evidence))
     if _does_nothing(evidence):
         return Card("no request took any time or called a service; call services with `yield from`")
@@ -125,7 +127,7 @@ def _without_faults(evidence: Evidence) -> Card:
 
 def _patterns(evidence: Evidence) -> list[str]:
     """Return the headlines of the report's own findings on a slow period and on a drift."""
-    if evidence.work is None:
+    if evidence.faults.harms or not evidence.has_latencies:
         return []
     found = []
     trends = evidence.analysis(api.trends)
@@ -159,7 +161,8 @@ def _clause(problem: Problem, clock: Clock) -> str:
 
 def _does_nothing(evidence: Evidence) -> bool:
     """Return whether the requests ended at once, as they do without ``yield``."""
-    if evidence.requests.is_empty() or evidence.requests["duration"].max():
+    main = evidence.main_work
+    if main is None or main.kind != REQUESTS or pieces_of(main).wait.any():
         return False
     return set(evidence.sample.calls["kind"]) == {"client"}
 

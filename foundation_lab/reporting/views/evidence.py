@@ -17,6 +17,7 @@ from foundation_lab import analytics
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.investigation.result import Requests
 from foundation_lab.analytics.investigation.survey import is_large
+from foundation_lab.analytics.metrics.ledger import pieces_of
 from foundation_lab.analytics.series.latency_drift import Drift, drift_of
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.excerpt import between, excerpt, is_in_sample
@@ -69,10 +70,6 @@ class Evidence:
         recording: The run or the import.
         may_call_function: Whether a model function may be called to measure its faults.
         most_repeated_events: The largest run that is repeated for that; by default as in a report.
-
-    Attributes:
-        weight: The number of requests that each one in the `sample` stands for.
-        requests: All requests, with at least time, outcome, error, duration and correlation_id.
     """
 
     def __init__(
@@ -86,21 +83,38 @@ class Evidence:
         self.may_call_function = may_call_function
         self._most_repeated_events = most_repeated_events
         self._analyses: dict[Callable[[Recording], Analysis], Analysis] = {}
-        self.weight = 1
         self._is_large_import = is_large(recording)
+
+    @cached_property
+    def weight(self) -> int:
+        """The number of requests that each one in the `sample` stands for."""
+        run = self.recording
         if self._is_large_import:
-            self.requests = finished_requests(recording, _COLUMNS)
-            self.weight = max(imported_calls(recording) // SAMPLED_EVENTS, 2)
-        elif len(recording) > MOST_EVENTS and not recording.facts.files:
-            self.requests = pl.concat(recording.batches("request.finished", _COLUMNS))
-            if not self.requests["correlation_id"].has_nulls():
-                most = len(self.requests) // LEAST_SAMPLE
-                self.weight = max(min(len(recording) // SAMPLED_EVENTS, most), 1)
-        if self.weight == 1:
-            has_clients = "foundation.request.finished" in recording.counts and not self.is_searched
-            self.requests = (
-                recording._requests if has_clients else analytics.requests(recording.calls)
-            )
+            return max(imported_calls(run) // SAMPLED_EVENTS, 2)
+        if len(run) <= MOST_EVENTS or self.is_searched:
+            return 1
+        ids = pl.concat(run.batches("request.finished", ["correlation_id"]))["correlation_id"]
+        wanted = min(len(run) // SAMPLED_EVENTS, len(ids) // LEAST_SAMPLE)
+        return 1 if ids.has_nulls() else max(wanted, 1)
+
+    @cached_property
+    def requests(self) -> pl.DataFrame:
+        """All requests, with at least time, outcome, error, duration and correlation_id."""
+        run = self.recording
+        if self._is_large_import:
+            return finished_requests(run, _COLUMNS)
+        if self.weight > 1:
+            return pl.concat(run.batches("request.finished", _COLUMNS))
+        has_clients = "foundation.request.finished" in run.counts and not self.is_searched
+        return run._requests if has_clients else analytics.requests(run.calls)
+
+    @property
+    def has_latencies(self) -> bool:
+        """Whether `work` has rows, without the cost of loading them."""
+        main = self.main_work
+        if main is None or not (main.in_seconds or main.kind == REQUESTS):
+            return False
+        return not pieces_of(main).is_open.all()
 
     def analysis(self, analyse: Callable[[Recording], Analysis]) -> Analysis:
         """Return the result of a function such as `lab.trends`, which is computed only once."""
