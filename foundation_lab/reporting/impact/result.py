@@ -9,6 +9,7 @@ from typing import Any, Final
 import polars as pl
 
 from foundation_lab.analytics.display import Redirecting
+from foundation_lab.analytics.replays.episodes import Occurrence
 from foundation_lab.analytics.replays.fault_table import FaultRow, fault_rows
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import sentence
@@ -110,18 +111,23 @@ class Impact(Redirecting):
         texts = []
         for findings in [list(self.episodes)] if len(own) == 1 else own:
             rows = fault_rows([finding.episode for finding in findings], "other faults")
-            clauses = [self.caution, *(wording.headline(row, findings, write) for row in rows)]
+            is_alone = findings[0].episode.faults in self._joint_faults
+            prefix = "" if is_alone else "on top of the other faults, "
+            clauses = [prefix + wording.headline(row, findings, write) for row in rows]
             clauses += reaction_lines(findings, write)
-            texts.append(" ".join(map(sentence, filter(None, clauses))))
+            texts.append(" ".join(map(sentence, filter(None, [self.caution, *clauses]))))
         return texts
+
+    @cached_property
+    def _joint_faults(self) -> set[tuple[Occurrence, ...]]:
+        return {finding.episode.faults for finding in self.episodes}
 
     @cached_property
     def _rows(self) -> list[FaultRow]:
         joint = [finding.episode for finding in self.episodes]
         rows = fault_rows(joint, "no faults")
-        alone = {episode.faults for episode in joint}
         for effect in self.effects if len(self.effects) > 1 else ():
-            if effect.finding.episode.faults not in alone:
+            if effect.finding.episode.faults not in self._joint_faults:
                 rows += fault_rows([effect.finding.episode], "other faults")
         return rows
 

@@ -24,6 +24,11 @@ if TYPE_CHECKING:
 
 _SHOWN: Final = ("error_rate", "p50", "p99")
 
+_MOST_ROWS: Final = 12
+"""A further row is shown only if no earlier one has the same faults and stream."""
+
+_MOST_REACTIONS: Final = 4
+
 _IN_FRAME: Final = {"count": "total"} | {
     name: name for name in ("failed", "stuck", *_SHOWN, "throughput")
 }
@@ -60,10 +65,11 @@ def fault_card(run: Recording, findings: Sequence[Finding], rows: Sequence[Fault
         cautions.append(wording.on_unfinished_work(cut_off))
     # These rows would look harmless, since the table has no column for the mean.
     unseen = [row for row in joint if row.degraded[:1] == ["mean"] and row is not rows[0]]
+    shown = _without_repetitions(rows)
     return Card(
         sentence(wording.headline(rows[0], findings, write)),
-        text_table(rows, write),
-        [*wording.scope(rows), f"seed {run.facts.seed}"],
+        text_table(shown, write),
+        [*wording.scope(shown, len(rows) - len(shown)), f"seed {run.facts.seed}"],
         cautions,
         findings=[wording.headline(row, findings, write) for row in unseen],
     )
@@ -99,7 +105,20 @@ def reaction_lines(findings: Sequence[Finding], write: Formatter) -> list[str]:
         since = f"from {write.time(finding.episode.period.start)}, " if len(findings) > 1 else ""
         if clauses := wording.reactions(finding):
             lines.append(since + "; ".join(clauses))
+    further = len(lines) - _MOST_REACTIONS
+    if further > 1:
+        lines[_MOST_REACTIONS:] = [f"{further:,} later faults caused reactions, too"]
     return lines
+
+
+def _without_repetitions(rows: Sequence[FaultRow]) -> list[FaultRow]:
+    shown, seen = [], set()
+    for place, row in enumerate(rows):
+        key = frozenset((each.kind, each.target) for each in row.faults), row.stream, row.outcome
+        if place < _MOST_ROWS or key not in seen:
+            shown.append(row)
+        seen.add(key)
+    return shown
 
 
 def _change(row: FaultRow, metric: str, write: Formatter) -> str:

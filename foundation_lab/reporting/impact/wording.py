@@ -93,13 +93,15 @@ def recovery(row: FaultRow, write: Formatter) -> str:
     return write.time(row.recovered_at) + (", partly" if row.outcome == "left stuck work" else "")
 
 
-def scope(rows: Sequence[FaultRow]) -> list[str]:
+def scope(rows: Sequence[FaultRow], omitted: int) -> list[str]:
     """Return the clauses of the footer."""
     first, *others = dict.fromkeys(_SCOPES[row.compared_with] for row in rows)
     if any(row.start < row.faults[0].start for row in rows):
         first += ", or interrupted by it"
     if any(row.outcome == "unknown" and row.compared_with == "before" for row in rows):
         others.append("where recovery is unknown, the interval ends with the fault")
+    if omitted:
+        others.append(f"not shown: {count_text(omitted, 'smaller row')} for the same faults")
     return [first, *others, LATENCY_EXCLUDES_FAILURES]
 
 

@@ -1,7 +1,6 @@
 """`lab.impact` against differences that are computed by hand from two runs."""
 
 import itertools
-import re
 from dataclasses import FrozenInstanceError
 
 import pytest
@@ -17,6 +16,7 @@ from foundation_lab import (
     Retry,
     Simulation,
     SlowDown,
+    Timeout,
     Window,
     Workload,
     constant_rate,
@@ -28,7 +28,6 @@ from foundation_lab import (
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.faults import LostResponse
-from foundation_lab.formatting import duration_text
 from foundation_lab.reporting.of_recordings.impact_chart import impact_chart
 
 WINDOW = Window(start=20, duration=10)
@@ -72,7 +71,7 @@ def test_the_system_recovers_when_the_backlog_has_gone():
     # At half the capacity, the backlog of a pause takes as long to go as the pause took.
     found = impact_of(shop(("db", Pause(), WINDOW)))
     assert found.frame["recovered"].item() == pytest.approx(40, abs=0.6)
-    assert "Requests recovered at 40 s." in found.sentences[0]
+    assert found.table["recovered_at"].item() == found.frame["recovered"].item()
 
 
 def test_a_fault_that_stays_has_no_recovery_and_its_waiting_counts():
@@ -81,14 +80,12 @@ def test_a_fault_that_stays_has_no_recovery_and_its_waiting_counts():
     assert row["recovered"] is None
     assert row["extra_unfinished"] == pytest.approx(80, abs=1)
     assert row["extra_wait"] == pytest.approx(80 * 40 / 2, rel=0.03)
-    assert "Requests did not recover." in found.sentences[0]
+    assert found.table["outcome"].item() == "not recovered"
 
 
 def test_a_fault_of_an_unused_service_has_no_effect():
     found = impact_of(shop(("spare", Outage(), WINDOW)))
-    assert found.sentences == [
-        "The outage of spare from 20 s to 30 s struck nothing, and so had no effect."
-    ]
+    assert found.sentences == ["`spare` outage (20–30 s) hit no calls."]
 
 
 def test_a_fault_on_several_targets_is_one_fault_and_two_equal_faults_are_two():
@@ -96,7 +93,7 @@ def test_a_fault_on_several_targets_is_one_fault_and_two_equal_faults_are_two():
     apart = impact_of(shop(("db", Outage(), WINDOW), ("spare", Outage(), WINDOW)))
     assert together.frame.select("service", "extra_failures").rows() == [("db, spare", 20)]
     assert apart.frame.select("service", "extra_failures").rows() == [("db", 20), ("spare", 0)]
-    assert apart.sentences[1] == "The outage of spare from 20 s to 30 s added nothing."
+    assert apart.table["outcome"].to_list() == ["recovered", "recovered", "no harm"]
 
 
 @pytest.mark.parametrize(("delay", "is_clear"), [(0.002, False), (2, True)])
@@ -110,7 +107,7 @@ def test_a_small_effect_in_a_closed_loop_cannot_be_told_from_drift(delay, is_cle
 
     found = impact_of(staff, until=90)
     assert found.frame["is_clear"].item() is is_clear
-    assert ("had next to no effect" in found.sentences[0]) is not is_clear
+    assert (found.table["outcome"].item() == "no harm") is not is_clear
 
 
 def test_a_partition_of_a_network_is_measured_on_votes():
@@ -137,8 +134,8 @@ def test_a_partition_of_a_network_is_measured_on_votes():
 def test_a_stored_scenario_is_repeated_and_its_retries_are_named(tmp_path):
     run = lab.run("retry_storm", until=80)
     (sentence,) = lab.impact(lab.Recording.load(run.save(tmp_path / "run"))).sentences
-    assert "'client_retry' made 5,741 retries, all of which reached a server" in sentence
-    assert "did not recover" in sentence
+    assert "`client_retry` made 5,741 retries, of which 5,741 reached a server" in sentence
+    assert "no recovery" in sentence
 
 
 def test_a_model_that_is_not_deterministic_gives_a_warning():
@@ -180,7 +177,7 @@ def test_harm_to_votes_is_stated_although_requests_are_the_main_work():
     failed = (run.sessions["outcome"] != "ok").sum()
     assert of_requests.frame["extra_failures"].item() == 0
     assert of_votes.frame["extra_failures"].item() == failed > 0
-    assert re.search(f"{failed} of .* votes failed", of_votes.sentences[0])
+    assert of_votes.table.select("stream", "failed").rows() == [("majority_vote", failed)]
     (effect,) = of_votes.effects
     assert (effect.main.kind.name, effect.main.excess.is_harm) == ("requests", False)
     assert effect.shown.run["outcome"].to_list() == run.work("sessions")["outcome"].to_list()
@@ -189,16 +186,18 @@ def test_harm_to_votes_is_stated_although_requests_are_the_main_work():
 def test_failures_that_either_of_two_faults_would_cause_are_stated():
     found = impact_of(shop(("db", Outage(), WINDOW), ("db", ErrorRate(rate=1), WINDOW)))
     assert found.frame["extra_failures"].to_list() == [0, 0]
-    assert str(found).startswith(
-        "Because of the outage of db and the errors of db from 20 s to 30 s, 20 of 119 requests"
-    )
+    assert found.table.select("compared_with", "baseline_failed", "failed").rows() == [
+        ("no faults", 0, 20),
+        *[("other faults", 20, 20)] * 2,
+    ]
+    assert all(text.startswith("On top of the other faults, ") for text in found.sentences)
 
 
 def test_a_lasting_delay_is_not_described_by_the_requests_that_the_end_cuts_off():
     delay = "db", Latency(delay=2), Window(start=20, duration=100)
     (sentence,) = impact_of(shop(delay), until=60.1).sentences
-    assert "never ended" not in sentence
-    assert sentence.endswith("Requests did not recover.")
+    assert "hang" not in sentence
+    assert sentence.endswith("with no recovery.")
 
 
 @pytest.mark.parametrize("seed", range(4))
@@ -206,15 +205,13 @@ def test_a_slightly_different_latency_is_not_stated_beside_failures(seed):
     errors = "db", ErrorRate(rate=0.1), WINDOW
     model = shop(errors, arrivals=poisson(30), service_time=exponential(0.002))
     (sentence,) = lab.impact(lab.run(model, seed=seed, until=35)).sentences
-    assert "requests failed. " in sentence
+    assert sentence.endswith("requests to fail.")
 
 
 def test_requests_that_hang_for_ever_are_no_recovery():
-    (sentence,) = impact_of(shop(("db", LostResponse(probability=1), WINDOW))).sentences
-    assert sentence.endswith(
-        "20 of 119 requests never ended. "
-        "Some requests were lost for good, but later ones were served as usual from 30 s on."
-    )
+    found = impact_of(shop(("db", LostResponse(probability=1), WINDOW)))
+    assert found.frame["recovered"].item() is None
+    assert found.table.select("stuck", "outcome").row(0) == (20, "left stuck work")
 
 
 def test_frame_and_page_have_each_fault():
@@ -234,7 +231,8 @@ def test_frame_and_page_have_each_fault():
             "work": "requests",
         }
     ]
-    assert found.sentences[0] in found._repr_html_()
+    assert found.sentences == [found.headline]
+    assert "<b>0 % → 100 %</b>" in found._repr_html_()
     assert repr(impact_of(shop(), until=1)) == "No fault was injected in this run."
 
 
@@ -319,8 +317,28 @@ def test_requests_that_are_about_to_time_out_do_not_count_as_slow_successes():
         return sim
 
     run = lab.run(model, until=60)
-    longest = run.requests.filter(outcome="ok")["duration"].max()
-    assert f"others took up to {duration_text(longest)} " in lab.impact(run).sentences[0]
+    (row,) = lab.impact(run).table.to_dicts()
+    durations = run.requests.filter(run.requests["start"] >= row["start"], outcome="ok")["duration"]
+    assert row["p99"] == pytest.approx(durations.quantile(0.99, "linear"))
+
+
+def test_a_few_timeouts_of_two_clients_do_not_hide_their_delay():
+    def model(seed=1):
+        sim = Simulation(seed)
+        db = Backend(sim, "db", concurrency=200, service_time=exponential(0.02))
+        limit = Timeout(sim, "limit", 6)
+        for name in ("web", "app"):
+            Workload(sim, name, poisson(10), lambda: limit.call(db.request))
+        inject(sim, db, SlowDown(factor=100), when=WINDOW)
+        return sim
+
+    run = lab.run(model, until=50)
+    table = lab.impact(run).table
+    assert sorted(table.filter(table["failed"] > 0)["stream"]) == ["app", "web"]
+    for row in table.to_dicts():
+        is_inside = run.requests["start"].is_between(row["start"], row["end"], "left")
+        slow = run.requests.filter(is_inside, client=row["stream"], outcome="ok")
+        assert row["p50"] == pytest.approx(slow["duration"].median())
 
 
 def test_unknown_kind_of_work_is_refused_even_without_faults():

@@ -13,14 +13,12 @@ from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.errors import BackendError
 from foundation_lab.recording.schema import Defect
-from foundation_lab.recording.work.kinds import RESOURCE_USES
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer, reasons
-from foundation_lab.reporting.answer.of_faults import trouble_without_faults
 from foundation_lab.reporting.palette import GREEN
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
-from tests.analytics.replays.by_hand import as_ledger, pieces_of
+from tests.reporting.documents.test_subjects_and_files import sheets
 
 RATE = 2
 WINDOW = {"start": 20, "duration": 10}
@@ -62,12 +60,12 @@ def test_crashes_in_a_loop_are_one_cause_and_cost_one_repeat_for_all_reports():
         return sim
 
     run = lab.run(council, until=59.9)
-    assert answer_on(run).text == (
-        "Because of the crash of a, b and c from 20.5 s to 30.5 s, 10 of 60 votes failed. "
-        "Votes recovered at 30.5 s."
+    assert answer_on(run).sentence == (
+        "`a`, `b` and `c` crash (20.5–30.5 s) caused 10 `majority_vote` votes to fail."
     )
+    assert not answer_on(run).card.findings
     assert re.search(r'id="overview">\s*<h2>Votes of majority_vote over time', render(run))
-    assert "10 votes failed" in run._repr_html_()
+    assert "10 <code>majority_vote</code> votes failed" in run._repr_html_()
     assert len(builds) == 2
 
 
@@ -75,48 +73,44 @@ def test_an_edited_model_is_not_repeated_for_a_report_and_impact_warns(monkeypat
     run = run_of(fl.Outage(**WINDOW))
     with monkeypatch.context() as patch:
         patch.setattr(sys.modules[__name__], "RATE", 3)
-        assert answer_on(run).sentence.endswith("RATE changed after the run.")
+        assert answer_on(run).text.endswith("RATE changed after the run.")
         with pytest.warns(UserWarning, match="RATE changed"):
-            assert "RATE changed" in str(lab.impact(run))
+            assert "RATE changed" in lab.impact(run).cautions[0]
         with pytest.warns(UserWarning, match="RATE"):
             replay = lab.run(run)
         assert re.match(r"With an edited \S*RATE, ", str(fl.analytics.what_changed(run, replay)))
-    assert answer_on(run).sentence.startswith("Because of")
+    assert Evidence(run).faults.counterfactual
 
 
-def test_an_overload_stands_before_a_slight_fault():
+def test_an_overload_stays_visible_beside_a_slight_fault():
     found = answer_on(
         run_of(fl.ErrorRate(rate=1, start=5, duration=1), service_time=0.6, until=300)
     )
-    assert found.sentence.startswith("Even without faults, the latency of requests rose")
+    assert "Even without faults, the run ended with a backlog: 100 of 599 requests" in found.text
 
 
 def test_a_fallback_that_hides_a_fault_is_named():
     found = answer_on(run_of(fl.Outage(**WINDOW), has_fallback=True))
     assert not found.is_trouble
-    assert found.lines[0] == (
-        "The outage of db from 20 s to 30 s did not show, "
-        "because the fallback 'stale' stood in for 20 failed calls."
+    assert found.sentence.endswith(
+        "`stale` caught 20 failed calls, of which 20 got a fallback result."
     )
 
 
-def test_lasting_harm_comes_before_a_larger_one_that_ended():
+def test_lasting_harm_is_visible_below_a_larger_one_that_ended():
     found = answer_on(run_of(fl.Outage(start=5, duration=20), fl.ErrorRate(rate=1, start=55)))
-    assert re.fullmatch(r"Because of the errors .* Requests did not recover\.", found.sentence)
-    assert (
-        found.table[1][1]
-        == "40 of the 40 requests in that time failed. Requests recovered at 25 s."
-    )
+    assert [row[-1] for row in found.card.table.rows] == ["25 s", "not recovered"]
 
 
 def test_defects_and_a_standstill_open_the_answer_and_overdue_work_is_no_success():
     run = run_of(fl.Hang(start=20))
     run.facts = replace(run.facts, defects=(Defect("bug", "A <task> died."),))
-    assert answer_on(run).lines[:2] == ["A <task> died.", "Requests stood still from 20 s."]
+    card = answer_on(run).card
+    assert (card.headline, card.findings[1]) == ("A <task> died.", "`web` requests stalled at 20 s")
     page, cell = render(run), run._repr_html_()
     assert ">32.8 %</b><span>0 failed, 80 never ended" in page
     assert all("A &lt;task&gt; died." in each for each in (page, cell))
-    assert ">32.8 %<" in cell
+    assert ">67.2 %<" in cell
 
 
 def test_a_cell_gives_no_good_news_on_a_fault_that_it_has_not_measured():
@@ -126,8 +120,8 @@ def test_a_cell_gives_no_good_news_on_a_fault_that_it_has_not_measured():
 
 def test_a_cell_counts_the_failures_after_a_crash_once():
     cell = run_of(fl.Crash(start=20))._repr_html_()
-    assert "After the crash of db at 20 s, 80 of 80 requests failed." in cell
-    assert "At other times" not in cell
+    assert "80 <code>web</code> requests failed after the <code>db</code> crash" in cell
+    assert "Outside the faults" not in cell
 
 
 def test_two_defects_open_the_answer_and_the_others_open_the_reasons():
@@ -135,38 +129,25 @@ def test_two_defects_open_the_answer_and_the_others_open_the_reasons():
     run.facts = replace(
         run.facts, defects=tuple(Defect("bug", each) for each in ("A.", "B.", "C."))
     )
-    assert answer_on(run).lines[:2] == ["A.", "B."]
+    assert (answer_on(run).sentence, answer_on(run).card.findings) == ("A.", ["B."])
     assert reasons(Evidence(run), summarise(run))[0] == ("Other defects", "C.")
 
 
-def test_work_that_hangs_without_faults_is_a_loss_unless_it_is_a_use_of_a_resource():
-    twin = as_ledger(pieces_of([1, 9, 9], hung=[1, 2]))
-    (sentence,), has_losses, _ = trouble_without_faults(twin)
-    assert has_losses
-    assert "2 requests never ended" in sentence
-    assert trouble_without_faults(twin._replace(kinds={"requests": RESOURCE_USES})) == (
-        (),
-        False,
-        0,
-    )
+def test_work_that_hangs_without_faults_is_not_blamed_on_them():
+    def model(seed=1):
+        sim = shop(fl.Outage(**WINDOW), seed=seed)
+        fl.Workload(sim, "batch", fl.timestamps([1, 2]), sim.event)
+        return sim
 
-
-def test_other_faults_are_in_order_of_time_and_have_an_effect_only_with_a_twin():
-    outages = [fl.Outage(start=5 * n, duration=n) for n in (1, 2, 3)]
-    measured = answer_on(run_of(*outages, until=25)).table
-    observed = answer_on(lab.run(shop(*outages), until=25)).table
-    assert [row[1].split()[0] for row in measured] == ["Effect", "2", "4"]
-    assert [row[1] for row in observed] == [
-        "Meanwhile",
-        "2 of 2 requests failed.",
-        "4 of 4 requests failed.",
-    ]
+    card = answer_on(lab.run(model, until=60)).card
+    assert [row[1] for row in card.table.rows] == ["web"]
+    assert "even without faults, 2 of 2 `batch` requests never finished" in card.findings
 
 
 def test_a_client_that_stood_still_beside_others_is_named():
     sim = shop()
     fl.Workload(sim, "batch", fl.timestamps([1, 2]), lambda: sim.sleep(99))
-    assert "of batch stood still from 1 s" in answer_on(lab.run(sim, until=10)).sentence
+    assert "`batch` requests stalled at 1 s" in answer_on(lab.run(sim, until=10)).sentence
 
 
 def test_the_cards_count_failed_overdue_and_unfinished_work_apart():
@@ -193,6 +174,8 @@ def test_the_workbook_of_a_run_with_trouble_asks_what_went_wrong(tmp_path):
     with (tmp_path / "report.xlsx").open("rb") as file:
         rows = CalamineWorkbook.from_filelike(file).get_sheet_by_index(0).to_python()
     assert "What went wrong" in [row[0] for row in rows]
+    impact = dict(zip(*sheets(tmp_path / "report.xlsx")["impact"], strict=True))
+    assert (impact["stream"], impact["failed"], impact["baseline_failed"]) == ("web", 4, 0)
 
 
 def test_the_reactions_to_several_episodes_have_their_times():
@@ -207,7 +190,7 @@ def test_the_reactions_to_several_episodes_have_their_times():
 
     run = lab.run(retrying, until=20)
     reactions = dict(reasons(Evidence(run), summarise(run)))["Reactions"]
-    assert "From 12 s: 'again' made 18 retries" in reactions
+    assert "From 12 s, `again` made 18 retries" in reactions
     assert all("retrying()" in each._repr_html_() for each in (run, summarise(run)))
 
 
@@ -235,22 +218,8 @@ def test_only_the_slowdown_of_an_agent_gets_the_hint_on_thinking(target):
         return sim
 
     text = str(lab.impact(lab.run(team, until=40)))
-    assert "struck nothing" in text
+    assert "hit no calls" in text
     assert ("think()" in text) == (target == "ann")
-
-
-@pytest.mark.parametrize(("error_rate", "opening"), [(0.02, "Because of"), (0.3, "Even without")])
-def test_a_pause_comes_before_failures_that_concern_less_work(error_rate, opening):
-    def desk(seed=1):
-        sim = fl.Simulation(seed)
-        db = fl.Backend(sim, "db", concurrency=2, service_time=0.1, error_rate=error_rate)
-        fl.ClosedLoop(sim, "clerks", users=8, think_time=fl.exponential(1), call=db.request)
-        fl.inject(sim, db, fl.Pause(**WINDOW))
-        return sim
-
-    text = render(lab.run(desk, until=100))
-    assert re.findall("Because of|Even without", text)[0] == opening
-    assert "Even without faults" in text
 
 
 def guarded(seed=1, error_rate=0):
@@ -265,15 +234,15 @@ def guarded(seed=1, error_rate=0):
 @pytest.mark.parametrize("error_rate", [0, 0.1])
 def test_failures_that_outlast_a_fault_belong_to_it_without_a_repeat(error_rate):
     run = lab.run(guarded, until=60, overrides={"error_rate": error_rate})
-    refused = run.requests.filter(run.requests["start"] > 30.05, error="CircuitOpen")
-    cell = run._repr_html_()
-    assert f"Right after the outage of db, 100 % of {len(refused)} requests failed, from 30" in cell
-    assert ("at other times" in cell.lower()) == bool(error_rate)
+    (row,) = Evidence(run, may_call_function=False).faults.rows
+    last_rejection = run.requests.filter(error="CircuitOpen")["start"].max()
+    assert last_rejection < row.recovered_at < last_rejection + 2
+    assert ("Outside the faults" in run._repr_html_()) == bool(error_rate)
 
 
 def test_a_cell_says_why_its_sentence_counts_more_than_its_periods():
     run = run_of(fl.Crash(start=20.1, down_for=10), fl.Outage(start=20.1, duration=10))
     cell = run._repr_html_()
     assert run.periods.filter(period="during")["count"].item() == 20
-    assert " of 21 requests failed" in cell
-    assert "also counts the work that was already under way" in cell
+    assert "21 <code>web</code> requests failed" in cell
+    assert "or interrupted by it" in cell

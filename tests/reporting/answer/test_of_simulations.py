@@ -9,7 +9,6 @@ from msgspec.structs import replace
 
 from foundation_lab import (
     Backend,
-    ErrorRate,
     Latency,
     Outage,
     Queue,
@@ -24,8 +23,10 @@ from foundation_lab import (
 )
 from foundation_lab.recording.excerpt import excerpt
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer, reasons
+from foundation_lab.reporting.answer.problems import problems_of
 from foundation_lab.reporting.answer.trouble import other_trouble
 from foundation_lab.reporting.impact import account
 from foundation_lab.reporting.report import render
@@ -40,6 +41,10 @@ OUTAGE = "db", Outage(), WINDOW
 
 def answer_on(recording):
     return answer(Evidence(recording), summarise(recording))
+
+
+def problems_in(run):
+    return problems_of(Evidence(run), summarise(run))
 
 
 def shop(*faults, **options):
@@ -71,12 +76,12 @@ def requests(durations):
 
 
 def test_the_answer_is_what_impact_measures():
-    found = answer_on(incident())
+    found, impact = answer_on(incident()), lab.impact(incident())
     assert found.is_trouble
+    assert (found.sentence, found.card.table) == (impact.headline, impact._card.table)
     reactions = dict(reasons(Evidence(incident()), summarise(incident())))["Reactions"]
-    assert [f"{found.sentence} {reactions}"] == lab.impact(incident()).sentences
-    assert "'payments_retry' made 26 retries instead of 3" in reactions
-    assert "the circuit breaker 'payments' opened" in reactions
+    assert "`payments_retry` made 26 retries (baseline 3)" in reactions
+    assert reactions in str(impact)
 
 
 def test_a_stored_scenario_has_the_same_answer(tmp_path):
@@ -85,12 +90,8 @@ def test_a_stored_scenario_has_the_same_answer(tmp_path):
 
 
 def test_a_model_function_is_repeated():
-    assert answer_of(shop(OUTAGE)).lines == [
-        (
-            "Because of the outage of db from 20 s to 30 s, 20 of 119 requests failed. "
-            "Requests recovered at 30 s."
-        )
-    ]
+    (row,) = Evidence(lab.run(shop(OUTAGE), until=60)).faults.rows
+    assert (row.compared_with, row.metrics.failed, row.recovered_at) == ("no faults", 20, 30)
 
 
 def test_a_notebook_shows_a_run_without_calling_its_function():
@@ -100,69 +101,45 @@ def test_a_notebook_shows_a_run_without_calling_its_function():
         calls.append(seed)
         return shop(OUTAGE)(seed)
 
-    assert "During the outage of db" in lab.run(model, until=60)._repr_html_()
+    assert "no rerun" in lab.run(model, until=60)._repr_html_()
     assert calls == [1]
 
 
 def test_a_fault_without_an_effect_is_no_trouble():
     found = answer_of(shop(("spare", Outage(), WINDOW)))
     assert not found.is_trouble
-    assert (
-        found.lines[0]
-        == "The outage of spare from 20 s to 30 s struck nothing, and so had no effect."
-    )
-    assert found.lines[1].startswith("100 % of ")
+    assert found.sentence == "`spare` outage (20–30 s) hit no calls."
 
 
 def test_failures_stand_before_a_fault_that_did_not_cause_them():
     found = answer_of(shop(("spare", Outage(), WINDOW), error_rate=0.3))
     assert found.is_trouble
-    assert re.match(r"Even without faults, [\d.]+ % of the requests failed", found.lines[0])
+    assert re.match(r"Even without faults, \d+ of 119 `web` requests failed", found.sentence)
 
 
 def test_without_a_counterfactual_failures_outside_a_fault_are_counted_apart():
     run = lab.run(shop(OUTAGE, error_rate=0.1)(), until=60)
-    others = run.requests.filter(~run.requests["start"].is_between(20, 30))
-    share, total = re.match(
-        r"At other times, ([\d.]+) % of (\d+) requests failed", answer_on(run).lines[1]
-    ).groups()
-    assert int(total) == pytest.approx(len(others), abs=1)
-    assert float(share) == pytest.approx(100 * (others["outcome"] != "ok").mean(), abs=1.5)
-
-
-def test_the_worst_of_many_faults_are_in_the_answer_and_the_others_follow():
-    delays = [
-        ("db", Latency(delay=0.1), Window(start=start, duration=3)) for start in (5, 10, 15, 20)
-    ]
-    run = lab.run(shop(*delays, ("db", Outage(), Window(start=40, duration=5))), until=60)
-    known, summary = Evidence(run), summarise(run)
-    found = answer(known, summary)
-    assert found.sentence.startswith("Because of the outage of db from 40 s to 45 s, 10 of 119")
-    assert found.table[1] == (
-        "The added latency of db from 5 s to 8 s",
-        "Requests took 350 ms on average instead of 250 ms. Requests recovered at 8 s.",
-    )
-    assert found.table[-1][0] == "1 more"
-    assert found.table[1][1] in found.text
-    assert "<th>Other faults</th>" in render(run)
-    assert "from 20 s to 23 s" in dict(reasons(known, summary))["Other faults"]
+    (row,) = Evidence(run).faults.rows
+    others = run.requests.filter(~run.requests["start"].is_between(20, row.end, "left"))
+    counts = (others["outcome"] != "ok").sum(), len(others)
+    assert problems_in(run) == [("failed", REQUESTS, "web", *counts, 0, "outside the faults")]
+    assert answer_on(run).card.findings[0].startswith("outside the faults, ")
 
 
 def test_periods_are_compared_if_the_model_cannot_be_run_again():
     sim = shop(OUTAGE)()
     sim.run(until=60)
-    assert answer_on(sim.recording).lines == [
-        "During the outage of db from 20 s to 30 s, 20 of 20 requests failed.",
-        "These figures come from this run alone, because its model cannot be run again.",
-    ]
+    assert answer_on(sim.recording).text.endswith("its model cannot be run again.")
 
 
-def test_the_number_of_events_decides_whether_a_run_is_repeated(monkeypatch):
-    run = lab.run(shop(OUTAGE, ("db", ErrorRate(rate=0.5), Window(start=40, duration=5))), until=60)
-    monkeypatch.setattr(account, "MOST_REPEATED_EVENTS", len(run))
-    assert answer_on(run).sentence.startswith("Because of")
-    monkeypatch.setattr(account, "MOST_REPEATED_EVENTS", len(run) - 1)
-    assert answer_on(run).lines[-1].endswith("repeating it would take long.")
+@pytest.mark.parametrize("limit", ["MOST_REPEATED_EVENTS", "MOST_REPEATED_WORK"])
+def test_the_size_of_a_run_decides_whether_it_is_repeated(monkeypatch, limit):
+    run = lab.run(shop(OUTAGE), until=59.9)
+    size = len(run if "EVENTS" in limit else run.requests)
+    monkeypatch.setattr(account, limit, size)
+    assert Evidence(run).faults.counterfactual
+    monkeypatch.setattr(account, limit, size - 1)
+    assert answer_on(run).text.endswith("that would take long.")
 
 
 def test_a_model_that_is_not_deterministic_is_not_compared_with_its_repeat():
@@ -175,14 +152,14 @@ def test_a_model_that_is_not_deterministic_is_not_compared_with_its_repeat():
         inject(sim, db, Outage(), when=WINDOW)
         return sim
 
-    assert answer_of(model).lines[-1].endswith("differs even before the first fault.")
+    assert answer_of(model).text.endswith("differs even before the first fault.")
 
 
 def test_a_repeat_that_fails_does_not_cost_the_report():
     models = [shop(OUTAGE)]
     found = answer_of(lambda seed=1: models.pop()(seed))
-    assert found.sentence.startswith("During the outage")
-    assert "its repeat without faults failed with" in found.lines[-1]
+    assert found.is_trouble
+    assert "a rerun failed with IndexError" in found.card.footer_line
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -192,45 +169,50 @@ def test_a_busy_queue_is_no_trouble(seed):
     sim.run(until=100)
     found = answer_on(sim.recording)
     assert not found.is_trouble
-    assert re.fullmatch(
-        r".* succeeded, .* No fault was injected. The slowest period .*",
-        found.sentence,
-    )
+    assert found.card.table == lab.percentiles(sim.recording)._card.table
 
 
-def test_the_slowest_period_has_the_whole_peak_and_its_mean():
-    durations = [0.1] * 100 + [0.3] * 20 + [0.4] * 20 + [0.1] * 260
-    sentence = answer_on(requests(durations)).sentence
-    assert "The slowest period was 100 s to 140 s" in sentence
-    assert "a request took 350 ms on average instead of 100 ms" in sentence
+def test_a_slow_period_is_that_of_anomalies_and_no_trouble():
+    run = requests([0.1] * 100 + [0.4] * 40 + [0.1] * 260)
+    found = answer_on(run)
+    assert (found.sentence, found.is_trouble) == (lab.anomalies(run).headline, False)
 
 
-def test_bursts_that_recur_are_counted():
-    sentence = answer_on(requests(([0.1] * 80 + [0.4] * 20) * 4)).sentence
-    assert "(one of 4 such peaks)" in sentence
+def test_a_steady_run_opens_with_its_percentiles():
+    run = requests([0.1] * 400)
+    card = answer_on(run).card
+    assert (card.headline, card.findings) == (lab.percentiles(run).headline, [])
 
 
-@pytest.mark.parametrize("durations", [[0.1] * 400, [0.1] * 10 + [0.4] * 10], ids=["even", "few"])
-def test_equal_or_few_requests_have_no_slowest_period(durations):
-    assert answer_on(requests(durations)).sentence.endswith(" No fault was injected.")
+@pytest.mark.parametrize(
+    ("failed", "total", "others", "is_trouble"),
+    [
+        (4, 400, 0, False),
+        (5, 400, 0, True),
+        (9, 18, 999, False),
+        (9, 17, 999, True),
+        (10, 99, 999, True),
+    ],
+)
+def test_failures_are_trouble_beyond_one_percent_and_bad_luck(failed, total, others, is_trouble):
+    ends = [("web", "error", "Broken")] * failed + [("web", "ok", None)] * (total - failed)
+    ends += [("app", "ok", None)] * others
+    run = play([(1, e.request.Finished(*end, 0.1)) for end in ends], until=2)
+    assert problems_in(run) == [("failed", REQUESTS, "web", failed, total, 0, "run")] * is_trouble
+    assert answer_on(run).is_trouble == is_trouble
 
 
-def test_failures_from_start_to_end_are_trouble():
-    script = [(n + 1.0, e.request.Finished("web", "error", "Broken", 0.1)) for n in range(400)]
-    found = answer_on(play(script, until=401.0))
-    assert found.is_trouble
-    assert found.sentence.startswith(
-        "100 % of 400 requests failed, from 1 s to 400 s, most often with Broken."
-    )
+def test_many_failing_streams_are_counted_after_the_worst_three():
+    script = [(1, e.request.Finished(name, "error", "Broken", 0.1)) for name in "abcde"]
+    card = answer_on(play([*script, (1, e.request.Finished("a", "ok", None, 0.1))], until=2)).card
+    assert card.findings[1] == "1 of 1 `d` request failed (100 %); likewise 2 more streams"
 
 
 def test_requests_that_hang_are_trouble():
     found = answer_on(play([(float(n), e.request.Started("web")) for n in range(20)], until=30.0))
     assert found.is_trouble
-    assert found.lines == [
-        "Requests stood still from 0 s.",
-        "20 of 20 requests never ended (the oldest waited 30 s). No fault was injected.",
-    ]
+    assert found.sentence == "`web` requests stalled at 0 s."
+    assert found.card.findings == ["20 of 20 `web` requests never finished"]
 
 
 def test_a_missed_objective_is_trouble():
@@ -259,9 +241,9 @@ def test_a_long_run_is_explained_without_computing_all_its_calls(monkeypatch):
     long = Recording(incident()._parts, incident().facts)
     known = Evidence(long)
     sentence = answer(known, summarise(long)).sentence
-    assert sentence.startswith("During the outage of db from 09:00:40 to 09:01:00 UTC")
+    assert "`db` outage (09:00:40–09:01:00 UTC)" in sentence
     assert re.search(
-        r"made \d\d retries instead of \d, all of which reached a server",
+        r"made (\d\d) retries \(baseline \d\), of which \1 reached a server",
         dict(reasons(known, summarise(long)))["Reactions"],
     )
     assert known.examples[0].spent == slowest
@@ -278,7 +260,7 @@ def test_messages_that_nobody_takes_are_trouble():
     sim.run(until=20.5)
     found = answer_on(sim.recording)
     assert found.is_trouble
-    assert re.match(r"(2\d) of \1 messages of jobs never ended", found.lines[1])
+    assert re.match(r"(2\d) of \1 `jobs` messages never finished", found.card.findings[0])
     assert 'Successful messages</span><b class="missed">0 %<' in render(sim.recording)
 
 
@@ -292,9 +274,9 @@ def test_own_spans_that_never_end_are_trouble():
     for seconds in (1, 2, 100):
         sim.process(pack(seconds))
     sim.run(until=30)
-    assert answer_on(sim.recording).sentence.startswith(
-        "The shop.pack events stood still from 2 s.\n1 of 3 shop.pack events never ended"
-    )
+    stall, stuck = problems_in(sim.recording)
+    assert (stall.seconds, stuck.affected, stuck.total) == (2, 1, 3)
+    assert answer_on(sim.recording).sentence == "`shop.pack` events stalled at 2 s."
 
 
 def test_a_run_without_work_does_not_claim_that_it_was_repeated():
@@ -302,9 +284,9 @@ def test_a_run_without_work_does_not_claim_that_it_was_repeated():
     inject(sim, Backend(sim, "db", service_time=1), Outage(), when=WINDOW)
     sim.run(until=60)
     known, summary = Evidence(sim.recording), summarise(sim.recording)
-    assert answer(known, summary).sentence.startswith("The run has no work on which the outage")
-    assert "Basis" not in dict(reasons(known, summary))
-    assert "was repeated" in dict(reasons(Evidence(incident()), summarise(incident())))["Basis"]
+    assert answer(known, summary).text == (
+        "The run has no work that the `db` outage (20–30 s) could affect."
+    )
 
 
 def test_reasons_name_the_errors_and_one_slow_request():
@@ -315,42 +297,10 @@ def test_reasons_name_the_errors_and_one_slow_request():
     ]
 
 
-def test_a_single_peak_is_not_counted_and_unfinished_requests_are_stated_beyond_one_percent():
-    def text(waiting):
-        sim = Simulation()
-        for _ in range(100):
-            sim.telemetry.emit(e.request.Started("web"))
-            sim.telemetry.emit(e.request.Finished("web", "ok", None, 0.1))
-        for number in range(waiting):
-            with sim.telemetry.context(correlation_id=str(number)):
-                sim.telemetry.emit(e.request.Started("web"))
-        return answer_on(sim.recording).sentence
-
-    assert (text(1), text(2)) == (
-        ("100 % of 100 requests succeeded, with p50 100 ms and p99 100 ms. No fault was injected."),
-        (
-            "Of 102 requests, 2 had not ended and 100 succeeded, with p50 100 ms and p99 100 "
-            "ms. No fault was injected."
-        ),
-    )
-    assert "peaks" not in answer_on(requests([0.1] * 380 + [0.4] * 20)).sentence
-
-
 def test_run_without_ended_work_says_what_it_has():
-    assert answer_on(play([], until=1))[:2] == (
-        "This recording has no requests, messages, sessions or other timed work.",
-        False,
-    )
-    assert answer_on(play([(0.99, e.request.Started("web"))], until=1))[:2] == (
-        "No request ended in this recording.",
-        False,
-    )
-    sim = Simulation()
-    sim.telemetry.emit("shop.sold", {"duration": 1})
-    assert answer_on(sim.recording)[:2] == (
-        "The run has 1 shop.sold event, with p50 1 s and p99 1 s. No fault was injected.",
-        False,
-    )
+    assert answer_on(play([], until=1)).text.startswith("This recording has no requests, messages")
+    found = answer_on(play([(0.99, e.request.Started("web"))], until=1))
+    assert (found.text, found.is_trouble) == ("No request ended in this recording.", False)
 
 
 def test_rise_of_other_work_is_named_with_its_kind():
@@ -358,7 +308,7 @@ def test_rise_of_other_work_is_named_with_its_kind():
     for number in range(400):
         sim.run(until=number + 3)
         sim.telemetry.emit("shop.sold", {"duration": 1 + number / 400}, {"outcome": "ok"})
-    assert ". The duration of shop.sold events rose steadily" in answer_on(sim.recording).sentence
+    assert answer_on(sim.recording).sentence == lab.trends(sim.recording).headline
 
 
 def test_trouble_of_components_is_listed():
@@ -378,9 +328,9 @@ def test_trouble_of_components_is_listed():
         alerts=[each()],
         notifiers=[each(undelivered=2)],
     ) == [
-        "the run ended with an open breaker (a)",
-        "the run ended with db down",
-        "the queue jobs gave up on 4 messages",
+        "the run ended with an open breaker (`a`)",
+        "the run ended with `db` down",
+        "the queue `jobs` gave up on 4 messages",
         "1 alert fired",
         "2 notifications did not arrive",
     ]
@@ -394,20 +344,4 @@ def test_faults_without_a_counterfactual_are_ranked_by_failures_and_then_by_late
     sim = shop(*delays, ("db", Outage(), Window(start=25, duration=2)))()
     sim.run(until=30)
     further = dict(reasons(Evidence(sim.recording), summarise(sim.recording)))["Other faults"]
-    assert re.findall(r"from (\d+) s to", further) == ["5"]
-
-
-def test_page_describes_the_repeat_among_the_methods_and_not_among_the_findings():
-    above, _, method = render(lab.run(shop(OUTAGE), until=35)).partition('id="method"')
-    assert ["<dt>Basis</dt>" in each for each in (above, method)] == [False, True]
-
-
-def test_other_times_do_not_extend_to_the_next_finding():
-    sim = shop(OUTAGE, error_rate=0.1)()
-    slow = Backend(sim, "printer", concurrency=1, service_time=1)
-    Workload(sim, "labels", constant_rate(2), slow.request)
-    sentences = answer_on(lab.run(sim, until=60)).lines[1].split(". ")
-    assert sentences[0].startswith("At other times, ")
-    assert "printer" not in sentences[0]
-    assert "labels" not in sentences[0]
-    assert len(sentences) > 1
+    assert [row.start for row in Evidence(sim.recording).faults.rows] == [25, 20, 15, 10, 5]

@@ -27,13 +27,12 @@ def findings_on(run):
 
 
 def test_the_cell_and_the_report_lead_with_the_fault_that_lost_orders():
-    cell, report = (answer_on(food_delivery(), may_call_function=may) for may in (False, True))
-    assert re.match(r"During the errors of payments .* requests of orders failed\.", cell.sentence)
-    assert re.match(r"Because of the errors of payments .* requests of orders", report.sentence)
-    assert "lab." not in cell.text
-    for found in (cell, report):
-        assert found.table[1][1].startswith("Messages of dispatch_jobs took up to")
-        assert not re.search(r"(?i)messages(?! of dispatch_jobs)", found.text)
+    cell, report = (Evidence(food_delivery(), may_call_function=may) for may in (False, True))
+    assert (cell.faults.counterfactual, report.faults.obstacle) == (None, None)
+    for rows in (cell.faults.rows, report.faults.rows):
+        assert (rows[0].faults[0].target, rows[0].stream) == ("payments", "orders")
+        of_crash = [row.stream for row in rows if row.faults[0].kind == "crash"]
+        assert of_crash == ["dispatch_jobs", "contract_net"]
 
 
 def test_errors_are_named_by_their_root():
@@ -115,9 +114,9 @@ def test_failures_that_occur_anyway_are_counted_in_the_period_of_the_fault():
     failed, usual = (
         each.requests.filter(is_inside, pl.col("outcome") != "ok").height for each in (run, calm)
     )
-    assert re.search(
-        rf"{failed} of the {total} requests .* failed instead of {usual}\.", str(effects)
-    )
+    assert effects.table.select("count", "failed", "baseline_failed").rows() == [
+        (total, failed, usual)
+    ]
 
 
 @pytest.mark.parametrize(
@@ -125,10 +124,10 @@ def test_failures_that_occur_anyway_are_counted_in_the_period_of_the_fault():
     [
         (
             fl.LostResponse(probability=0.2, start=20, duration=10),
-            "were served as usual from 30 s on.",
+            ("left stuck work", 30, False),
         ),
-        (fl.LostResponse(probability=0.05, start=5), "but the others were served as usual."),
-        (fl.Hang(start=20), "Requests did not recover."),
+        (fl.LostResponse(probability=0.05, start=5), ("not recovered", None, False)),
+        (fl.Hang(start=20), ("not recovered", None, True)),
     ],
 )
 def test_a_few_requests_that_are_lost_for_good_read_differently_from_a_collapse(fault, ending):
@@ -139,10 +138,12 @@ def test_a_few_requests_that_are_lost_for_good_read_differently_from_a_collapse(
         fl.inject(sim, db, fault)
         return sim
 
-    assert str(lab.impact(lab.run(shop, until=60))).endswith(ending)
+    row = lab.impact(lab.run(shop, until=60)).table.row(0, named=True)
+    assert (row["outcome"], row["recovered_at"], row["error_rate"] == 1) == ending
+    assert row["stuck"] == row["failed"] > 0
 
 
-def test_a_small_client_that_fails_without_a_fault_is_named_with_the_time_and_the_root_error():
+def test_a_small_client_that_fails_without_a_fault_is_named_with_the_root_error():
     sim = fl.Simulation(1)
     api = fl.Server(sim, "api", workers=9)
     index = fl.Backend(sim, "index", service_time=0.25, error_rate=1)
@@ -155,10 +156,8 @@ def test_a_small_client_that_fails_without_a_fault_is_named_with_the_time_and_th
     fl.Workload(sim, "admin", fl.timestamps([10, 12]), lambda: api.request("search"))
     found = answer_on(lab.run(sim, until=30))
     assert found.is_trouble
-    assert found.sentence.startswith(
-        "100 % of 2 requests of admin failed, from 10.2 s to 12.2 s, "
-        "most often with BackendError at index."
-    )
+    assert found.sentence == "2 of 2 `admin` requests failed (100 %)."
+    assert findings_on(sim.recording)["Errors"] == "BackendError at index (2)."
 
 
 def test_a_burst_among_scattered_failures_has_its_own_times():
@@ -170,10 +169,10 @@ def test_a_burst_among_scattered_failures_has_its_own_times():
         yield 0.5
 
     fl.Workload(sim, "web", fl.timestamps(range(200)), call)
-    assert answer_on(lab.run(sim, until=200)).sentence.startswith(
-        "7 % of 200 requests failed, from 5 s to 195 s (12 of the 14 from 100 s to 111 s), "
-        "most often with BackendError."
-    )
+    run = lab.run(sim, until=200)
+    card = answer_on(run).card
+    assert card.headline.startswith("14 of 200 ")
+    assert card.findings == [lab.anomalies(run).headline]
 
 
 @pytest.mark.parametrize(("slots", "is_trouble"), [(1, True), (100, False)])
@@ -183,7 +182,7 @@ def test_work_that_waits_at_the_end_is_trouble_but_work_in_service_is_not(slots,
     fl.Workload(sim, "web", fl.timestamps(range(94)), db.request)
     found = answer_on(lab.run(sim, until=100))
     assert found.is_trouble == is_trouble
-    assert ("backlog: 90 of 94 calls to db still waited" in found.sentence) == is_trouble
+    assert ("backlog: 90 of 94 `db` calls were still waiting" in found.sentence) == is_trouble
 
 
 def test_replies_that_came_too_late_are_not_blamed_on_the_network():

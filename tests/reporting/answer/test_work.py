@@ -1,4 +1,4 @@
-"""The clauses on the work of a recording, and on its slowest period."""
+"""The clauses on the work of a recording."""
 
 from types import SimpleNamespace
 
@@ -6,9 +6,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import formats
-from foundation_lab.clock import Clock
 from foundation_lab.recording.work.kinds import REQUESTS
-from foundation_lab.reporting.answer.slowest_period import slowest_period
 from foundation_lab.reporting.answer.wording import listed
 from foundation_lab.reporting.answer.work import errors, failing_route, overall, slowest_within
 from foundation_lab.reporting.views.evidence import Evidence
@@ -88,35 +86,3 @@ def test_slowest_request_of_a_period_was_under_way_in_it():
     known = SimpleNamespace(examples=examples)
     found = [slowest_within(known, *each) for each in ((12, 15), (5, 10), (5, 9), (1, 20))]
     assert found == [examples[2], examples[2], None, examples[0]]
-
-
-def period(*durations, until=20, count=5):
-    """Return the slowest period of windows of 1 s, each with some requests of one duration."""
-    rows = [
-        {"time": min(second + 0.5, until), "duration": float(each), "outcome": "ok"}
-        for second, each in enumerate(durations)
-        for _ in range(count)
-    ]
-    return slowest_period(play([], until=until), pl.DataFrame(rows))
-
-
-def test_slowest_period_has_the_neighbours_above_half_of_the_peak():
-    assert period(1, 1, 7, 5, 6, 9, 7, 8, 1, 7, *[1] * 10) == (4, 8, 7.5, 2, 3)
-    assert period(*[1] * 18, 9, 9) == (18, 20, 9, 1, 1)
-    assert period(1, 9, 7, 1, 7, *[1] * 15).text(REQUESTS, Clock()) == (
-        "the slowest period was 1 s to 3 s, when a request took 8 s on average instead of 1.33 s "
-        "(one of 2 such peaks)"
-    )
-    assert period(*[1] * 19, 9, count=4) is None
-    assert period(*[1] * 19, 1.0001) is None
-
-
-def test_short_remainder_joins_the_last_window():
-    assert period(*[1] * 18, 9, 9, until=19.4, count=6)[:2] == (18, 19.4)
-    assert period(*[1] * 19, 9, until=19.4, count=6)[:2] == (18, 19.4)
-    assert period(*[1] * 18, 9, 1, until=19.7, count=6)[:2] == (18, 19)
-
-
-def test_failures_make_no_period_slow():
-    rows = ended(*["Broken"] * 5).with_columns(duration=pl.when(outcome="ok").then(1).otherwise(9))
-    assert slowest_period(play([], until=100), rows.with_columns(pl.col("time") - 0.5)) is None
