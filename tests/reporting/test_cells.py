@@ -48,7 +48,7 @@ def test_an_import_shows_nothing_that_only_a_simulation_has():
 
 def test_a_run_states_what_its_fault_did():
     text = text_of(lab.run("breaker_flapping", until=120))
-    assert "Because of the errors of search from 60 s on" in text
+    assert "search errors (from 60 s) caused" in text
     assert "120 s of virtual time" in text
 
 
@@ -89,14 +89,16 @@ def test_alerts_show_the_notes_on_their_rules_whether_or_not_one_fired(expressio
     assert "other_typo" in text
 
 
-def test_table_in_a_report_says_nothing_of_frames():
-    frame, caption = pl.DataFrame({"wait": [1.0]}), "1 call. See run.calls."
-    assert "the frame itself holds" in cells.frame_cell(frame, {"wait": "seconds"})
-    in_report = cells.frame_cell(frame, {"wait": "seconds"}, caption=caption, is_in_report=True)
-    assert not re.search("frame|run.calls|rows ×", in_report)
+def test_a_large_run_shows_its_fault_table_and_only_omits_the_folded_tables(monkeypatch):
+    assert cells.MOST_EVENTS >= 1_000_000
+    monkeypatch.setattr(cells, "MOST_DETAILED_EVENTS", 0)
+    monkeypatch.setattr(cells, "MOST_REPEATED_EVENTS", 0)
+    text = text_of(lab.run("library_outage", until=130))
+    assert "db outage, from 120 s readers 0 % → 100 %" in text
+    assert "Whole run stream count" in text
+    assert "Circuit breakers" not in text
 
 
-@pytest.mark.parametrize(("clients", "has_table"), [(["web"], False), (["web", "app"], True)])
-def test_clients_get_a_table_from_two_on(clients, has_table):
-    run = play([(1, Finished(name, "ok", None, 0.5)) for name in clients], until=2)
-    assert (">web<" in run._repr_html_()) == has_table
+def test_a_run_without_faults_lists_each_stream_once():
+    run = play([(1, Finished(name, "ok", None, 0.5)) for name in ("web", "app")], until=2)
+    assert [run._repr_html_().count(f">{name}</td>") for name in ("web", "app")] == [1, 1]

@@ -176,7 +176,7 @@ def _check_sweep(case: Case) -> None:
         _expect_verdict(run, "a sweep's limit", row["met"], _should_pass(run), row["success"])
         case.expect("a sweep agrees with the gate", row["met"] == bool(run.gate), row, run.gate)
     text = words(lab.report(results, case.folder / "sweep.html").read_text(encoding="utf-8"))
-    is_quiet = re.search("No metric changes|does not differ clearly", text)
+    is_quiet = "No setting differs clearly" in text
     if any(truth.is_harmed and truth.lost >= 0.5 for truth in case.faulty.truths.values()):
         case.expect("a sweep's verdict sees a gross harm", not is_quiet, case.faulty, text)
     elif case.faulty.is_untouched:

@@ -221,9 +221,7 @@ def _closest(family: Family, values: Numbers, weights: Numbers) -> Numbers | Non
     return curve if is_supported else None
 
 
-def _likelihoods(
-    values: Numbers, weights: Numbers, curves: Numbers, least_noise: float
-) -> Numbers:
+def _likelihoods(values: Numbers, weights: Numbers, curves: Numbers, least_noise: float) -> Numbers:
     """Return twice the log likelihood for each correlation and curve (Prais-Winsten)."""
     parts = []
     for row, weight in zip(values, weights, strict=True):

@@ -129,11 +129,12 @@ def _patterns(evidence: Evidence) -> list[str]:
     """Return the headlines of the report's own findings on a slow period and on a drift."""
     if evidence.faults.harms or not evidence.has_latencies:
         return []
-    found = []
-    trends = evidence.analysis(api.trends)
-    if trends.outcome == "found" and trends.frame["shape"][0] == "gradual":
-        found.append(trends)
-    return [result.headline for result in found]
+    anomalies, trends = evidence.analysis(api.anomalies), evidence.analysis(api.trends)
+    headlines = [anomalies.headline] if anomalies.outcome == "found" else []
+    # Both analyses find a step or an incident, which is stated only once.
+    if trends.outcome == "found" and (not headlines or trends.frame["shape"][0] == "gradual"):
+        headlines.insert(0, trends.headline)
+    return headlines
 
 
 def _lines(problems: list[Problem], clock: Clock) -> list[str]:

@@ -30,7 +30,11 @@ def analysis_view(result: Analysis) -> View:
 
 def text_without_table(card: Card) -> str:
     """Return all sentences of a card as lines of plain text."""
-    lines = [card.headline, *map(sentence, [*card.findings, *card.cautions]), card.footer_line]
+    lines = [
+        card.headline,
+        *map(sentence, [*card.details, *card.findings, *card.cautions]),
+        card.footer_line,
+    ]
     return "\n".join(map(plain, filter(None, lines)))
 
 

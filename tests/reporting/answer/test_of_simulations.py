@@ -343,5 +343,4 @@ def test_faults_without_a_counterfactual_are_ranked_by_failures_and_then_by_late
     ]
     sim = shop(*delays, ("db", Outage(), Window(start=25, duration=2)))()
     sim.run(until=30)
-    further = dict(reasons(Evidence(sim.recording), summarise(sim.recording)))["Other faults"]
     assert [row.start for row in Evidence(sim.recording).faults.rows] == [25, 20, 15, 10, 5]
