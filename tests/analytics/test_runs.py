@@ -82,7 +82,7 @@ def test_each_run_has_the_rows_that_it_has_alone_and_is_named_in_the_plot(runs, 
 def test_the_trend_of_several_runs_is_a_frame_whose_caption_names_the_rising_one():
     found = analytics.trend({"flat": SERIES, "leak": SERIES.with_columns(value=2 * pl.col("time"))})
     assert found.select("run", "slope_per_second").rows() == [("flat", 0), ("leak", 2)]
-    assert "Run 'leak': value rises by 120 per minute (" in about_of(found).caption
+    assert "`value` gradually rose from 9 to 189" in about_of(found).caption
 
 
 @pytest.mark.parametrize(

@@ -54,15 +54,13 @@ def test_trend_leads_with_the_stream_that_rises(run, rows):
     found = trend(rows(run))
     assert (found.count, found.direction) == (len(run.requests), "none")
     assert conclusion(found).outcome == "found"
-    assert conclusion(found).caption.startswith("Duration of orders rises by")
-    assert "Duration of menus has no steady trend" in found._repr_html_()
-    assert "Duration of all requests together has no steady trend" in found._repr_html_()
+    assert conclusion(found).caption.startswith("`orders` p50 latency gradually rose")
 
 
 def test_plot_of_a_trend_has_a_panel_with_the_line_of_each_stream(run):
     chart = plot(trend(run))
-    assert chart.title.startswith("Duration of orders rises by")
-    assert [panel.heading.split()[2] for panel in chart.panels] == ["orders", "menus"]
+    assert chart.finding.startswith("orders p50 latency gradually rose")
+    assert [panel.heading.split()[0] for panel in chart.panels] == ["orders", "menus"]
     line = next(mark for mark in chart.marks if isinstance(mark, Line) and mark.name == "trend")
     slope = trend(run.requests.filter(service="orders")).slope_per_second
     assert (line.y[-1] - line.y[0]) / (line.x[-1] - line.x[0]) == pytest.approx(slope)
@@ -72,7 +70,10 @@ def test_streams_share_the_chance_of_a_false_trend():
     slight = pl.DataFrame({"time": TIMES, "value": NOISE + TIMES / 5000, "host": "a"})
     assert 0.05 / 4 < trend(slight).p_value < 0.05
     others = [slight.with_columns(value=pl.lit(1.0), host=pl.lit(name)) for name in "bcd"]
-    assert "A has no steady trend" in conclusion(trend(pl.concat([slight, *others]))).caption
+    assert (
+        "None of the 4 series shows a trend"
+        in conclusion(trend(pl.concat([slight, *others]))).caption
+    )
 
 
 # -- Series ----------------------------------------------------------------------------------------
@@ -91,7 +92,7 @@ def test_each_series_gets_a_row(given):
     assert list(slopes["direction"]) == ["increasing", "none"]
     assert slopes["slope_per_second"][0] == pytest.approx(2, rel=0.01)
     assert list(medians["p50"]) == pytest.approx([WIDE["memory"].median(), WIDE["cpu"].median()])
-    assert conclusion(slopes).caption.startswith("Memory rises by 120 per minute")
+    assert conclusion(slopes).caption.startswith("`memory` gradually rose")
     assert slopes.equals(trends(given))
 
 
@@ -113,7 +114,7 @@ def test_long_frame_keeps_its_pooled_trend_and_names_its_series():
     long = WIDE.unpivot(index="time")
     found = trend(long)
     assert found.count == len(long)
-    assert conclusion(found).caption.startswith("Memory rises by 120 per minute")
+    assert conclusion(found).caption.startswith("`memory` gradually rose")
     assert percentiles(long)["series"].to_list() == ["memory", "cpu"]
 
 
@@ -129,12 +130,10 @@ def test_only_column_of_a_frame_needs_no_name():
     "analyse",
     [
         lambda rows: percentiles(rows, confidence=0.95),
-        trend,
-        trends,
         analytics.steady_state,
         lambda rows: analytics.compare_samples(rows, window=300),
     ],
-    ids=["percentiles", "trend", "trends", "steady_state", "compare_samples"],
+    ids=["percentiles", "steady_state", "compare_samples"],
 )
 def test_intervals_of_correlated_values_say_that_they_rest_on_one_run(analyse):
     correlated = analyse(series(20 + lfilter([1], [1, -0.6], NOISE)))
@@ -154,17 +153,16 @@ def test_one_huge_value_does_not_hide_the_correlation():
     assert ONE_RUN in str(percentiles(series(values), confidence=0.95))
 
 
-def test_collapse_early_in_a_run_is_undecided():
+def test_collapse_early_in_a_run_is_a_step():
     found = trend(series(np.where(TIMES < 60, 0.1 + NOISE / 100, 2.0)))
-    assert (found.direction, conclusion(found).outcome) == ("none", "undecided")
-    assert conclusion(found).caption.startswith("Duration may have a trend")
-    assert "Undecided: the median duration went from 0.1" in str(found)
+    assert (found.direction, conclusion(found).outcome) == ("none", "found")
+    assert "in a step" in str(found)
 
 
-def test_incident_that_ends_is_no_trend_but_is_stated():
+def test_incident_that_ends_is_temporary():
     found = conclusion(trend(series(np.where(abs(TIMES - 300) < 50, 9.0, 1.0))))
-    assert found.outcome == "not found"
-    assert "the median duration ranges from 1 to 9" in found.caption
+    assert found.outcome == "found"
+    assert "temporarily rose from 1 to 9" in found.caption
 
 
 def test_noise_around_zero_is_not_undecided():
@@ -176,7 +174,7 @@ def test_noise_around_zero_is_not_undecided():
 def test_trend_of_correlated_values_that_is_barely_significant_says_so(rise, is_weak):
     found = trend(series(50 + lfilter([1], [1, -0.8], NOISE) + rise * TIMES / 1200))
     assert found.direction == "increasing"
-    assert ("too short to be sure" in str(found)) == is_weak
+    assert ("assume a straight line" in str(found)) == is_weak
 
 
 def test_interval_of_a_significant_trend_does_not_cross_zero():

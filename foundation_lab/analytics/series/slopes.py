@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass, replace
-from types import SimpleNamespace
 from typing import Final, Literal
 
 import numpy as np
@@ -94,13 +93,6 @@ def trend_of(
     else:
         direction, high = "decreasing", min(high, max(slope, 0.0))
     return Trend(direction, p_value, tau, slope, low, high, count)
-
-
-def finding_of(
-    times: Numbers, values: Numbers, confidence: float, *, is_seconds: bool
-) -> SimpleNamespace:
-    """Return the result of `trend_of` as the attribute `trend`."""
-    return SimpleNamespace(trend=trend_of(times, values, confidence, is_seconds=is_seconds))
 
 
 # -- private ---------------------------------------------------------------------------------------

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
@@ -12,6 +12,7 @@ import numpy as np
 from foundation_lab.analytics.floats import DURATION_DIGITS
 from foundation_lab.analytics.metrics.definitions import (
     LATENCY,
+    Metrics,
     measure,
     percentiles_of,
     started_in,
@@ -105,8 +106,12 @@ def history_of(topic: Topic, work: Pieces, period: tuple[float, float]) -> Histo
     # The latency of an initial backlog reflects each item's place in the queue, not its time.
     is_backlog = (np.arange(WINDOWS) == 0) & (len(parts[0]) > 3 * max(map(len, parts[1:])))
 
+    @cache
+    def metrics_in(span: Span) -> Metrics:
+        return measure(work, period, *edges[list(span)])
+
     def measured(field: str, span: Span) -> float:
-        return float(getattr(measure(work, period, *edges[list(span)]), field))
+        return float(getattr(metrics_in(span), field))
 
     tracks = {}
     for metric in topic.metrics:
@@ -190,4 +195,10 @@ def _equally_many(samples: Sequence[Numbers], metric: str) -> list[Numbers]:
 
 def _thinned(values: Numbers, size: int) -> Numbers:
     """Return at most so many values, spread evenly but without a period that they could share."""
-    return values[np.argsort(np.arange(len(values)) * _GOLDEN_RATIO % 1)[:size]]
+    order = _scattered(len(values).bit_length())
+    return np.asarray(values[order[order < len(values)][:size]])
+
+
+@cache
+def _scattered(bits: int) -> Numbers:
+    return np.argsort(np.arange(2**bits) * _GOLDEN_RATIO % 1)

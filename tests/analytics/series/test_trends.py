@@ -207,7 +207,7 @@ def test_p_value_of_an_autoregressive_series_agrees_with_the_corrected_variance(
     assert trend(pl.DataFrame({"time": places, "value": values})).p_value == pytest.approx(expected)
 
 
-def test_table_counts_the_groups_with_a_trend():
+def test_headline_names_the_group_with_a_trend():
     rising = pl.DataFrame({"time": range(20), "value": range(20), "service": "db"})
     rows = pl.concat([rising, rising.with_columns(pl.col("value") * 0, service=pl.lit("web"))])
-    assert about_of(analytics.trends(rows, by="service")).notes == ("increasing: 1 of 2",)
+    assert about_of(analytics.trends(rows, by="service")).lead[0].startswith("`db` gradually")

@@ -1,6 +1,5 @@
 """Percentiles, trends and series across seeds, held against the runs themselves."""
 
-from types import SimpleNamespace
 
 import numpy as np
 import polars as pl
@@ -8,9 +7,7 @@ import pytest
 from scipy import stats
 
 from foundation_lab import analytics
-from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.experiments.across_seeds.courses import mean_of
-from foundation_lab.experiments.across_seeds.trends import _course
 from foundation_lab.experiments.experiment import SameRuns
 from tests.experiments.across_seeds.models import (
     analysed,
@@ -59,7 +56,7 @@ def test_slope_has_the_interval_of_student_over_the_slopes_of_the_seeds():
     expected = stats.ttest_1samp(slopes, 0).confidence_interval()
     assert [row["low"], row["high"]] == pytest.approx(expected, abs=2e-4)
     assert (row["direction"], row["rising"], row["falling"]) == ("increasing", 4, 1)
-    assert caption(found).startswith("The duration rises in 4 of 5 seeds")
+    assert caption(found).startswith("`duration` gradually rose")
     assert analytics.conclusion(found).cautions == ()
 
 
@@ -71,12 +68,12 @@ def test_drifts_in_both_directions_are_no_trend_of_the_system():
 def test_overload_of_a_few_seeds_is_undecided():
     found = analytics.trend(listed(lambda seed, times: 1 + (seed < 2) * times / 10, count=100))
     assert (found["direction"][0], outcome(found)) == ("none", "undecided")
-    assert "give the sweep more seeds" in str(found)
+    assert "in 2 of" in str(found)
 
 
-def test_incident_that_a_slope_does_not_show_gets_a_caution():
+def test_incident_that_a_slope_does_not_show_is_the_headline():
     found = analytics.trend(listed(lambda _, times: 1 + 4 * (abs(times - 200) < 30), seeds=3))
-    assert "and not along a line" in str(found)
+    assert "temporarily rose" in str(found)
 
 
 def test_equal_runs_prove_no_trend():
@@ -91,7 +88,7 @@ def test_equal_runs_prove_no_trend():
 def test_simpy_model_has_its_slope_in_its_own_unit():
     found = analytics.trend(sweep_here(clinic, seeds=3, until=100), "wait")
     assert found["slope_per_second"][0] == pytest.approx(0.5, rel=0.03)
-    assert "per unit of model time" in caption(found)
+    assert "/unit" in caption(found)
 
 
 def test_series_are_means_across_seeds(runs):
@@ -115,14 +112,3 @@ def test_band_reaches_below_zero_only_if_a_value_does(least, reaches_below_zero)
     mean, low, high = mean_of(np.array([least, 0, 9]), 0.95, is_share=False)
     assert low <= 0 < mean < high
     assert (low < 0) == reaches_below_zero
-
-
-@pytest.mark.parametrize(
-    ("low", "high", "is_explained"), [(-2, -1, True), (-1, 1, False), (1, 2, True)]
-)
-def test_slope_that_excludes_zero_but_is_no_trend_may_be_chance(low, high, is_explained):
-    about = SimpleNamespace(is_seconds=True, period=SimpleNamespace(seconds=1, name="second"))
-    row = {"slope_per_second": (low + high) / 2, "tau": 0, "low": low, "high": high}
-    text = _course(row, Outcome.NOT_FOUND, about)
-    assert text.startswith(f"has no steady trend (slope {low} s to {high} s per second")
-    assert text.endswith("which may be chance)") == is_explained

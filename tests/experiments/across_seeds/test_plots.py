@@ -18,7 +18,7 @@ def test_trend_is_drawn_on_the_mean_of_the_seeds_with_its_band():
     for line in (mean, fitted):
         assert line.y == pytest.approx(2 + np.arange(5, 400, 10) / 100, rel=0.1)
     assert np.median(band.high - mean.y) == pytest.approx(4.3 / 3**0.5, rel=0.1)
-    assert chart.title.startswith("The duration rises in 3 of 3 seeds")
+    assert chart.finding.startswith("duration gradually rose")
 
 
 def test_filtered_series_keep_their_bands_and_settings():

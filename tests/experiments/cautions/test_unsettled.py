@@ -68,7 +68,7 @@ def test_busy_queue_needs_a_long_run(keep):
 def test_interval_of_a_percentile_of_a_queue_says_that_it_rests_on_one_run(load, is_correlated):
     run = lab.run(queue, until=100, overrides={"load": load})
     table = analytics.percentiles(run.requests, q=0.95, confidence=0.95)
-    assert ("rest on one run" in table._repr_html_()) == is_correlated
+    assert ("Single run" in table._repr_html_()) == is_correlated
 
 
 @pytest.mark.parametrize(
@@ -131,7 +131,7 @@ def test_nothing_is_significant_if_all_seeds_gave_the_same_run():
         )
     assert not results.summary()["significant"].any()
     assert "significant" not in results._repr_html_()
-    assert "load=0.5 is worse" in results.view().opening.sentence
+    assert "(worse)" in str(results)
 
 
 @pytest.mark.parametrize(

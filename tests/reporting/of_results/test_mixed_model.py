@@ -120,10 +120,10 @@ def test_unusual_periods_are_marked_in_the_panels_of_their_streams():
     )
 
 
-def test_trend_of_each_stream_says_that_its_slope_is_an_interval():
+def test_only_streams_without_an_incident_get_the_interval_of_a_slope():
     chart = chart_of("trend")
     labels = [(label.panel, label.text.partition(":")[0]) for label in chart.guides]
-    assert labels == [(panel, "interval of the slope") for panel in range(4)]
+    assert labels == [(panel, "interval of the slope") for panel in (0, 3)]
 
 
 def test_percentiles_are_sorted_on_a_scale_that_a_zero_does_not_spoil():

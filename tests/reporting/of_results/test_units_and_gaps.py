@@ -57,9 +57,9 @@ def test_trend_is_drawn_through_its_values_and_said_in_words():
     times = np.array([*range(100), 170, 240])  # the middle of the time is not that of the values
     found = analytics.trend(calls(times, 0.1 + times / 60_000))
     chart = plot(found)
-    assert chart.title == "Duration rises by 1 ms per minute"
+    assert chart.finding.endswith("(+1 ms/min)")
     assert list(marks(chart)["trend"].y[[0, -1]]) == pytest.approx([100, 104])
-    assert "Duration rises by 1 ms per minute (slope 1 ms to 1 ms" in found._repr_html_()
+    assert "(+1 ms/min)" in found._repr_html_()
     assert pickle.loads(pickle.dumps(found)) == found
 
 
