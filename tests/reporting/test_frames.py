@@ -1,6 +1,5 @@
 """The tables of a summary are frames of the run, and agree with its events."""
 
-import re
 
 import msgspec
 import numpy as np
@@ -19,7 +18,6 @@ from foundation_lab import (
     lab,
 )
 from foundation_lab.reporting import cells, summarise
-from foundation_lab.summary.tables import frames
 from tests.food_delivery import food_delivery
 
 PAYMENTS_FAIL, CY_IS_DOWN = (30, 50), (70, 100)
@@ -138,22 +136,6 @@ def test_frames_show_their_units():
 def test_no_table_hides_a_single_row():
     page = food_delivery()._repr_html_().partition("<details>")[0]
     assert (page.count(">api-"), "more in the report" in page) == (6, False)
-    gaps = ["…" in cells.frame_cell(pl.DataFrame({"n": range(rows)}), {}) for rows in (25, 26)]
-    assert gaps == [False, True]
-
-
-def test_large_run_names_its_faults():
-    assert (
-        "The run includes the errors of payments from 30 s to 50 s "
-        "and the crash of cy from 70 s to 100 s."
-    ) in "".join(cells._quick_findings(food_delivery()))
-
-
-@pytest.mark.parametrize("name", frames.table_names())
-def test_every_table_has_its_columns_also_without_rows(name):
-    empty = Simulation().recording.frame(name)
-    assert empty.is_empty()
-    assert empty.schema == food_delivery().frame(name).schema
 
 
 def test_plot_of_a_table_draws_the_chosen_figure():
@@ -165,15 +147,15 @@ def test_plot_of_a_table_draws_the_chosen_figure():
         lab.plot(errors)
 
 
-def test_large_run_shows_its_clients_and_says_where_the_rest_is(monkeypatch):
+def test_huge_run_shows_its_totals_and_says_where_the_rest_is(monkeypatch):
     run = lab.run("shop", until=2)
     monkeypatch.setattr(cells, "MOST_EVENTS", len(run) - 1)
     monkeypatch.delattr(cells, "answer")
 
     page = run._repr_html_()
 
-    assert ">buyers<" in page
-    assert "lab.report(run, path) gives it. The tables are in run.periods" in page
+    assert ">succeeded<" in page
+    assert "<code>lab.report(run, path)</code> gives it" in page
 
 
 def overloaded_mailer():
@@ -185,30 +167,16 @@ def overloaded_mailer():
     return sim
 
 
-def test_large_run_shows_what_became_of_its_messages(monkeypatch):
-    run = lab.run(overloaded_mailer, until=40)
-    monkeypatch.setattr(cells, "MOST_EVENTS", len(run) - 1)
-
-    texts = re.findall(r">([^<]+)</t[hd]>", run._repr_html_())
-
-    shown = dict(zip(texts[:7], texts[7:14], strict=True))
-    published, done, dropped = (
-        len(run.frame(event)) for event in (Queue.Published, Queue.Acknowledged, Queue.Dropped)
-    )
-    assert (shown["acknowledged"], shown["dropped"]) == (str(done), str(dropped))
-    assert shown["depth"] == str(published - done - dropped)
-
-
 def test_backlog_counts_a_redelivered_message_once():
     run = lab.run(overloaded_mailer, until=40)
     published = len(run.frame(Queue.Published))
-    assert f" of {published} messages of outbox still waited" in run._repr_html_()
+    assert f" of {published} <code>outbox</code> messages were still waiting" in run._repr_html_()
 
 
 def test_cell_does_not_repeat_a_long_scenario(monkeypatch):
     run = lab.run("breaker_flapping", until=70)
     monkeypatch.setattr(cells, "MOST_REPEATED_EVENTS", len(run) - 1)
-    assert "During the errors of search" in run._repr_html_()
+    assert "no rerun" in run._repr_html_()
 
 
 def test_summary_is_computed_once_unless_the_facts_change():

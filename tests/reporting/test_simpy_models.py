@@ -49,7 +49,8 @@ CLINIC = {"porter": [(0, 500)], "nurse": [(0, 30), (0, 30)]}
 
 def test_bottleneck_is_the_longest_queue_and_not_the_busiest_resource():
     recording = recorded(CLINIC)
-    assert answer_of(recording)[:2] == (
+    found = answer_of(recording)
+    assert (found.text, found.is_trouble) == (
         (
             "The bottleneck is nurse (capacity 1, 50 % busy): requests waited 15 time units on "
             "average (p95 28.5)."
@@ -212,7 +213,8 @@ def test_waits_for_plain_events_count_from_the_warm_up():
 def test_store_is_described_in_its_role(build, sentence, role, shown):
     recording = stores.recorded(build)
     summary = summarise(recording)
-    assert answer_of(recording)[:2] == (sentence, build is stores.overloaded)
+    found = answer_of(recording)
+    assert (found.text, found.is_trouble) == (sentence, build is stores.overloaded)
     assert dict(reasons(Evidence(recording), summary))["Stores"].startswith(role)
     assert shown in resources_of(recording, summary).body
     assert "Stores of the model" in [table.title for table in tables(summary)]

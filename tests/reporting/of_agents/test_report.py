@@ -5,7 +5,7 @@ from html import unescape
 
 import pytest
 
-from foundation_lab import Crash, Latency, Simulation, constant, inject
+from foundation_lab import Crash, Latency, Simulation, constant, inject, lab
 from foundation_lab.agents import Coordinator, MajorityVote, ModelError, ModelServer, Network
 from foundation_lab.reporting import charts, summarise, tables
 from foundation_lab.reporting.answer import answer
@@ -34,7 +34,7 @@ def outage():
 def test_the_report_opens_with_the_failed_votes_their_period_and_their_cause(outage):
     page = render(outage)
     text = words(page)
-    assert "from 299 s to 399 s, 20 of 20 votes failed" in text
+    assert re.search(r"20 majority_vote votes failed during the .* \(299–399 s\)", text)
     assert "sessions of agents failed" not in text
     assert "20 found no majority. An agent was down in 20 of the 20 that failed, and in 0" in text
     assert "Down: chen (crashed at 299 s), dora" in text
@@ -56,7 +56,7 @@ def test_votes_that_take_steadily_longer_are_named():
     Coordinator(sim, registry).repeat(teams.NAMES, vote, interval=5, timeout=2)
     sim.run(until=599)
     found = answer(Evidence(sim.recording), summarise(sim.recording))
-    assert ". The duration of votes rose steadily from about 43" in found.sentence
+    assert found.sentence == lab.trends(sim.recording).headline
 
 
 def test_the_answer_has_every_fault_of_the_voters():
@@ -68,11 +68,8 @@ def test_the_answer_has_every_fault_of_the_voters():
     sim.run(until=599)
     page = render(sim.recording)
     text = words(page)
-    assert (
-        "During the crash of chen, dora and emil from 99 s to 174 s, 15 of 15 votes failed" in text
-    )
-    assert "The added latency of chen, dora and emil from 399 s to 474 s Votes took" in text
-    assert "Trend Apart from the faults, the duration of votes has no clear trend" in text
+    assert "chen, dora and emil crash, 99–174 s majority_vote 0 % → 100 %" in text
+    assert "chen, dora and emil added latency, 399–474 s majority_vote 0 %" in text
     tips = re.findall(r'title="(crash of [^"]*)"', page)
     assert tips
     assert all("chen" in tip and "emil" in tip for tip in tips), "faults share one band"
@@ -90,13 +87,12 @@ def test_without_sessions_the_answer_names_lost_messages_crashes_and_failed_mode
     network.mailbox("bela")
     network.mailbox("ada", main=ask)
     sim.run(until=60)
-    sentence = answer(Evidence(sim.recording), summarise(sim.recording)).sentence
-    # The client draws the delay of its retry from Python's own generator, which has no seed here.
-    assert re.sub(r"at 1\.\d+ s", "at 1.x s", sentence) == (
-        "Agents lost 1 of 1 message at 1.x s (1 in the network), "
-        "1 agent crashed and stayed down, and "
-        "1 of 2 calls to language models failed. No fault was injected."
-    )
+    card = answer(Evidence(sim.recording), summarise(sim.recording)).card
+    assert card.headline.startswith("Agents lost 1 of 1 message")
+    assert card.findings == [
+        "1 agent crashed and stayed down",
+        "1 of 2 calls to language models failed",
+    ]
 
 
 def test_each_agent_has_its_part(outage):

@@ -30,10 +30,10 @@ from tests.plain_arguments import plain_arguments
 from tests.recording.sessions.teams import NAMES, team
 
 
-def first_sentence(sim, *, is_trouble=True):
+def opening(sim, *, is_trouble=True):
     found = answer(Evidence(sim.recording), summarise(sim.recording))
     assert found.is_trouble == is_trouble
-    return re.split(r"(?<=\.) (?=[A-Z])", found.sentence)[0]
+    return " ".join([found.sentence, *found.card.findings])
 
 
 def coordinated(protocol, **options):
@@ -128,7 +128,7 @@ def test_the_first_sentence_says_that_every_session_failed_and_why(build, reason
     ends = sim.recording.sessions["time"]
     first, last = (sim.recording.clock.text(time) for time in (ends.min(), ends.max()))
     when = f"at {first}" if first == last else f"from {first} to {last}"
-    assert f"{count} of {count} sessions of agents failed {when} ({reason})" in first_sentence(sim)
+    assert f"{count} of {count} sessions of agents failed {when} ({reason})" in opening(sim)
 
 
 def test_every_protocol_is_made_to_fail():
@@ -150,7 +150,7 @@ def test_sessions_of_a_protocol_in_a_scenario_file_fail_if_all_messages_are_lost
     sim = build_scenario(Scenario.model_validate(data))
     sim.run(until=19)
     assert sim.recording.sessions["protocol"].to_list() == [kind] * 3
-    assert "3 of 3 sessions of agents failed" in first_sentence(sim)
+    assert "3 of 3 sessions of agents failed" in opening(sim)
 
 
 # -- Sessions that do not end once -----------------------------------------------------------------
@@ -160,7 +160,7 @@ def test_sessions_that_never_end_are_reported_with_their_progress():
     sim = begun_three_times(lambda agent, name: PeerSession(agent, "census", name).progress(2, 5))
     sim.run(until=21)
     expected = "3 sessions of agents were still open at the end, 'census-subject0' for 20 s"
-    assert f"{expected} (it had reached 2 of 5)" in first_sentence(sim)
+    assert f"{expected} (it had reached 2 of 5)" in opening(sim)
 
 
 def test_a_session_that_the_end_of_the_run_cuts_off_is_no_trouble():
@@ -168,9 +168,7 @@ def test_a_session_that_the_end_of_the_run_cuts_off_is_no_trouble():
     sim = begun_three_times(rules.offer, behaviour=rules.handle)
     sim.run(until=11.5)
     assert trouble(sim.recording, summarise(sim.recording)) == []
-    assert first_sentence(sim, is_trouble=False) == (
-        "Of 3 auctions, 1 had not ended and 2 succeeded, with p50 1 s and p99 1 s."
-    )
+    assert opening(sim, is_trouble=False) == ("`auction` latency: p99 1 s, p50 1 s.")
 
 
 def test_a_session_with_two_results_is_trouble():
@@ -179,7 +177,7 @@ def test_a_session_with_two_results_is_trouble():
     sim.call_at(1, partial(session.complete, "x"))
     sim.call_at(2, partial(session.complete, "y"))
     sim.run()
-    assert "1 session ended twice, in different ways" in first_sentence(sim)
+    assert "1 session ended twice, in different ways" in opening(sim)
 
 
 # -- Agents that do nothing ------------------------------------------------------------------------
@@ -199,7 +197,7 @@ def forever(agent, message=None):
 def test_a_loop_in_on_start_is_named_as_the_reason_why_messages_wait():
     sim, _, _ = team(on_start=beat)
     sim.run(until=9.5)
-    sentence = first_sentence(sim)
+    sentence = opening(sim)
     assert "5 agents (ada, bela, chen, …) never finished starting" in sentence
     assert "left 200 messages unhandled" in sentence
     assert "main=" in sentence
@@ -208,20 +206,20 @@ def test_a_loop_in_on_start_is_named_as_the_reason_why_messages_wait():
 def test_a_loop_in_on_start_is_named_as_the_reason_why_votes_fail():
     sim = coordinated(MajorityVote("buy?", ["yes", "no"]), on_start=forever)
     sim.run(until=19)
-    assert re.search(r"5 agents .* never finished starting: on_start", first_sentence(sim))
+    assert re.search(r"5 agents .* never finished starting: on_start", opening(sim))
 
 
 def test_a_handler_that_never_returns_is_named():
     sim, _, _ = team(main=beat, behaviour=forever)
     sim.run(until=9.5)
-    assert "stayed busy in one handler" in first_sentence(sim)
+    assert "stayed busy in one handler" in opening(sim)
 
 
 def test_an_agent_that_stays_paused_is_named():
     sim, _, agents = team(main=beat)
     inject(sim, agents[1], Pause(start=2.5, duration=100))
     sim.run(until=9.5)
-    assert re.search(r"1 agent \(bela\) stayed \w+, which left 28 messages", first_sentence(sim))
+    assert re.search(r"1 agent \(bela\) stayed \w+, which left 28 messages", opening(sim))
 
 
 @pytest.mark.parametrize(
@@ -237,13 +235,10 @@ def test_messages_that_a_crash_dropped_are_not_called_waiting():
     sim, _, agents = team(main=beat, behaviour=lambda agent, message: agent.think(), think_time=0.2)
     inject(sim, agents[1], Crash(start=2.1))
     sim.run(until=9.9)
-    assert "unhandled" not in first_sentence(sim)
+    assert "unhandled" not in opening(sim)
 
 
 def test_agents_that_never_send_a_message_are_noticed():
     sim, _, _ = team()
     sim.run(until=5)
-    assert (
-        first_sentence(sim, is_trouble=False)
-        == "No message was sent, although the run has 5 agents."
-    )
+    assert opening(sim, is_trouble=False) == "No message was sent, although the run has 5 agents."

@@ -338,4 +338,4 @@ def test_partial_outage_that_the_model_makes_itself_misses_a_latency_limit_and_i
 
     assert gate({"at_most": {"p95": 30}}, locked).objectives[0].verdict == "missed"
     run = lab.run(locked, until=END)
-    assert "held up beyond the end" in answer(Evidence(run), reporting.summarise(run)).text
+    assert "delayed past the end" in answer(Evidence(run), reporting.summarise(run)).text
