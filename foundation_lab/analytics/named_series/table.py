@@ -177,8 +177,9 @@ class SeriesTable(Generic[Frame]):
     def used_by(self, analysis: str, title: str) -> Timed[Frame]:
         """Return the source as the input of an analysis; its results then know what they are."""
         span = self.rows.select(pl.max("time") - pl.min("time")).item() or 0.0
-        rows = f"{self.basis}; windows of {self.timed.length_text(self.window)}"
-        about = replace(self.timed.about, analysis=analysis, title=title, rows=rows)
+        windows = f"windows of {self.timed.length_text(self.window)}"
+        about = replace(self.timed.about, population=self.basis, windows=windows)
+        about = replace(about, analysis=analysis, title=title, rows=f"{self.basis}; {windows}")
         return replace(self.timed, about=replace(about, span=span + self.window))
 
 
@@ -311,7 +312,7 @@ def _of_frame(
     values, basis = values_in(timed, frame, column, keys), rows_text(rows)
     if are_named_series(rows):
         about = about_of(frame)
-        basis = basis if about is None else about.rows.rpartition("; ")[0]
+        basis = basis if about is None else about.population or basis
         if length is None:
             length = usual_step(rows["time"])
     elif column is None and keys is None and are_samples(rows):

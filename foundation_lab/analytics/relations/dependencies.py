@@ -1,7 +1,7 @@
-"""The series that are part of a stream's latency, so that a strong correlation is no accident.
+"""The series that act on a stream directly, so that a strong correlation is no accident.
 
 One incident moves many series at once, and a test cannot tell that from a coincidence. A recording
-can: it shows which services the requests of each client waited for.
+can: it shows which services the work of each stream waited for.
 """
 
 from __future__ import annotations
@@ -13,14 +13,24 @@ import polars as pl
 
 from foundation_lab.analytics.outcomes import is_large_correlation
 from foundation_lab.analytics.relations.pairs import IS_SIGNIFICANT
+from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import AGENT_MESSAGES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.analytics.relations.evidence import Evidence
 
-_PARTS_OF_LATENCY: Final = ("self_time", "queue_length")
+_FELT_BY_CALLERS: Final = (
+    "self_time",
+    "queue_length",
+    "timeouts",
+    "loss_rate",
+    "error_rate",
+    "own_error_rate",
+)
+"""The metrics of a service that delay or fail its callers."""
 
 
 def direct_pairs(
@@ -34,19 +44,25 @@ def direct_pairs(
     direct = set()
     for first, second, r in doubtful.select("first", "second", "correlation").iter_rows():
         related, stream = evidence.series[first], stream_of(evidence.series[second].subject)
-        is_candidate = is_large_correlation(r) and related.metric in _PARTS_OF_LATENCY
+        is_candidate = is_large_correlation(r) and related.metric in _FELT_BY_CALLERS
         if is_candidate and (stream == related.subject or (stream, related.subject) in awaited()):
             direct.add((first, second))
     return direct
 
 
 def _awaited(recording: Recording) -> set[tuple[str, ...]]:
-    """Return each client with each service that it called before its request ended."""
-    ends = recording._requests.select("correlation_id", end="time").unique(
-        "correlation_id", keep="first"
-    )
-    calls = recording.calls.select("client", "service", "correlation_id", "start")
-    within = calls.join(ends, "correlation_id").filter(
-        (pl.col("end") - pl.col("start")).round(9) > 0
-    )
-    return set(within.select("client", "service").unique().iter_rows())
+    """Return each stream with each service that it waited for.
+
+    A client waits for the calls that start before its request ends, a queue for the later ones,
+    and a protocol for the messages of its agents.
+    """
+    calls, request = recording.calls, "correlation_id"
+    ends = recording._requests.group_by(request).agg(end=pl.max("time"))
+    queues = calls.filter(has_role("queue", recording)).select(request, queue="service").unique()
+    calls = calls.select("client", "service", request, "start").join(ends, request)
+    is_within = (pl.col("end") - pl.col("start")).round(9) > 0
+    return {
+        *calls.filter(is_within).select("client", "service").unique().iter_rows(),
+        *calls.filter(~is_within).join(queues, request)["queue", "service"].unique().iter_rows(),
+        *((name, AGENT_MESSAGES.plural) for name in recording.sessions["protocol"].unique()),
+    }

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.analytics.calls.session_causes import absences
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.sessions.table import are_sessions
+from foundation_lab.recording.sessions.table import are_sessions, sessions_of
 from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_messages
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, kind_of_rows
 
@@ -17,6 +18,8 @@ if TYPE_CHECKING:
     from collections.abc import Collection
 
     from foundation_lab.analytics.metrics.ledger import Pieces
+
+_MOST_NAMED: Final = 3
 
 
 def origins_of_streams(
@@ -40,13 +43,13 @@ def count_origins(
     """Count the failures in some `work` by origin, given the `rows` of the part that ended.
 
     Stuck work has no known origin. Nor has a failure that is blamed on its own stream, as when a
-    client gives up; only a service can be the origin of its own failures.
+    client gives up; only a service or an agent can be the origin of its own failures.
     """
     failed = _with_roots(data, rows).filter(pl.col("outcome") != "ok")
     origins: Counter[str | None] = Counter()
     if "root_service" in failed.columns:
         roots = failed["root_service"].cast(pl.String)
-        if "service" in failed.columns and not is_service:
+        if "service" in failed.columns and not (is_service or are_sessions(rows)):
             roots = roots.filter(roots.ne_missing(failed["service"].cast(pl.String)))
         origins.update(roots.drop_nulls())
     origins[None] = work.judged - int(work.is_ok.sum()) - origins.total()
@@ -58,10 +61,7 @@ def _with_roots(data: object, rows: pl.DataFrame) -> pl.DataFrame:
     if "root_service" in rows.columns and rows["root_service"].count():
         return rows
     if are_sessions(rows) and "lost" in rows.columns:
-        # Protocols tolerate some loss, so only more than that of a typical success is to blame.
-        tolerated = pl.col("lost").filter(pl.col("outcome") == "ok").median().fill_null(0)
-        network = pl.when(pl.col("lost") > tolerated).then(pl.lit(AGENT_MESSAGES.plural))
-        return rows.with_columns(root_service=network)
+        return _with_roots_of_sessions(data, rows)
     if not isinstance(data, Recording):
         return rows
     if kind_of_rows(rows) == MESSAGES and not data.facts.files:
@@ -69,3 +69,47 @@ def _with_roots(data: object, rows: pl.DataFrame) -> pl.DataFrame:
     if {"parent", "kind"} <= set(rows.columns):
         return with_root_errors(data, rows.drop("root_service", "root_error", strict=False))
     return rows
+
+
+def _with_roots_of_sessions(data: object, sessions: pl.DataFrame) -> pl.DataFrame:
+    """Blame the agents that were down, or else lost messages, beyond what a success tolerates."""
+
+    def is_excessive(count: pl.Expr) -> pl.Expr:
+        return count > count.filter(pl.col("outcome") == "ok").median().fill_null(0)
+
+    network = pl.when(is_excessive(pl.col("lost"))).then(pl.lit(AGENT_MESSAGES.plural))
+    if not isinstance(data, Recording):
+        return sessions.with_columns(root_service=network)
+    members = sessions_of(data).ended.select(
+        "sequence",
+        "time",
+        since="start",
+        agent=pl.concat_list("service", pl.col("agents").fill_null([])),
+    )
+    last_absences = (
+        members.explode("agent")
+        .sort("time")
+        .join_asof(
+            absences(data).select("agent", "end", time="start"),
+            on="time",
+            by="agent",
+            check_sortedness=False,
+            coalesce=False,
+        )
+    )
+    absent = (
+        last_absences.drop_nulls("time_right")
+        .filter(pl.col("end").is_null() | (pl.col("end") > pl.col("since")))
+        .group_by("sequence")
+        .agg(down=pl.col("agent").unique().sort())
+    )
+    down = pl.col("down").list
+    names = (
+        pl.when(down.len() > _MOST_NAMED)
+        .then(pl.lit("unavailable agents"))
+        .otherwise(down.join(", "))
+    )
+    root = pl.when(is_excessive(down.len().fill_null(0))).then(names).otherwise(network)
+    return sessions.join(absent, "sequence", "left", maintain_order="left").with_columns(
+        root_service=root
+    )

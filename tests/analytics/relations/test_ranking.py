@@ -1,4 +1,4 @@
-"""What goes together with the latency and the failures of streams, and how it is said."""
+"""Which correlations are reported, and in which order."""
 
 from functools import cache
 
@@ -20,6 +20,14 @@ from foundation_lab import (
     inject,
     lab,
     poisson,
+)
+from foundation_lab.analytics.relations.evidence import Series
+from foundation_lab.analytics.relations.pooling import pooled
+from foundation_lab.analytics.relations.ranking import findings_of
+from foundation_lab.analytics.relations.stream_pairs import (
+    IS_OF_A_STREAM,
+    compare_streams,
+    degradation,
 )
 from foundation_lab.reporting.of_results.plots import plot
 from tests.analytics import kinds
@@ -54,6 +62,16 @@ def conclusion(source, **options):
     return analytics.conclusion(analytics.correlations(source, **options))
 
 
+def leading(source):
+    """Return the first pair that has a stream."""
+    return analytics.correlations(source).filter(IS_OF_A_STREAM).row(0)[:2]
+
+
+def findings(*tables):
+    runs = [compare_streams(rows, 1.0, most=24) for rows in tables]
+    return findings_of(runs, *pooled([runs]))
+
+
 @cache
 def run():
     return lab.run("slow_payments")
@@ -65,10 +83,9 @@ def slow_payments():
 
 
 def test_the_slow_service_is_named_before_the_queues_in_front_of_it():
-    caption = analytics.conclusion(slow_payments()).caption
-    assert caption.startswith("The latency of buyers goes with the own time of payments (0.8")
-    assert "also goes with the queue of orders" in caption
-    assert "The latency of visitors goes with the queue of gateway" in caption
+    pairs = slow_payments().filter(IS_OF_A_STREAM)
+    assert pairs["first"][:2].to_list() == ["own time of payments", "queue of orders"]
+    assert pairs.filter(second="latency of visitors")["first"][0] == "queue of gateway"
 
 
 def test_the_pairs_of_services_come_first_and_a_notebook_shows_the_others():
@@ -81,7 +98,7 @@ def test_the_pairs_of_services_come_first_and_a_notebook_shows_the_others():
 
 def test_plot_shows_the_leading_pair_under_the_finding():
     chart = plot(slow_payments())
-    assert analytics.conclusion(slow_payments()).caption.startswith(f"{chart.title}.")
+    assert chart.title == "buyers mean latency correlates with payments self time (r = 0.81)"
     series = analytics.time_series(run())
     names = ["latency of buyers", "own time of payments"]
     assert [(panel.heading, panel.y.title) for panel in chart.panels] == [(n, "s") for n in names]
@@ -93,11 +110,13 @@ def test_plot_shows_the_leading_pair_under_the_finding():
 
 
 def test_the_service_that_fails_is_named_and_not_those_that_pass_the_error_on():
-    caption = conclusion(lab.run("retries_in_every_tier", until=30)).caption
-    assert caption.startswith("The failures of web go with the errors of db (")
+    assert leading(lab.run("retries_in_every_tier", until=30)) == (
+        "errors of db",
+        "failures of web",
+    )
 
 
-def test_a_series_that_is_equal_by_construction_is_no_finding():
+def test_a_series_that_is_equal_by_construction_says_where_the_time_is_spent():
     sim = Simulation(seed=1)
     db = Backend(sim, "db", concurrency=99, service_time=exponential(0.05))
     Workload(sim, "web", poisson(20), db.request)
@@ -106,7 +125,7 @@ def test_a_series_that_is_equal_by_construction_is_no_finding():
     assert pairs.filter("is_repeat", second="latency of web")["first"].to_list() == [
         "own time of db"
     ]
-    assert analytics.conclusion(pairs).caption.startswith("The latency of web is spent in db, not")
+    assert analytics.conclusion(pairs).caption.startswith("`web` mean latency is spent in `db`")
     assert [panel.heading for panel in plot(pairs).panels] == ["latency of web"]
 
 
@@ -115,8 +134,10 @@ def test_an_outage_leads_before_failures_that_vary_only_because_they_are_few():
     web = table(
         failures_of_web=np.arange(120) < 15, errors_of_db=noise(1) + 9 * (np.arange(120) < 15)
     )
-    caption = conclusion(pl.concat([votes, web], how="vertical_relaxed")).caption
-    assert caption.startswith("The failures of web go with the errors of db")
+    assert leading(pl.concat([votes, web], how="vertical_relaxed")) == (
+        "errors of db",
+        "failures of web",
+    )
 
 
 def test_work_that_hangs_is_a_caution():
@@ -135,22 +156,21 @@ def test_constant_latency_is_said_not_to_vary():
     Workload(sim, "web", poisson(20), Backend(sim, "db", concurrency=99, service_time=0.1).request)
     sim.run(until=30)
     outcome, _, caption = conclusion(sim.recording)
-    assert (outcome, caption.partition(".")[0]) == ("not found", "Latency and failures do not vary")
+    assert (outcome, caption.partition(",")[0]) == ("not found", "`web` mean latency is constant")
 
 
 def test_constant_failures_are_stated():
     caption = conclusion(table(failures_of_web=np.ones(50), queue_of_db=noise(1, size=50))).caption
-    assert caption.startswith("100 % of the work of web failed throughout.")
+    assert caption.startswith("`web` error rate is constant at 100 %")
 
 
 def test_a_strong_link_that_one_run_cannot_prove_is_undecided():
     source = table(latency_of_web=np.arange(120).clip(60), queue_of_db=np.arange(120))
     outcome, (caution,), _ = conclusion(source)
     assert outcome == "undecided"
-    assert caution.startswith("Undecided: the link with queue of db is strong (0.8")
     assert "lab.sweep" in caution
     title = plot(analytics.correlations(source)).title
-    assert title.startswith("Perhaps by chance, the latency of web goes with the queue of db")
+    assert title.startswith("web mean latency may correlate with db queue length (r = 0.8")
 
 
 def test_unrelated_series_are_rarely_named():
@@ -167,7 +187,7 @@ def test_a_clear_lag_is_stated():
     load = noise(1)
     found = analytics.correlations(table(latency_of_web=np.roll(load, 3), load_of_db=load))
     assert found.select("lag", "is_lag_clear").row(0) == (3, True)
-    assert plot(found).title == "The latency of web follows the load of db by 3 s (1.00)"
+    assert plot(found).title.endswith("with db call rate 3 s earlier (r = 1.00)")
 
 
 def test_a_lag_that_fits_hardly_better_than_none_is_not_stated():
@@ -177,7 +197,7 @@ def test_a_lag_that_fits_hardly_better_than_none_is_not_stated():
     assert (of_stream["lag"], of_stream["correlation"]) == (0, of_stream["unshifted"])
     pairs = analytics.correlations(pl.DataFrame({"time": range(120), "a": smooth, "b": both}))
     assert pairs.select("lag", "is_lag_clear").row(0) == (1, False)
-    assert plot(pairs).title == f"The series b goes with a ({np.corrcoef(smooth, both)[0, 1]:.2f})"
+    assert plot(pairs).title == f"b correlates with a (r = {np.corrcoef(smooth, both)[0, 1]:.2f})"
 
 
 def test_the_plot_does_not_show_the_strength_of_a_lag_that_is_chance():
@@ -192,7 +212,7 @@ def test_a_replica_that_stopped_before_the_incident_does_not_explain_it():
     latency = noise(1) + 50 * (np.arange(120) >= 60)
     early = np.where(np.arange(120) < 50, noise(1), np.nan)
     source = table(latency_of_web=latency, own_time_of_old=early, queue_of_new=latency + noise(2))
-    assert conclusion(source).caption.startswith("The latency of web goes with the queue of new")
+    assert leading(source)[0] == "queue of new"
 
 
 def test_what_falls_in_an_incident_is_named_after_what_rises():
@@ -201,7 +221,7 @@ def test_what_falls_in_an_incident_is_named_after_what_rises():
         own_time_of_db=9 - noise(1),
         queue_of_db=noise(1) + noise(2) / 2,
     )
-    assert conclusion(source).caption.startswith("The failures of web go with the queue of db")
+    assert leading(source)[0] == "queue of db"
 
 
 def test_sparse_work_is_not_explained_by_its_own_rate():
@@ -225,8 +245,10 @@ def test_a_column_that_is_computed_from_another_does_not_lead():
     busy = noise(1)
     frame = pl.DataFrame({"time": range(120), "busy": busy, "idle": 9 - busy})
     caption = conclusion(frame.with_columns(p99=busy + noise(2) / 2)).caption
-    assert caption.startswith("The series p99 goes ")
-    assert "The series busy and idle only repeat each other" in caption
+    assert caption.startswith("`p99` correlates ")
+    assert conclusion(frame).caption.startswith(
+        "`idle` correlates negatively with `busy` (r = -1.00)"
+    )
 
 
 def test_metrics_and_long_frames_are_compared_in_all_pairs():
@@ -249,11 +271,55 @@ def test_lost_responses_are_timeouts_of_their_server_and_no_refusals():
     lost = sim.recording.calls.filter(service="db", outcome="timeout")
     assert 2 * series.filter(series="timeouts of db")["value"].sum() == len(lost) > 20
     assert series.filter(measure="refusals").is_empty()
-    assert "goes with the timeouts of db" in conclusion(sim.recording).caption
+    assert leading(sim.recording)[0] == "timeouts of db"
+    assert conclusion(sim.recording).outcome == "found"
 
 
 @pytest.mark.parametrize("streams", [24, 25])
 def test_caption_says_if_some_streams_are_not_compared(streams):
     courses = {f"latency_of_client{number}": noise(number) for number in range(streams)}
     caption = conclusion(table(**courses, own_time_of_db=noise(0))).caption
-    assert ("24 series of streams that vary most" in caption) == (streams > 24)
+    assert ("1 stream metric that degraded least" in caption) == (streams > 24)
+
+
+@pytest.mark.parametrize(
+    ("name", "values", "size"),
+    [
+        ("latency", [1] * 20 + [40] * 20, np.log(39 / 2)),  # less a noise of 1 on either side
+        ("latency", [1, 9] * 20, 0),
+        ("latency", [3], 0),
+        ("failures", [0.5] * 40, np.log(2)),
+    ],
+)
+def test_degradation(name, values, size):
+    assert degradation(Series.of(table(**{f"{name}_of_web": values}))) == pytest.approx(size)
+
+
+@pytest.mark.parametrize(("factor", "order"), [(1.7, ["calm", "web"]), (2.3, ["web", "calm"])])
+def test_an_unexplained_stream_leads_only_if_it_degraded_much(factor, order):
+    web = noise(1) * np.where(np.arange(120) < 60, 1, factor)
+    source = table(latency_of_web=web, latency_of_calm=noise(2), queue_of_db=noise(2))
+    assert [finding.target.subject for finding in findings(source)] == order
+    assert conclusion(source).outcome == ("found" if order[0] == "calm" else "not found")
+
+
+def test_replicas_that_correlate_alike_are_named_together():
+    shares = {"a": 0.05, "b": 0.1, "c": 0.5}
+    queues = {f"queue_of_{name}": noise(1) + share * noise(2) for name, share in shares.items()}
+    caption = conclusion(table(latency_of_web=noise(1), **queues)).caption
+    assert caption.startswith("`web` mean latency correlates with queue length in `a` and `b` (")
+
+
+def test_of_moderate_links_only_the_strongest_is_reported():
+    first, second, third = (noise(seed, size=2000) for seed in range(3))
+    latency = 4 * first + 5 * second + 6 * third
+    (found,) = findings(table(latency_of_web=latency, own_time_of_a=first, queue_of_b=second))
+    assert [link.related.name for link in found.links] == ["queue of b"]
+    (weak,) = findings(table(latency_of_web=first + 5 * third, own_time_of_a=first))
+    assert weak.outcome == "not found"
+
+
+def test_errors_that_a_service_passes_on_explain_nothing():
+    errors = {"errors_of_api": noise(1), "own_errors_of_api": noise(3)}
+    source = table(failures_of_web=noise(1) / 9, errors_of_db=noise(1) + noise(2) / 2, **errors)
+    assert leading(source)[0] == "errors of db"

@@ -39,7 +39,7 @@ def test_without_a_significant_pair_the_strongest_are_dots():
     chart = correlations(pl.DataFrame(pairs), About())
     (dots,) = chart.marks
     assert list(zip(dots.y, dots.x, strict=True)) == [("a with c", -0.3), ("a with b", 0.2)]
-    assert chart.finding == "No pair moves together more than by chance"
+    assert chart.finding == "No significant correlation"
 
 
 def test_of_too_many_pairs_of_runs_the_most_significant_are_drawn():
