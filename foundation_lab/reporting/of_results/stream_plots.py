@@ -69,7 +69,7 @@ def series_named(run: Recording, name: str) -> tuple[pl.DataFrame, About]:
     return rows, replace(
         about,
         title=f"Series of {shortened(name)}",
-        rows=about.rows.rpartition("; ")[2],
+        rows=about.windows,
         lead=_peak(rows, run),
         cautions=tuple(note_on_overdue(run)),
     )

@@ -8,7 +8,7 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import Backend, Simulation, Window, Workload, analytics, inject, lab, poisson
-from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote
+from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.explore.correlations import examine
 from foundation_lab.analytics.explore.source import Query, Source
 from foundation_lab.analytics.relations.dependencies import _awaited
@@ -125,7 +125,7 @@ def test_sessions_trace_back_to_more_losses_than_successes_have():
 
 def test_sessions_trace_back_to_the_agents_that_were_down():
     sim = Simulation(seed=1)
-    agents = AgentRegistry(sim)
+    agents = AgentRegistry(sim, network=Network(sim, latency=0.01))
     team = [agents.register(name) for name in "abcd"]
     vote = MajorityVote("Go?", ["yes", "no"], ballot=lambda _agent: "yes")
     Coordinator(sim, agents).repeat(list("abc"), vote, interval=1, timeout=0.5)

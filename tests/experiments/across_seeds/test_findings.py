@@ -85,7 +85,7 @@ def test_failures_go_with_the_errors_of_the_database():
     row = found.filter(outage=1.0).row(0, named=True)
     assert (row["first"], row["second"]) == ("errors of db", "failures of orders")
     assert (row["agreeing"], row["significant"]) == (4, True)
-    assert "errors of db in 4 of 4 seeds" in caption(found)
+    assert "trace back to `db`" in caption(found)
 
 
 def test_only_a_link_that_seeds_share_is_significant():
@@ -102,7 +102,7 @@ def test_only_a_link_that_seeds_share_is_significant():
 
 def test_series_that_are_equal_by_construction_are_not_undecided():
     found = analytics.correlations(sweep_here(roomy, seeds=2, until=10))
-    assert caption(found).startswith("The latency of orders is all own time of db in 2 of 2 seeds")
+    assert (outcome(found), found["first"][0]) == ("found", "own time of db")
     assert not analytics.conclusion(found).cautions
 
 

@@ -152,7 +152,7 @@ def test_correlations_without_a_finding_say_so_and_show_the_strongest_pairs():
     )
     for result in (pairs, pairs.clone()):
         figure = lab.plot(result)
-        assert figure.layout.title.text == "No pair moves together more than by chance"
+        assert figure.layout.title.text.startswith("No significant correlation")
         assert [trace.type for trace in figure.data] == ["scatter"]
         assert_near(np.abs(figure.data[0].x), pairs["unshifted"].abs().sort(descending=True))
 
