@@ -10,6 +10,7 @@ import polars as pl
 
 from foundation_lab.analytics.detection.sources import STREAM
 from foundation_lab.analytics.detection.trend_shapes import AboutShapes
+from foundation_lab.analytics.floats import rescaled
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.shapes.history import ERROR_RATE
@@ -72,6 +73,9 @@ _AVERAGES: Final = {"moving_average": "moving average", "ewma": "weighted averag
 
 _UNUSUAL_SCORE: Final = 1.0
 """The score of a value on the edge of its expected band."""
+
+_STRAIGHT: Final = 0.97
+"""The correlation with time above which a fitted curve is as good as straight."""
 
 _MOST_PANELS: Final = 8
 _SMALL_PANEL: Final = 130
@@ -427,8 +431,12 @@ def _is_straight(shape: Finding, line: Trend) -> bool:
     """Return whether the straight line through all rows is a fair picture of a shape."""
     if shape.change.fit is None:
         return shape.p_value is None or line.direction == "none"
-    slope = shape.change.slope
-    return bool(slope and abs(line.slope_per_second / slope - 1) < 0.25)
+    is_typical = shape.metric == shape.topic.metrics[0]
+    if not is_typical or shape.direction == "none" or shape.direction != line.direction:
+        return False
+    known = np.flatnonzero(np.isfinite(shape.change.fit.levels))
+    levels = rescaled(shape.change.fit.levels[known])
+    return bool(abs(np.corrcoef(known, levels)[0, 1]) > _STRAIGHT)
 
 
 def _add_shape(plot: _Plot, found: Finding, about: About, panel: int) -> None:

@@ -24,7 +24,7 @@ def noise(seed=1, sigma=0.3):
     return np.random.default_rng(seed).lognormal(-2, sigma, len(STARTS))
 
 
-def requests(durations, failed=False, stream="web"):
+def requests(durations, failed=STARTS < 0, stream="web"):
     outcome = np.where(np.broadcast_to(failed, STARTS.shape), "error", "ok")
     return pl.DataFrame(
         {"time": STARTS, "duration": durations, "outcome": outcome, "stream": stream}

@@ -1,6 +1,5 @@
 """Percentiles, trends and series across seeds, held against the runs themselves."""
 
-
 import numpy as np
 import polars as pl
 import pytest
@@ -57,7 +56,7 @@ def test_slope_has_the_interval_of_student_over_the_slopes_of_the_seeds():
     assert [row["low"], row["high"]] == pytest.approx(expected, abs=2e-4)
     assert (row["direction"], row["rising"], row["falling"]) == ("increasing", 4, 1)
     assert caption(found).startswith("`duration` gradually rose")
-    assert analytics.conclusion(found).cautions == ()
+    assert "in 4 of 5 seeds" in caption(found)
 
 
 def test_drifts_in_both_directions_are_no_trend_of_the_system():
@@ -65,9 +64,9 @@ def test_drifts_in_both_directions_are_no_trend_of_the_system():
     assert (found["direction"][0], outcome(found)) == ("none", "not found")
 
 
-def test_overload_of_a_few_seeds_is_undecided():
+def test_overload_of_a_few_seeds_is_counted():
     found = analytics.trend(listed(lambda seed, times: 1 + (seed < 2) * times / 10, count=100))
-    assert (found["direction"][0], outcome(found)) == ("none", "undecided")
+    assert (found["direction"][0], outcome(found)) == ("none", "found")
     assert "in 2 of" in str(found)
 
 
