@@ -78,7 +78,11 @@ class Effect(NamedTuple):
 def effects_of(
     streams: Sequence[Contrast], measures: Collection[str], confidence: float
 ) -> list[Effect]:
-    """Test each metric that is defined before and after, with Holm's correction for all tests."""
+    """Test each metric that is defined before and after, with Holm's correction for all tests.
+
+    Single runs have little power. Once they are known to differ, their other tests need no
+    correction (Fisher's protected test), so that the second side of a trade-off is found, too.
+    """
     tests = [
         (stream, metric, differences(metric, values_in(stream.replicates, metric)))
         for stream in streams
@@ -88,9 +92,12 @@ def effects_of(
     ]
     p_values = [_p_value(*test) for test in tests]
     verdicts, known = holm(p_values, confidence), np.array(p_values, np.float64)
+    is_protected = any(verdicts) and not streams[0].is_sweep
     effects = []
-    for (stream, metric, _), p_value, passes in zip(tests, known, verdicts, strict=True):
-        level = 1 - (1 - confidence) / max(int(np.sum(known >= (p_value if passes else 0))), 1)
+    for (stream, metric, _), p_value, verdict in zip(tests, known, verdicts, strict=True):
+        passes = p_value < 1 - confidence if is_protected else verdict
+        rivals = 1 if is_protected else int(np.sum(known >= (p_value if passes else 0)))
+        level = 1 - (1 - confidence) / max(rivals, 1)
         before, after = stream.values(metric)
         size = abs(change_size(metric, before, after))
         is_significant = bool(passes) and size >= _SMALLEST
@@ -159,7 +166,7 @@ def _is_survivor_bias(stream: Contrast, metric: str) -> bool:
         for (faster, slower), share in zip(pairs, kept, strict=True)
     ]
     remaining = interval_of(stream, differences(metric, np.array(trimmed)))
-    untrimmed = np.mean(differences(metric, values_in(pairs, metric)))
+    untrimmed = float(np.mean(differences(metric, values_in(pairs, metric))))
     is_proven = remaining.low is not None and remaining.low > _SMALLEST
     return not is_proven and (remaining.estimate or 0) < untrimmed / 2
 

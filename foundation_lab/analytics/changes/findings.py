@@ -134,7 +134,7 @@ def _reader(effect: Effect) -> tuple[str, Callable[[Summary], float]]:
 
 
 def _share_above(limit: float) -> Callable[[Summary], float]:
-    return lambda summary: ratio(np.sum(summary.latencies > limit), summary.values["succeeded"])
+    return lambda part: ratio(int(np.sum(part.latencies > limit)), part.values["succeeded"])
 
 
 def _read_all(

@@ -114,6 +114,11 @@ class Move:
         return "latency" if self.metric in _DELAYS else self.metric
 
     @property
+    def gist(self) -> tuple[Contrast | None, str, bool | None]:
+        """Its stream, topic and direction."""
+        return self.row.stream, self.topic, self.is_harm
+
+    @property
     def size(self) -> float:
         """Its absolute `change_size`. Unfinished work and slow outliers rank like failures."""
         before, after = self.values
@@ -153,16 +158,20 @@ class Overview:
     ) -> Overview:
         """Rank the significant moves, and find the other effects that a reader may misread."""
         moves = _ranked(moves)
-        stated = {(move.row.stream, move.topic, move.is_harm) for move in moves}
+        stated = {move.gist for move in moves}
         doubts, biased, is_inconclusive = [], [], False
         for effect in effects:
             move = move_of(effect, rows)
-            if effect.metric == "backlog" or (effect.stream, move.topic, move.is_harm) in stated:
+            if move.gist in stated:
                 continue
             is_inconclusive |= effect.outcome is Outcome.UNDECIDED
+            is_large = move.size > math.log(MUCH_SLOWER) and effect.metric not in {
+                "backlog",
+                "rate",
+            }
             if effect.is_survivor_bias:
                 biased.append(move)
-            elif effect.outcome is Outcome.UNDECIDED or move.size > math.log(MUCH_SLOWER):
+            elif effect.outcome is Outcome.UNDECIDED or is_large:
                 doubts.append(move)
         for found in (doubts, biased):
             found.sort(key=lambda move: -move.size)
@@ -179,7 +188,10 @@ class Overview:
 
     @property
     def leading(self) -> list[Move]:
-        """The most important move, and the other side if it is a trade-off."""
+        """The most important move, and the other side if it is a trade-off.
+
+        That side may be a doubt, if it would outweigh the move in the same stream.
+        """
         if not self.moves or self.moves[0].is_harm is None:
             return list(self.moves[:1])
         first = self.moves[0]
@@ -187,6 +199,12 @@ class Overview:
         opposite = [move for move in rivals if move.is_harm is (not first.is_harm)]
         if first.metric in _FAILURES:  # the p99 of the side with more failures may be its timeout
             opposite.sort(key=lambda move: move.metric == "p99")
+        opposite += [
+            move
+            for move in self.doubts
+            if move.is_harm is (not first.is_harm) and move.row.stream is first.row.stream
+            if move.size > first.size
+        ]
         return [first, *opposite[:1]]
 
     @property

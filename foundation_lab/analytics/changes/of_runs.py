@@ -176,6 +176,9 @@ class TwoRuns:
             for move in self._table.moves(shift)
         ]
         moves += [replace(move_of(effect, rows), is_tolerated=flag) for effect, flag in lasting]
+        # A change of the whole run needs no further row for one of its periods.
+        overall = {move.gist for move in moves if not (move.row.period or move.is_tolerated)}
+        moves = [move for move in moves if not (move.row.period and move.gist in overall)]
         write = Formatter(self._runs[1].clock, self._in_model_time)
         first, second = (run.facts.seed for run in self._runs)
         return replace(

@@ -242,7 +242,8 @@ class Changes(Redirecting):
         """Why this result may mislead, including what could not be compared."""
         of_runs = self.across_seeds.cautions if self.across_seeds else ()
         is_sweep = self.across_seeds is not None
-        of_table = wording.cautions(self._overview, is_sweep=is_sweep) if self._overview else ()
+        found = self._overview if self.measures else None
+        of_table = wording.cautions(found, is_sweep=is_sweep) if found else ()
         return (*of_runs, *of_table, *self.notes)
 
     @property

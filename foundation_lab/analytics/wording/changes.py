@@ -42,6 +42,7 @@ def headline(found: Overview, *, is_identical: bool) -> str:
         text = clause(first, found.write)
         for move in others:
             text += f", but {clause(move, found.write, is_named=move.row.name != first.row.name)}"
+            text += " (not significant)" * (move in found.doubts)
     elif found.is_inconclusive:
         named = [found.doubts[0]]
         text = f"the result is inconclusive: {_doubt(named[0], found.write)}"
@@ -115,7 +116,7 @@ def cautions(found: Overview, *, is_sweep: bool) -> list[str]:
         notes.append(_with_setting(move.row, f"{clause(move, found.write)}, but that {reason}"))
     for move in found.doubts[:1]:
         advice = "run more seeds" if is_sweep else "compare several seeds with `lab.sweep`"
-        is_headline = found.is_inconclusive and not found.moves
+        is_headline = move in found.leading if found.moves else found.is_inconclusive
         doubt = "" if is_headline else _with_setting(move.row, _doubt(move, found.write))
         notes.append(Note(doubt, f"to decide, {advice}"))
     if names := dict.fromkeys(code(row.name) for row in found.overloaded):

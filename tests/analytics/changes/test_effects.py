@@ -113,6 +113,21 @@ def test_p99_is_recorded_as_outliers_beyond_a_limit_that_shows_it(factor, share)
     assert (change.measure, change.before, change.after, change.seeds) == ("tail", 0, share, 0)
 
 
+def test_single_runs_that_differ_need_no_correction_for_further_tests():
+    logs = np.tile([0.0, 0.2], 6)
+    weak = contrast(pieces_of(WAITS * np.exp(logs).repeat(10)))
+    confidence = 1 - 1.1 * stats.ttest_1samp(logs, 0).pvalue
+    assert not significant(weak, confidence=confidence)
+    tested = effects(weak, contrast(LIFO, name="app"), confidence=confidence)
+    assert sum(one.outcome == "found" for one in tested if one.stream is weak) == 3
+
+
+def test_a_total_outage_casts_no_doubt_on_the_lost_throughput():
+    found = overview(contrast(*[pieces_of(WAITS, failed=range(120))] * 2))
+    assert [move.metric for move in found.significant] == ["error_rate"] * 2 + ["throughput"]
+    assert not found.doubts
+
+
 def test_each_stream_has_one_delay_in_each_direction():
     tested = effects(contrast(LIFO), contrast(LIFO, name="app"))
     kept = without_repeats(record(effect) for effect in tested if effect.outcome == "found")
@@ -166,6 +181,14 @@ def test_ranking_puts_regressions_and_failures_first_and_load_last():
             [pieces_of(WAITS, failed=SLOWEST)],
             "`web` error rate rose from 0 % to 20 %.",
             ["`web` p99 latency fell from 1 s to 800 ms, but that excludes the new failures"],
+        ),
+        (
+            [pieces_of(np.where(WAITS == 1, slowest, WAITS / 2)) for slowest in (1, 9)],
+            (
+                "`web` p50 latency fell from 550 ms to 275 ms, but its p99 latency rose from 1 s "
+                "to 5 s (not significant)."
+            ),
+            ["to decide, run more seeds"],
         ),
         (
             [USUAL, LIFO],

@@ -74,7 +74,7 @@ def test_a_backlog_gets_a_column_and_a_caution():
     found = replayed(slots=2)
     assert [row[-1] for row in found._card.table.rows] == ["11 → 136*", "2 → 63*"]
     assert found.cautions == (
-        "a backlog in `free` and `paid` makes latency depend on the run's length",
+        "a backlog in `free`, `paid` makes latency depend on the run's length",
     )
 
 
@@ -117,6 +117,16 @@ def swept(**settings):
     return analytics.what_changed(results)
 
 
+def test_the_plot_of_a_sweep_begins_with_the_metric_of_its_headline():
+    def model(seed, slowest):
+        return {"time": list(range(120)), "duration": ([1.0] * 8 + [slowest + seed / 9] * 2) * 12}
+
+    found = analytics.what_changed(lab.sweep(model, {"slowest": [2, 8]}, seeds=3, workers=0))
+    after = next(trace for trace in lab.plot(found).data if trace.name == "after, a regression")
+    assert moves(found) == [("duration", "p99", True)]
+    assert list(after.y) == pytest.approx([8 + 1 / 9] * 12, rel=1e-3)
+
+
 def test_a_timeout_is_no_speed_up_in_a_sweep():
     found = swept(limit=[100, 0.2])
     assert [(change.measure, change.is_regression) for change in found.findings] == [
@@ -142,7 +152,7 @@ def test_text_cell_page_and_plot_agree():
     found = replayed(slots=2)
     assert str(found).startswith(f"{found.headline}\n\n{found._card.table.text()}")
     assert found._card.table.html() in found._repr_html_()
-    assert found._card.table.html() in comparison(found).body
+    assert found._card.table.html() in comparison(found).page()
     title = lab.plot(found).layout.title.text.replace("<br>", " ")
     assert f"{title}." == comparison(found).opening.sentence == found.headline.replace("`", "")
 
