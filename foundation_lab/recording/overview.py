@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import html
 import warnings
-from importlib import import_module
 from typing import TYPE_CHECKING
 
 from foundation_lab.clock import Clock
@@ -12,17 +11,8 @@ from foundation_lab.formatting import printable
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
-    from types import ModuleType
 
     from foundation_lab.recording.schema import Facts
-
-
-def cells() -> ModuleType:
-    """Return `foundation_lab.reporting.cells`, which is loaded only when a notebook shows a value.
-
-    A notebook asks the value itself for its HTML, so this is the one way up to `reporting`.
-    """
-    return import_module("foundation_lab.reporting.cells")
 
 
 def line(kind: str, facts: Facts, events: int, unit: str = "virtual seconds") -> str:
