@@ -19,6 +19,7 @@ from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.detection.trend_shapes import concluded
 from foundation_lab.analytics.explore.source import Query, Source
 from foundation_lab.analytics.explore.trends import examine
+from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.analytics.runs import AcrossSeeds
 from foundation_lab.analytics.series.slopes import Trend, can_be_tested, trend_of
 from foundation_lab.analytics.shapes.findings import Finding, find_trends
@@ -27,7 +28,7 @@ from foundation_lab.analytics.wording import trends as wording
 from foundation_lab.clock import Clock
 from foundation_lab.experiments.across_seeds import answers
 from foundation_lab.experiments.across_seeds.repeats import Run, repeat
-from foundation_lab.experiments.across_seeds.work import Part, Subject, Work, work_in
+from foundation_lab.experiments.across_seeds.work import STREAM, Part, Subject, Work, work_in
 from foundation_lab.presentation.prose import code, plain
 from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording.aggregates import intervals
@@ -96,7 +97,7 @@ def trends(
 
 def _of_run(run: Run, column: str, by: str | Sequence[str], confidence: float, time: str) -> _OfRun:
     work = work_in(run, column, by, time).with_times()
-    if isinstance(run, Recording) and time == "time":
+    if isinstance(run, Recording) and time == "time" and STREAM in work.subject.groups:
         query = Query(by=work.subject.groups, column=work.subject.column)
         histories = list(examine(Source.of(run, query)).values())
     else:
@@ -111,10 +112,11 @@ def _points(part: Part) -> Pieces:
 
 
 def _history(part: Part, work: Work) -> History:
-    """Return the history of a list that a model returned, or of a column by another time."""
+    """Return the history of values that are no stream, such as calls or a returned list."""
     write = Formatter(Clock(None, work.period[1]), work.subject.in_model_time)
     unit = SECONDS if work.subject.is_seconds else NUMBER
-    topic = Topic(" ".join(map(str, part.key)), "", unit, write)
+    quantity = LATENCY if work.subject.column == "duration" else ""
+    topic = Topic(" ".join(map(str, part.key)), quantity, unit, write)
     return history_of(topic, _points(part), work.period)
 
 
