@@ -1,6 +1,5 @@
 """The tables of a summary are frames of the run, and agree with its events."""
 
-
 import msgspec
 import numpy as np
 import polars as pl

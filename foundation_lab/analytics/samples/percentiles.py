@@ -44,8 +44,8 @@ from foundation_lab.analytics.subjects import (
     failures,
     messages_instead,
     mixes_requests,
+    note_on_overdue,
     service_calls_instead,
-    with_overdue_as_caution,
 )
 from foundation_lab.analytics.wording.percentiles import listed
 from foundation_lab.formatting import count_text
@@ -140,7 +140,7 @@ def percentiles(
         about = replace(about, lead=_lead(pooled, q))
     if any(table.is_correlated for table in tables):
         about = replace(about, cautions=(*about.cautions, rests_on_one_run(frame)))
-    return back(whole.rows, with_overdue_as_caution(about))
+    return back(whole.rows, replace(about, cautions=(*note_on_overdue(given), *about.cautions)))
 
 
 class _Table(NamedTuple):

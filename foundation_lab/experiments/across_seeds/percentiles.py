@@ -96,7 +96,7 @@ def percentiles(
             f"a percentile has none unless two seeds have values and {intervals.LEAST_BEYOND} "
             "values lie beyond it"
         )
-    cautions = answers.as_clauses(results.cautions)
+    cautions = list(results.cautions)
     if failing:
         share, text = max(failing)
         remark = Note(text, "`lab.percentiles` excludes it")

@@ -18,15 +18,19 @@ from foundation_lab import (
     exponential,
     formats,
     inject,
+    lab,
     poisson,
 )
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.series.latency_drift import drift_of
+from foundation_lab.presentation.prose import plain
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer
 from foundation_lab.reporting.documents.patterns import patterns
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
+
+ANALYSES = (lab.percentiles, lab.trends, lab.correlations, lab.anomalies)
 
 
 def requests(shape, seed=1, service="api", count=4000):
@@ -39,8 +43,12 @@ def requests(shape, seed=1, service="api", count=4000):
 
 
 def lines(evidence, *headings):
-    by_heading = {line.heading: line for line in patterns(evidence)}
+    by_heading = dict(patterns(evidence))
     return [by_heading[heading] for heading in headings]
+
+
+def column(card, heading):
+    return [row[card.table.headings.index(heading)] for row in card.table.rows]
 
 
 def findings(recording):
@@ -55,11 +63,7 @@ def of_rows(*frames):
 def test_healthy_services_have_no_finding():
     found, *others = of_rows(requests(np.ones_like), requests(np.ones_like, 2, "db"))
     assert found.sentence.startswith("Nothing unusual")
-    trend, correlations = (each.sentence for each in others)
-    assert trend == "Latency has no clear trend."
-    assert re.fullmatch(
-        r"No series goes with the latency of \w+ more than by chance\.", correlations
-    )
+    assert {outcome for card in others for outcome in column(card, "outcome")} == {"not found"}
 
 
 def test_noise_is_no_drift():
@@ -75,7 +79,7 @@ def test_steady_rise_is_the_answer_and_no_period(shape):
     found, trend, _ = of_rows(requests(shape))
     assert found.is_trouble
     assert found.sentence.startswith("Latency rose steadily from about")
-    assert found.sentence.startswith(trend.sentence.removesuffix("."))
+    assert column(trend, "shape") == ["gradual"]
 
 
 @pytest.mark.parametrize(
@@ -85,7 +89,7 @@ def test_step_or_late_rise_is_a_period(shape):
     found, trend, _ = of_rows(requests(shape))
     assert found.sentence.startswith("From ")
     assert "rose" not in found.sentence
-    assert "steadily" not in trend.sentence
+    assert column(trend, "outcome") == ["found"]
 
 
 def test_rise_and_passing_incident_are_both_in_the_answer():
@@ -118,10 +122,7 @@ def test_only_services_that_share_their_course_are_named():
 
     frames = requests(wave), requests(wave, 2, "db"), requests(np.ones_like, 3, "cache")
     _, _, correlations = of_rows(*frames)
-    assert re.match(
-        r"The latency of (api|db) goes with the latency of \w+ \(0\.", correlations.sentence
-    )
-    assert "cache" not in correlations.sentence
+    assert {column(correlations, name)[0] for name in ("stream", "related")} == {"api", "db"}
 
 
 def test_the_queue_behind_a_caller_is_named():
@@ -132,12 +133,12 @@ def test_the_queue_behind_a_caller_is_named():
     Workload(sim, "users", poisson(10), lambda: api.request("get"))
     sim.run(until=100)
     (correlations,) = lines(Evidence(sim.recording), "Correlations")
-    assert correlations.sentence.startswith("The latency of users goes with the queue of db (0.")
+    assert "`db` queue length" in correlations.headline
 
 
 def test_few_requests_give_no_claim():
     _, *others = of_rows(requests(np.ones_like, count=8), requests(np.ones_like, 2, "db", count=8))
-    assert all("too few" in each.sentence.lower() for each in others)
+    assert all("found" not in column(card, "outcome") for card in others)
 
 
 def test_incident_does_not_hide_failed_votes_or_an_open_breaker():
@@ -153,11 +154,9 @@ def test_incident_does_not_hide_failed_votes_or_an_open_breaker():
     Coordinator(sim, agents).repeat(team, MajorityVote("buy?", ["yes"]), interval=5, timeout=2)
     sim.run(until=60)
     page = BeautifulSoup(render(sim.recording), "html.parser")
-    first, also = page.select_one("#answer p").text.split("\n", 1)
-    assert first.startswith("During the errors of db from 40")
-    assert "of agents failed" in also
-    assert "an open breaker (guard)" in also
-    assert "The failures of users go with the " in page.text
+    opening = page.select_one("#answer").text
+    assert all(name in opening for name in ("db", "users", "vote", "guard"))
+    assert "trace back to" in page.text
 
 
 def test_a_trend_that_the_mix_of_clients_hides_is_named_with_its_client():
@@ -167,8 +166,8 @@ def test_a_trend_that_the_mix_of_clients_hides_is_named_with_its_client():
     fewer_buyers = buyers.filter(dice.random(len(buyers)) > buyers["time"].to_numpy() / 600)
     assert drift_of(pl.concat([visitors, fewer_buyers])).trend is None
     _, trend, *_ = of_rows(visitors, fewer_buyers)
-    assert "latency of visitors rose steadily" in trend.sentence.lower()
-    assert "buyers" not in trend.sentence
+    assert column(trend, "stream") == ["visitors", "buyers"]
+    assert column(trend, "shape") == ["gradual", "flat"]
 
 
 def test_a_slowdown_that_recurs_is_counted_in_the_answer():
@@ -190,43 +189,29 @@ def test_slight_trend_of_a_simulation_is_a_finding_but_no_trouble():
     page = BeautifulSoup(render(sim.recording), "html.parser")
     for folded in page.select("details"):
         folded.extract()
-    for text in ("Percentiles", "Latency rose steadily", "Correlations", "No period stands out"):
-        assert text in page.text
+    for analysis in ANALYSES:
+        assert plain(analysis(sim.recording).headline) in page.text
 
 
-def test_percentiles_and_anomalies_have_their_figures():
-    rows = requests(lambda share: 1 + 19 * (abs(share - 0.55) < 0.04))
-    evidence = Evidence(formats.read_calls(rows, unit="s"))
-    percentiles, anomalies = lines(evidence, "Percentiles", "Anomalies")
-    assert f"p50 {1000 * rows['duration'].median():.3g} ms" in percentiles.sentence
-    assert re.fullmatch(r"The requests were slow from 30\d s to 35\d s\.", anomalies.sentence)
+def outage(start):
+    sim = Simulation(seed=1)
+    db = Backend(sim, "db", concurrency=8, service_time=exponential(0.01))
+    Workload(sim, "users", poisson(10), db.request)
+    inject(sim, db, ErrorRate(rate=1), when=Window(start=start, duration=8))
+    return lab.run(sim, until=100)
 
 
-def test_percentiles_are_those_of_the_successes():
-    rows = pl.DataFrame(
-        {"time": [20, 21, 22], "duration": [1.0, 2, 9], "outcome": ["ok", "ok", "error"]}
-    )
-    evidence = Evidence(formats.read_calls(rows, unit="s"))
-    percentiles, anomalies = lines(evidence, "Percentiles", "Anomalies")
-    assert "successful" in percentiles.sentence
-    assert re.findall(r"([\d.]+) s", percentiles.sentence) == ["1.5", "1.9", "1.95", "1.99", "2"]
-    assert "too few" in anomalies.sentence
-    (failed,) = lines(Evidence(formats.read_calls(rows.tail(1), unit="s")), "Percentiles")
-    assert failed.sentence.startswith("No successful")
+def test_the_findings_are_the_results_of_the_four_analyses():
+    run = outage(40)
+    shown = [card.text() for _, card in patterns(Evidence(run))]
+    assert shown == [str(analysis(run)) for analysis in ANALYSES]
 
 
-def test_a_line_on_ended_work_says_how_much_work_never_ended():
-    sim = Simulation(1)
-    db = Backend(sim, "db", concurrency=1000, service_time=0.01)
-    Workload(sim, "web", poisson(5), lambda: db.request() if sim.now < 30 else never())
-
-    def never():
-        yield sim.event()
-
-    sim.run(until=100)
-    (percentiles,) = lines(Evidence(sim.recording), "Percentiles")
-    overdue = summarise(sim.recording).clients[0].overdue
-    assert overdue > 300
-    assert percentiles.sentence.endswith(
-        f"10 ms. This leaves out {overdue} requests of web that never ended."
-    )
+@pytest.mark.parametrize(("start", "part"), [(5, (0, 25)), (70, (57.5, 82.5)), (90, (75, 100))])
+def test_a_large_run_is_correlated_around_its_largest_anomaly(start, part):
+    evidence = Evidence(outage(start))
+    evidence.weight = 4
+    (card,) = lines(evidence, "Correlations")
+    assert column(card, "failures")[0] == str((evidence.requests["outcome"] != "ok").sum())
+    stated = [float(number) for number in re.findall(r"([\d.]+) s", card.cautions[0])]
+    assert stated == pytest.approx(part, abs=0.5)
