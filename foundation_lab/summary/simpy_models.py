@@ -127,7 +127,7 @@ class ModelProcess(msgspec.Struct, frozen=True):
 
 
 def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
-    """Return the resources, the one with the longest mean queue first; none for a part of a run.
+    """Return the resources, the one with the longest mean queue first.
 
     Those whose requests are unknown are left out.
     """

@@ -131,7 +131,7 @@ def test_run_prints_tables_and_saves_recording_and_report(path: Path, tmp_path: 
     assert f"recording  {Path('runs', folder.name)}\n" in done.stdout
     assert f"report     {Path('runs', folder.name, 'report.html')}\n" in done.stdout
     assert (folder / "report.html").stat().st_size > 10_000
-    for word in ("Requests", "success", "p50", "p99", "web", "Services", "breaker", "pool", "met"):
+    for word in ("stream", "error rate", "p50", "p99", "web", "Services", "breaker", "pool", "met"):
         assert word in done.stdout
     assert Recording.load(folder).digest == lab.run(path, until=10).digest
 
@@ -240,7 +240,7 @@ def test_full_disk_is_reported_and_the_summary_printed(
     ):
         done = command_line("run", path, "--until", 1, "--out", "r", folder=tmp_path)
     assert done.returncode == 2
-    assert "Throughput and latency" in done.stdout
+    assert "throughput" in done.stdout
     message = done.stderr.splitlines()[-1]
     assert re.match(r"error: the disk of .+ is full: r is not written; the run is ", message)
     if full == "all":
@@ -327,7 +327,7 @@ def test_tables_fit_the_width_of_the_terminal(columns: str, path: Path, tmp_path
     lines = done.stdout.splitlines()
     assert max(map(len, lines)) <= int(columns)
     assert "…" not in done.stdout
-    client = re.compile(r"web +[\d,]+ +[\d,]+ +[\d,]+ +[\d,]+ +[\d,]+ +\d+ +[\d.]+ %")
+    client = re.compile(r"web +[\d,]+ +[\d.]+ % +[\d.]+")
     assert any(client.search(line) for line in lines)
 
 
@@ -397,9 +397,9 @@ def test_run_with_aggregates_prints_tables_and_saves_a_file(path: Path, tmp_path
     (file,) = (tmp_path / "runs").iterdir()
     assert re.fullmatch(r"shop-7-[0-9a-f]{8}\.json", file.name)
     assert f"aggregates  runs{os.sep}{file.name}\n" in done.stdout
-    for word in ("Requests", "success", "p99", "web", "Services", "Durations", "met", "served"):
+    for word in ("Requests", "error rate", "p99", "web", "Services", "Durations", "met", "served"):
         assert word in done.stdout
-    assert "Run it with --keep events" in " ".join(done.stdout.split())
+    assert "use --keep events" in " ".join(done.stdout.split())
     assert Aggregates.load(file).digest == lab.aggregate(path, until=10).digest
 
 

@@ -2,11 +2,11 @@
 
 import re
 
-from rich.console import Console
 from typer.testing import CliRunner
 
 from foundation_lab.cli import app
 from foundation_lab.cli.printing import terminal
+from foundation_lab.presentation.card import Card
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.report import render
 from foundation_lab.telemetry import events as e
@@ -29,19 +29,16 @@ def test_cancelled_requests_and_times_are_the_same_in_both():
     script = [(1.0, e.request.Finished("web", outcome, None, 0.1)) for outcome in outcomes]
     script.append((75.0, e.fault.Injected("db", "f1", "outage", {})))
     recording = play(script, until=90.0)
-    console = Console(width=200)
-    with console.capture() as captured:
-        console.print(terminal.render(summarise(recording)))
-    lines = [re.split(r"\s{2,}", line.strip()) for line in captured.get().splitlines()]
-    heading = next(n for n, line in enumerate(lines) if "sent" in line)
-    printed = dict(zip(lines[heading], lines[heading + 2], strict=True))
+    text = terminal.render(Card(""), recording, summarise(recording)).plain
+    lines = [re.split(r"\s{2,}", line) for line in text.splitlines()]
 
     page = render(recording)
     shown = first_row(page, "clients")
     for name, count in (("ok", "4"), ("error", "2"), ("cancelled", "3")):
-        assert printed[name] == shown[name] == count
-    fault = next(line for line in lines if line[:2] == ["db", "outage"])
-    assert fault[2] == first_row(page, "faults")["from"] == "75 s"
+        assert shown[name] == count
+    assert ["web", "9", "55.6 %"] in [line[:3] for line in lines]
+    fault = next(line for line in lines if "db outage" in line)
+    assert fault[3] == first_row(page, "faults")["from"] == "75 s"
 
 
 def test_import_prints_the_period_and_the_answer_of_its_report(tmp_path):

@@ -32,7 +32,7 @@ def log(path="/cart"):
 def test_an_import_shows_its_answer_figures_and_routes():
     text = text_of(log())
     assert "25 % of 400 requests failed" in text
-    assert "400 requests 75 % succeeded 4 per second 250 ms p50 250 ms p99" in text
+    assert "400 requests 75 % succeeded 3 successes per second 250 ms p50 250 ms p99" in text
     assert re.search(r"/users/\{id\} \S+ 100 0 % 250 ms 250 ms", text)
 
 
@@ -42,8 +42,7 @@ def test_an_import_shows_nothing_that_only_a_simulation_has():
     headings = " ".join(column.name for table in tables(summary) for column in table.columns)
     for text in (text_of(recording), headings):
         assert not re.search(r"seed|virtual|complete|in flight|\bsent|started", text)
-    assert "2026-03-02 10:00:00 to 10:01:40 UTC" in terminal
-    assert re.search(r"400 +300 +100 +0 +0 +75 %", terminal)
+    assert "2026-03-02 10:00:00 to 10:01:40 UTC" in text_of(recording)
 
 
 def test_a_run_states_what_its_fault_did():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 from typing import Final
 
@@ -9,8 +10,11 @@ import polars as pl
 from msgspec.structs import replace
 
 from foundation_lab.analytics.calls.session_causes import absences
+from foundation_lab.analytics.metrics.definitions import measure
+from foundation_lab.analytics.metrics.ledger import pieces_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of
+from foundation_lab.recording.work.kinds import SESSIONS, work_named
 from foundation_lab.reporting.of_agents.models import token_tables
 from foundation_lab.reporting.tables import MAX_ROWS, Table
 from foundation_lab.summary.description import Column, Kind, columns_of
@@ -53,11 +57,15 @@ def for_agents(tables: Iterable[Table], recording: Recording, summary: Summary) 
 def _protocols(recording: Recording, summary: Summary) -> list[Table]:
     if not any(each.started or each.completed or each.failed for each in summary.protocols):
         return []
+    sessions = pieces_of(work_named(recording, SESSIONS.name))
     columns = columns_of(Protocol, _OF_PROTOCOLS)
     rows = []
     for each in summary.protocols:
-        successes = recording.sessions.filter(protocol=each.protocol, outcome="ok")
-        shown = replace(each, duration=Latency.of(successes["duration"]))
+        metrics = measure(sessions.of_group(each.protocol), recording.horizon)
+        latency = (
+            Latency() if math.isnan(metrics.p50) else Latency(p50=metrics.p50, p99=metrics.p99)
+        )
+        shown = replace(each, duration=latency)
         name, *figures = (get(shown) for _, get in columns)
         rows.append(("(other messages)" if name == NO_PROTOCOL else name, *figures))
     note = f"Durations exclude failed sessions. {_LOST_AND_LATE}"

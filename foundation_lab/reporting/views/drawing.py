@@ -108,7 +108,8 @@ class Windows:
 
         faults = []
         for row in by_start.to_dicts():
-            text = fault_name(row["kind"], row["service"])
+            same = by_start.filter(kind=row["kind"], start=row["start"], end=row["end"])
+            text = fault_name(row["kind"], *same["service"])
             faults.append(row | {"text": text})
         return faults
 

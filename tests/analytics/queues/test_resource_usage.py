@@ -57,14 +57,20 @@ def test_recording_without_a_model_has_no_rows():
     assert (usage.height, usage.columns) == (0, analytics.resource_usage(recorded()[0]).columns)
 
 
-def test_mistakes_name_their_remedy():
+def test_period_has_the_usage_of_that_time_in_the_whole_run():
+    run = recorded()[0]
+    expected = analytics.resource_usage(run, start=2, end=9)
+    assert analytics.resource_usage(run.between(2, 9)).equals(expected)
+
+
+def test_mistakes_name_their_remedy(tmp_path):
     runs = recorded()
     with pytest.raises(TypeError, match=r"runs\[0\]"):
         analytics.resource_usage(runs)
     with pytest.raises(ValueError, match="no time is left"):
         analytics.resource_usage(runs[0], start=18)
     with pytest.raises(ValueError, match="give the whole recording"):
-        analytics.resource_usage(runs[0].between(2, 9))
+        analytics.resource_usage(lab.load(runs[0].between(2, 9).save(tmp_path / "period")))
     with pytest.raises(ValueError, match="own unit of time"):
         analytics.resource_usage(runs[0], start="5m")
 

@@ -5,10 +5,8 @@ import re
 import polars as pl
 import pytest
 from bs4 import BeautifulSoup
-from rich.console import Console
 
 from foundation_lab import analytics, formats
-from foundation_lab.cli.printing import terminal
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer
 from foundation_lab.reporting.answer.totals import totals_of
@@ -66,9 +64,7 @@ def test_unknown_outcomes_are_no_success():
     assert "ok" not in page.stripped_strings
     assert "of which 0 failed" not in page.text
     assert "failures are unknown" in explore(recording).body
-    summary, console = summarise(recording), Console(record=True)
-    console.print(terminal.render(summary))
-    for text in (recording._repr_html_(), summary._repr_html_(), console.export_text()):
+    for text in (recording._repr_html_(), summarise(recording)._repr_html_()):
         assert "unknown" in text
         assert not re.search(r"100\s%|\bok\b", text)
     assert "It is unknown how many" in str(analytics.investigate(recording.between(10, 390)))

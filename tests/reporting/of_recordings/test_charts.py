@@ -277,10 +277,10 @@ def test_faults_and_alerts_are_named_above_the_plot_without_overlap() -> None:
     recording = lab.run("failing_database", until=40, overrides=changes)
     figure = charts.throughput(recording, width="2s")
     names = {note.text: note for note in figure.layout.annotations}
-    assert set(names) == {"outage of db", "slowdown of db", "errors_high", "breaker_open"}
+    assert set(names) == {"db outage", "db slowdown", "errors_high", "breaker_open"}
     assert {(note.y, note.yanchor) for note in names.values()} == {(1, "bottom")}
-    assert names["outage of db"].yshift != names["errors_high"].yshift
-    assert names["slowdown of db"].xanchor == "right"
+    assert names["db outage"].yshift != names["errors_high"].yshift
+    assert names["db slowdown"].xanchor == "right"
     assert "windows of 2 s" in figure.layout.title.subtitle.text
 
 

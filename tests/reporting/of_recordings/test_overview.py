@@ -73,7 +73,7 @@ def test_each_harmed_stream_has_panels_and_the_others_do_not_lower_its_latency()
     drawn, headings = first_picture(run)
     assert headings == [
         "requests of orders: latency of the successful ones (s)",
-        "requests of orders: ended per second",
+        "requests of orders: started per second",
         "messages of dispatch_jobs: latency (s)",
         "tenders of contract_net: latency (s)",
     ]
@@ -97,7 +97,7 @@ def test_clients_of_a_run_without_faults_are_not_pooled_either():
     drawn, headings = first_picture(lab.run(shop, until=20))
     assert headings == [
         "requests of reads: latency (ms)",
-        "requests of reads: ended per second",
+        "requests of reads: started per second",
         "requests of writes: latency (ms)",
     ]
     medians = [drawn.shapes("p50", panel)[0][0][1] for panel in (0, 2)]

@@ -12,7 +12,8 @@ from foundation_lab.clock import Clock
 def blank_recording(seconds, begin=0):
     """Return what views need of a recording without faults, beside the data that they are given."""
     facts = SimpleNamespace(name="shop", sample_rate=None, unknown_outcomes=())
-    return SimpleNamespace(facts=facts, horizon=(begin, begin + seconds), clock=Clock(), counts={})
+    span = begin, begin + seconds
+    return SimpleNamespace(facts=facts, horizon=span, _extent=span, clock=Clock(), counts={})
 
 
 def parsed(html):

@@ -100,9 +100,9 @@ def test_faults_are_bands_and_merge_across_less_than_half_a_window():
     windows = Windows((0, 100), Clock(), 10)
     bands = parsed(windows.bands(windows.faults(recording)))
     assert [(each.get("title"), *percents(each).values()) for each in bands] == [
-        ("slowdown of api", 5, 4),
-        ("slowdown of db", 10, 20),
-        ("slowdown of db", 36, 24),
+        ("api slowdown", 5, 4),
+        ("db slowdown", 10, 20),
+        ("db slowdown", 36, 24),
     ]
 
 

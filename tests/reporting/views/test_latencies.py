@@ -118,7 +118,7 @@ def test_empty_panel_says_why(explored, group, text):
 def test_faults_are_bands_over_the_heat_map_and_in_the_legend(explored):
     page = parsed(explored((1, 0, 1, "ok"), recording=with_faults(("db", 10, 40))).body)
     assert percents(of_class(page, "band")[0]) == {"left": 10, "width": 30}
-    assert "fault on: slowdown of db" in text_of(of_class(page, "legend")[0])
+    assert "fault on: db slowdown" in text_of(of_class(page, "legend")[0])
 
 
 def test_there_are_at_most_75_windows():

@@ -202,7 +202,7 @@ def test_fault_is_a_band_in_the_lane_of_its_service_only(play):
     view = play(service("api"), service("db"), recording=with_faults(("db", 5, 7), until=20))
     bands = [[percents(band) for band in of_class(lane, "band")] for lane in parts(view, "lane")]
     assert bands == [[], [{"left": 25, "width": 10}]]
-    assert "fault on: slowdown of db" in view.body
+    assert "fault on: db slowdown" in view.body
 
 
 @pytest.mark.parametrize(("period", "now"), [(None, 3), ((0, 2), 1), ((4, 5), 5), ((4, 4), 4)])

@@ -329,7 +329,7 @@ def test_model_can_state_the_role(stated, role):
 def test_items_count_from_the_warm_up_and_in_a_part_of_the_run():
     assert recorded(overloaded, warm_up=40).work()["start"].to_list() == list(range(40, 50))
     assert usage(overloaded, warm_up=40)["mean_item_wait"] == 44.5
-    assert recorded(overloaded).between(10, 25).work()["start"].to_list() == [10, 11, 12]
+    assert recorded(overloaded).between(10, 25).work()["start"].to_list() == list(range(10, 25))
 
 
 def test_saved_recording_keeps_the_roles(tmp_path):
