@@ -1,7 +1,6 @@
 """``foundation-lab new``: all that it writes runs."""
 
 import errno
-import html
 import runpy
 
 import pytest
@@ -10,6 +9,7 @@ from typer.testing import CliRunner
 from foundation_lab.cli import app
 from foundation_lab.cli.output_files import created
 from tests.cli.running import command_line, refused
+from tests.verdicts.case import words
 
 
 def test_scenario_and_test_run_and_the_last_line_says_what_is_next(tmp_path):
@@ -18,10 +18,10 @@ def test_scenario_and_test_run_and_the_last_line_says_what_is_next(tmp_path):
     folder = tmp_path / "my projects" / "null"
     run = command_line("run", "null.yaml", folder=folder)
     assert (run.returncode, run.stderr) == (0, "")
-    sentence = " ".join(run.stdout.rpartition("\n\n")[2].split())
-    assert sentence.startswith("Because of the slowdown of db from 09:01:00 to 09:01:30")
+    sentence = " ".join(run.stdout.partition("\n\n")[0].replace("`", "").split())
+    assert sentence.startswith("db slowdown (09:01:00–09:01:30")
     (report,) = folder.glob("runs/*/report.html")
-    assert sentence in " ".join(html.unescape(report.read_text(encoding="utf-8")).split())
+    assert sentence in words(report.read_text(encoding="utf-8"))
     names = runpy.run_path(str(folder / "test_null.py"))
     assert len([test() for name, test in names.items() if name.startswith("test_")]) == 2
 

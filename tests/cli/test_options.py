@@ -90,15 +90,15 @@ def test_saved_scenario_is_run_with_another_seed(typed):
 def test_aggregates_of_a_standstill_say_so(typed):
     stuck = "--until 100 --set services.db.service_time=1e9"
     words = " ".join(typed(f"run shop.yaml --keep aggregates {stuck}").stdout.split())
-    assert "web stood still" in words
-    assert "were overdue" in words
+    assert "`web` requests stood still" in words
+    assert "94 stuck requests" in words
 
 
 @pytest.mark.parametrize("keep", ["aggregates", "events"])
 def test_requests_that_outlast_the_run_are_named(typed, keep):
     slow = "--until 100 --set services.db.service_time=1000 --set services.db.concurrency=200"
     words = " ".join(typed(f"run shop.yaml --keep {keep} {slow}").stdout.split())
-    assert re.search(r"web(, \d+)? take too long for this run to judge", words)
+    assert "94 `web` requests take too long for this run to judge" in words
 
 
 def test_failed_function_leaves_its_aggregates(typed):

@@ -108,7 +108,7 @@ def metrics_in(table):
 
 
 def periods_in(page):
-    (table,) = (text for text in re.findall(r"(?s)<table.*?</table>", page) if ">period<" in text)
+    table = page.partition("Streams by period")[2].partition("</table>")[0]
     rows = re.findall(r"(?s)<tr.*?</tr>", table)
     return [list(map(words, re.findall(r"(?s)<t[dh]\b.*?</t[dh]>", row))) for row in rows]
 

@@ -150,7 +150,10 @@ def _requests(summary: AggregateSummary) -> Section:
         for client in summary.clients
     ]
     numeric = ("count", "error rate", "throughput", *_PERCENTILES, "in flight")
-    return Section("Requests", TextTable(("client", *numeric), rows, numeric), SUCCESSES_ONLY)
+    note = SUCCESSES_ONLY
+    if stuck := summary.requests.overdue:
+        note += f" The error rate includes {count_text(stuck, 'stuck request')}."
+    return Section("Requests", TextTable(("client", *numeric), rows, numeric), note)
 
 
 def _counted_services(summary: AggregateSummary) -> Section:

@@ -13,10 +13,11 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 import numpy as np
 
 from foundation_lab.formatting import nice_width
+from foundation_lab.presentation.prose import plain
 from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.incidents import fault_name
 from foundation_lab.reporting.drawing.scales import Scale, Tick, round_step
 from foundation_lab.reporting.drawing.texts import some_names, text_width
+from foundation_lab.summary.fault_names import name_faults
 from foundation_lab.summary.spans import fault_spans, merge_spans
 
 if TYPE_CHECKING:
@@ -109,7 +110,7 @@ class Windows:
         faults = []
         for row in by_start.to_dicts():
             same = by_start.filter(kind=row["kind"], start=row["start"], end=row["end"])
-            text = fault_name(row["kind"], *same["service"])
+            text = plain(name_faults(same["kind", "service"].iter_rows()))
             faults.append(row | {"text": text})
         return faults
 
