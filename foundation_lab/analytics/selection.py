@@ -26,6 +26,7 @@ from foundation_lab.analytics.display import about_of, described
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.runs import Sweep
 from foundation_lab.analytics.subjects import unmixed, with_scope
+from foundation_lab.analytics.unparsed_columns import cautions_on_columns
 from foundation_lab.clock import Moment
 from foundation_lab.errors import UnknownName
 from foundation_lab.instants import latest
@@ -116,21 +117,30 @@ def _selecting(
         only = {name: value for name in added if (value := keywords.pop(name, None)) is not None}
         rows = own[0].name
         source = arguments[0] if arguments else keywords.get(rows)
+        time = keywords.get("time", "time") if "time" in known else None
         if not only:
-            return with_scope(analysis(*arguments, **keywords), source)
+            return _qualified(analysis(*arguments, **keywords), source, time)
         call = definition.bind(*arguments, **keywords)
         given = call.arguments
-        time = given.get("time", "time")
         period = {name: only[name] for name in of_result if name in only}
         _refuse_sweep(given[rows], only)
         if of_rows := {name: value for name, value in only.items() if name not in period}:
-            given[rows] = _selected(given[rows], of_rows, given.get("by") or (), time)
-        result = with_scope(analysis(*call.args, **call.kwargs), source)
-        return _noted(_cut(result, period, time) if period else result, only)
+            given[rows] = _selected(given[rows], of_rows, given.get("by") or (), time or "time")
+        result = _qualified(analysis(*call.args, **call.kwargs), source, time)
+        return _noted(_cut(result, period, time or "time") if period else result, only)
 
     selecting.__doc__ = _documented(analysis.__doc__ or "", {name: texts[name] for name in added})
     shown = with_parameters(selecting, [*own, *(keyword(name, _TYPES[name]) for name in added)])
     return cast("Function", explains_keywords(shown))
+
+
+def _qualified(result: Any, source: object, time: str | None) -> Any:
+    """Return a result that says what it could not see in a dataframe."""
+    if about := about_of(result):
+        are_all_used = about.column in {"", "value"}
+        if cautions := cautions_on_columns(source, time, are_all_used=are_all_used):
+            result = described(result, replace(about, cautions=(*about.cautions, *cautions)))
+    return with_scope(result, source)
 
 
 def _refuse_sweep(source: object, only: Mapping[str, Any]) -> None:

@@ -17,7 +17,8 @@ from foundation_lab.analytics.frames import Timed, as_polars, holds_seconds, tim
 from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.analytics.metrics.streams import Stream, streams_of
 from foundation_lab.analytics.named_series.table import holds_series, values_in
-from foundation_lab.analytics.subjects import require_calls, unmixed
+from foundation_lab.analytics.subjects import refuse_several, require_calls, unmixed
+from foundation_lab.analytics.unparsed_columns import cautions_on_columns, parsed
 from foundation_lab.analytics.usage.reading import period_of
 from foundation_lab.clock import Clock, Moment
 from foundation_lab.errors import UnknownName
@@ -243,6 +244,8 @@ def _of_frame(data: Any, query: Query) -> Source:
     if isinstance(data, Recording):
         frame = dataframes.with_facts_of(data, data.frame(SAMPLE))
     require_calls(frame)
+    refuse_several(frame)
+    frame = parsed(frame, query.time, query.groups)
     rows, _ = as_polars(frame)
     has_times = query.time != "time" or _has_time_column(rows, frame)
     if not has_times:
@@ -261,7 +264,10 @@ def _of_frame(data: Any, query: Query) -> Source:
     period = float(times.min()), float(times.max())
     clock = Clock.of(timed.origin or dataframes.start_of(data), period[1])
     write = Formatter(clock, timed.about.in_model_time)
-    scope = Scope(keys, period, write, has_times=has_times, origin=timed.origin)
+    cautions = cautions_on_columns(rows, None, are_all_used=not (is_work or query.column))
+    scope = Scope(
+        keys, period, write, has_times=has_times, origin=timed.origin, cautions=tuple(cautions)
+    )
     return Source(data, query, scope, found)
 
 

@@ -16,6 +16,7 @@ from foundation_lab.analytics.relations.compared_series import MOST_GROUPS
 from foundation_lab.analytics.relations.correlation_significance import Pairs, clear_lags, p_values
 from foundation_lab.analytics.relations.evidence import LATENCIES, Evidence, Series
 from foundation_lab.analytics.relations.pairs import PAIRS, table_of_pairs
+from foundation_lab.recording.aggregates.intervals import wilson
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -86,7 +87,7 @@ def compare_streams(
 def degradation(series: Series) -> float:
     """Return the `change_size` from the best to the worst stretch of a series, net of its noise.
 
-    A steady error rate is no change. It ranks by the throughput that it costs instead.
+    A steady error rate is no change. It ranks by the throughput that it surely costs instead.
     """
     values = series.known
     if len(values) < 2:
@@ -98,7 +99,9 @@ def degradation(series: Series) -> float:
     best, worst = means.min() + noise, means.max() - noise
     size = change_size(series.metric, best, worst) if worst > best else 0.0
     if series.metric == "error_rate":
-        return max(size, change_size("throughput", 1 - values.mean(), 1))
+        total = int(series.counts.sum())
+        at_least = wilson(round(values.mean() * total), total, 0.95).low or 0.0
+        return max(size, change_size("throughput", 1 - at_least, 1))
     return size
 
 

@@ -10,6 +10,7 @@ import polars as pl
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.tabular.columns import HEADINGS, find
+from foundation_lab.tables.timestamps import ticks_per_second
 
 if TYPE_CHECKING:
     from foundation_lab.tables.table import Table
@@ -26,9 +27,6 @@ _ELAPSED: Final = re.compile(
 _MOSTLY: Final = 0.8
 """The share of a column that must look like times. The times of a long table start again for each
 series, and half of the steps between measured values go down."""
-
-_EPOCH_YEARS: Final = (1e9, 2.2e9)
-"""The Unix timestamps from 2001 to 2039, in seconds."""
 
 
 def time_heading(table: Table) -> str:
@@ -51,7 +49,7 @@ def time_heading(table: Table) -> str:
         if is_label and not named:
             return dated_heading(table) or _timestamp_heading(table) or candidate
         return candidate
-    if _are_timestamps(numbers) or (named and _count_time(numbers)):
+    if ticks_per_second(numbers) or (named and _count_time(numbers)):
         return candidate
     if not named and _ELAPSED.fullmatch(candidate.strip()):
         # A date in each row tells the time better, but one that lasts for many rows is a label.
@@ -83,7 +81,7 @@ def _timestamp_heading(table: Table) -> str | None:
     """Return the heading of a column of Unix timestamps; a size in bytes may be as large."""
     for heading, column in zip(table.headings, table.frame, strict=True):
         numbers = _numbers(column)
-        if numbers is not None and _are_timestamps(numbers) and _are_regular(numbers):
+        if numbers is not None and ticks_per_second(numbers) and _are_regular(numbers):
             return heading
     return None
 
@@ -101,15 +99,6 @@ def _numbers(column: pl.Series) -> np.ndarray | None:
     cells = column.str.strip_chars() if column.dtype == pl.String else column
     numbers = cells.cast(pl.Float64, strict=False).drop_nulls().to_numpy()
     return numbers if len(numbers) > _MOSTLY * len(column) else None
-
-
-def _are_timestamps(numbers: np.ndarray) -> bool:
-    """Return whether numbers count seconds since 1970, or milli-, micro- or nanoseconds."""
-    earliest, latest = _EPOCH_YEARS
-    return any(
-        earliest * scale <= numbers.min() and numbers.max() < latest * scale
-        for scale in (1, 1e3, 1e6, 1e9)
-    )
 
 
 def _count_time(numbers: np.ndarray) -> bool:

@@ -288,7 +288,7 @@ def test_caption_says_if_some_streams_are_not_compared(streams):
         ("latency", [1] * 20 + [40] * 20, np.log(39 / 2)),  # less a noise of 1 on either side
         ("latency", [1, 9] * 20, 0),
         ("latency", [3], 0),
-        ("failures", [0.5] * 40, np.log(2)),
+        ("failures", [0.5] * 40, -np.log(1 - 0.4512345)),  # the lower bound for 200 of 400
     ],
 )
 def test_degradation(name, values, size):

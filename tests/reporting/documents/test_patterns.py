@@ -190,7 +190,7 @@ def test_slight_trend_of_a_simulation_is_a_finding_but_no_trouble():
     for folded in page.select("details"):
         folded.extract()
     for analysis in ANALYSES:
-        assert plain(analysis(sim.recording).headline) in page.text
+        assert plain(analysis(sim.recording).headline) in " ".join(page.text.split())
 
 
 def outage(start):

@@ -1,0 +1,36 @@
+from datetime import UTC, datetime
+
+import polars as pl
+import pytest
+
+from foundation_lab import analytics, lab
+
+START = datetime(2026, 3, 2, 12, tzinfo=UTC)
+
+
+@pytest.mark.parametrize("ticks", [1, 10**3, 10**6, 10**9])
+def test_unix_timestamps_are_dates(ticks):
+    times = [(int(START.timestamp()) + second) * ticks for second in range(120)]
+    frame = pl.DataFrame({"at": times, "mib": range(100, 340, 2)})
+    row = lab.trends(frame, time="at").frame.row(0, named=True)
+    assert (row["start"], row["slope"]) == (START, pytest.approx(2))
+    cautions = analytics.conclusion(analytics.trend(frame, "mib", time="at")).cautions
+    assert any("`at`" in caution for caution in cautions) == (ticks > 1)
+
+
+def test_percentages_are_numbers_and_other_units_get_a_caution():
+    frame = pl.DataFrame(
+        {"cpu": ["4.5%", "-", "5.5 %"], "disk": ["1,5%", "2%", "3%"], "load": [1, 2, 3]}
+    )
+    result = lab.percentiles(frame.to_pandas(), q=0.5)
+    assert result.frame.rows() == [("cpu", 2, 5), ("load", 3, 2)]
+    (caution,) = result.cautions
+    assert ("`disk`" in caution, "`cpu`" in caution) == (True, False)
+    assert "`cpu`" in analytics.conclusion(analytics.percentiles(frame)).cautions[0]
+    assert not analytics.conclusion(analytics.percentiles(frame, "load")).cautions
+
+
+def test_a_group_column_stays_text():
+    frame = pl.DataFrame({"rollout": ["5%", "50%"], "duration": [2, 1]})
+    result = lab.percentiles(frame, by="rollout")
+    assert (result.frame["rollout"].to_list(), result.cautions) == (["5%", "50%"], ())
