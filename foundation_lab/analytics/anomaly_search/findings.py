@@ -39,7 +39,7 @@ class Anomaly(NamedTuple):
         end: Its end, which it excludes.
         inside: The metrics of the interval, in each seed that shows it.
         outside: The metrics of the time without anomalies, in the same seeds.
-        outcome: Whether it is significant, or only large.
+        outcome: Whether it is significant, only large, or "not found" since chance explains it.
         is_of_series: Whether its values are samples, whose tail means nothing.
     """
 
@@ -113,7 +113,7 @@ class Findings(NamedTuple):
     """One subject in one run.
 
     Attributes:
-        anomalies: Its significant and its undecided anomalies.
+        anomalies: Its anomalies, with any outcome.
         baseline: Its metrics outside these.
         is_testable: Whether it has enough values to show what is normal.
         drift: The logarithm of the factor by which its values changed gradually.

@@ -26,9 +26,11 @@ _SHORTEST: Final = 4
 _LEAST_RISE: Final = 0.2
 """The share by which a peak exceeds the mean arrival rate."""
 
+_LEAST_DELAY: Final = math.log(1.6)
+
 
 def find_slow_peaks(starts: Numbers, slowness: Numbers) -> list[Period]:
-    """Return the peaks of the arrival rate in which the `slowness` of calls doubles."""
+    """Return the peaks of the arrival rate in which calls have a clearly higher `slowness`."""
     if np.isfinite(slowness).sum() < FEWEST_VALUES or not np.ptp(starts):
         return []
     counts, _ = np.histogram(starts - starts.min(), _WINDOWS)
@@ -45,8 +47,9 @@ def find_slow_peaks(starts: Numbers, slowness: Numbers) -> list[Period]:
     usual, periods = slowness[outside(peaks, len(starts)) & ~np.isnan(slowness)], []
     for peak in peaks:
         inside = slowness[peak.calls][~np.isnan(slowness[peak.calls])]
-        if min(len(inside), len(usual)) >= FEWEST_VALUES and OF_LOGARITHMS.is_large(
-            usual.mean(), max(inside.mean(), usual.mean())
+        if (
+            min(len(inside), len(usual)) >= FEWEST_VALUES
+            and inside.mean() - usual.mean() >= _LEAST_DELAY
         ):
             error = float(np.nanstd(slowness)) / math.sqrt(len(inside))
             periods.append(peak._replace(score=float(inside.mean() - usual.mean()) / error))

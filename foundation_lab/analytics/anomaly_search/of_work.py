@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
+from foundation_lab.analytics.anomaly_search.backlogs import is_random_backlog, service_times
 from foundation_lab.analytics.anomaly_search.findings import (
     ERROR_RATE,
     RISE,
@@ -66,7 +67,8 @@ _APART_FROM_ZERO: Final = 0.3
 """If p10 of the positive durations exceeds this share of their median, zeros are a class of their
 own, such as cache hits. For the waits in a queue, the share is 0.15."""
 
-_KINDS: Final = {FAILING: ERROR_RATE, SLOW: RISE}
+_LEAST_SCORE: Final = 4
+"""The standard errors of an undecided rise if its values were independent; else it is noise."""
 
 _IN_WINDOW: Final = 20
 _MOST_WINDOWS: Final = 60
@@ -117,7 +119,7 @@ def search_work(
     search = find_periods(judged, blocks)
     residuals = search.slowness - search.drift
     periods = _all_periods(judged, search.periods, residuals)
-    candidates = _candidates(periods, search.slowness, subjects)
+    candidates = _candidates(periods)
     blockage = _blockage(calls, horizon)
     if blockage and not any(
         kind == ERROR_RATE and own.end > blockage.begin for kind, own, _ in candidates
@@ -125,6 +127,11 @@ def search_work(
         periods.append(blockage)
         candidates.append(_Candidate(THROUGHPUT, blockage, Outcome.FOUND))
     candidates = candidates or _undecided(judged.failed, residuals, subjects)
+    candidates = _without_backlogs(candidates, calls, subjects)
+    is_usual = outside(
+        [own for _, own, outcome in candidates if outcome is Outcome.FOUND], len(calls)
+    )
+    periods = [period for period in periods if not is_usual[period.calls].all()]
 
     work = _as_work(calls, horizon)
     starts = np.sort(judged.start)
@@ -152,7 +159,7 @@ def search_work(
 def _all_periods(calls: Calls, found: list[Period], slowness: Numbers) -> list[Period]:
     """Add slow tails, rush hours and growing error rates to the periods that stand out sharply."""
     is_usual = outside(found, len(calls))
-    periods = [*found, *find_slow_tails(calls, np.where(is_usual, slowness, np.nan))]
+    periods = [*found, *find_slow_tails(np.where(is_usual, slowness, np.nan))]
     is_usual = outside(periods, len(calls))
     peaks = find_slow_peaks(calls.start, np.where(is_usual, slowness, np.nan))
     periods += [peak for peak in peaks if is_usual[peak.calls].all()]
@@ -171,8 +178,7 @@ def _sustained_failures(failed: Numbers) -> list[Period]:
     low = mean_effect(sections, _CONFIDENCE, are_sections=True).low
     if low is None or low <= 2 * usual:
         return []
-    score = float(sections.mean() - usual) * math.sqrt(len(failed[rise])) / float(failed.std())
-    return [Period(np.arange(rise.start, rise.stop), score, frozenset({FAILING}))]
+    return [Period(np.arange(rise.start, rise.stop), _score(failed, rise), frozenset({FAILING}))]
 
 
 def _rescaled(calls: Calls) -> Calls:
@@ -202,30 +208,26 @@ def _is_open(calls: Calls, horizon: Interval) -> Numbers:
     return np.asarray(is_stuck | np.isnan(calls.failed))
 
 
-def _candidates(periods: list[Period], slowness: Numbers, subjects: int) -> list[_Candidate]:
+def _candidates(periods: list[Period]) -> list[_Candidate]:
     """Return the periods of each kind, so that failures and a delay are dated separately."""
-    usual = slowness[outside(periods, len(slowness))]
-    median, tail = percentiles_of(usual[~np.isnan(usual)], [0.5, 0.99])
-    candidates = []
-    for finding, kind in _KINDS.items():
-        own = [each for each in periods if finding in each.findings]
-        for period in merge_overlaps(own, _BRIEF_DIP if kind == RISE else 0):
-            inside = slowness[period.calls]
-            outcome = Outcome.FOUND
-            if kind == RISE:
-                outcome = _outcome_of_delay(
-                    inside[~np.isnan(inside)] - median, tail - median, period.score, subjects
-                )
-            if outcome is not Outcome.NOT_FOUND:
-                candidates.append(_Candidate(kind, period, outcome))
+    return [
+        _Candidate(kind, period, Outcome.FOUND)
+        for finding, kind, reach in ((FAILING, ERROR_RATE, 0), (SLOW, RISE, _BRIEF_DIP))
+        for period in merge_overlaps([own for own in periods if finding in own.findings], reach)
+    ]
+
+
+def _without_backlogs(
+    candidates: list[_Candidate], calls: Calls, subjects: int
+) -> list[_Candidate]:
+    """Mark the candidates as "not found" if ordinary queueing explains all of them."""
+    if {each.kind for each in candidates} != {RISE}:
+        return candidates
+    periods = [each.period for each in candidates]
+    service, is_usual = service_times(calls), outside(periods, len(calls))
+    if all(is_random_backlog(calls, service, own.calls, is_usual, subjects) for own in periods):
+        return [each._replace(outcome=Outcome.NOT_FOUND) for each in candidates]
     return candidates
-
-
-def _outcome_of_delay(slowness: Numbers, tail: float, score: float, subjects: int) -> Outcome:
-    level = float(np.median(slowness))
-    if len(slowness) >= FEWEST_VALUES and OF_LOGARITHMS.huge_rise <= level < tail + math.log(2):
-        return Outcome.UNDECIDED
-    return Outcome.FOUND
 
 
 def _blockage(calls: Calls, horizon: Interval) -> Period | None:
@@ -252,9 +254,19 @@ def _undecided(failed: Numbers, slowness: Numbers, subjects: int) -> list[_Candi
     for kind, values, scale in ((ERROR_RATE, failed, OF_FAILURES), (RISE, slowness, OF_LOGARITHMS)):
         known = np.flatnonzero(~np.isnan(values))
         rise = find_undecided(values[known] / strictness(subjects), scale)
-        if rise and np.count_nonzero(values) >= FEWEST_AFFECTED:
+        if (
+            rise
+            and np.count_nonzero(values) >= FEWEST_AFFECTED
+            and _score(values[known], rise) >= _LEAST_SCORE
+        ):
             return [_Candidate(kind, Period(known[rise], 0.0, frozenset()), Outcome.UNDECIDED)]
     return []
+
+
+def _score(values: Numbers, rise: slice) -> float:
+    inside, usual = values[rise], np.delete(values, rise)
+    error = values.std() * math.sqrt(1 / len(inside) + 1 / len(usual))
+    return float((inside.mean() - usual.mean()) / error)
 
 
 def _interval(calls: Calls, starts: Numbers, horizon: Interval) -> Interval:

@@ -73,7 +73,8 @@ def across_seeds(seeds: Sequence[Findings], subjects: int) -> list[Anomaly]:
         if rest := [span for span in spans if not any(map(span.row.overlaps, anomalies))]:
             counted = _at_random_times(rest, len(seeds), length)
             is_largest = all(
-                counted.size > each.size for each in filter(counted.overlaps, anomalies)
+                counted.size > each.size + math.log(2)
+                for each in filter(counted.overlaps, anomalies)
             )
             anomalies += [counted] if is_largest or counted.outcome is Outcome.FOUND else []
     return anomalies
@@ -174,7 +175,7 @@ def _of_single_runs(
     """Return the anomalies that seeds have at the same time, and the others of each kind."""
     by_kind: dict[str, list[Span]] = {}
     for seed, findings in enumerate(seeds):
-        for each in findings.anomalies:
+        for each in (own for own in findings.anomalies if own.outcome is not Outcome.NOT_FOUND):
             by_kind.setdefault(each.kind, []).append(Span(seed, each.start, each.end, each))
     shared, scattered = [], []
     for spans in by_kind.values():

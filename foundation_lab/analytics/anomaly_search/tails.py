@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.analytics.autocorrelation import neighbour_correlation
+from foundation_lab.analytics.anomaly_search.backlogs import fills_and_drains
 from foundation_lab.analytics.metrics.definitions import percentiles_of
 from foundation_lab.analytics.series.excursions import FEWEST_AFFECTED, FEWEST_VALUES, USUAL_SHARE
-from foundation_lab.analytics.series.unusual_periods import SLOW, Calls, Period, outside
+from foundation_lab.analytics.series.unusual_periods import SLOW, Period, outside
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
@@ -33,15 +33,11 @@ _MOST_EDGES: Final = 150
 _MOST_SCANS: Final = 10
 
 _LEAST_RISE: Final = math.log(2)
-_LEAST_RISE_OF_QUEUE: Final = math.log(5)
-_QUEUE_CORRELATION: Final = 0.3
-"""If successive slow calls are this alike, they share a queue, whose p99 doubles by chance."""
-
-_SUSTAINED: Final = 8
-"""The backlog behind one long call is gone after this many times its duration."""
+_LEAST_RISE_OF_QUEUE: Final = math.log(6)
+"""The rise of p99. That of a queue which other calls bypass doubles by chance."""
 
 
-def find_slow_tails(calls: Calls, slowness: Numbers) -> list[Period]:
+def find_slow_tails(slowness: Numbers) -> list[Period]:
     """Return the periods with a far higher p99, among the calls whose `slowness` is not NaN."""
     candidates: list[Period] = []
     rest = np.flatnonzero(~np.isnan(slowness))
@@ -54,18 +50,20 @@ def find_slow_tails(calls: Calls, slowness: Numbers) -> list[Period]:
         bursts = np.split(rest[slow], np.flatnonzero(gaps > _LONGEST_GAP * mean_gap) + 1)
         score = math.sqrt(2 * evidence)
         candidates += [
-            Period(burst, score, frozenset({SLOW}))
+            Period(np.arange(burst[0], burst[-1] + 1), score, frozenset({SLOW}))
             for burst in bursts
             if len(burst) >= FEWEST_AFFECTED
         ]
         rest = np.delete(rest, slice(slow[0], slow[-1] + 1))
-    periods = [each._replace(calls=np.arange(each.begin, each.end)) for each in candidates]
-    baseline = _p99(slowness[outside(periods, len(calls))])
-    return [
-        period
-        for period, slow in zip(periods, candidates, strict=True)
-        if _p99(slowness[period.calls]) - baseline >= _least_rise(calls[slow.calls])
-    ]
+    return [each for each in candidates if _is_far_higher(each, candidates, slowness)]
+
+
+def _is_far_higher(period: Period, candidates: list[Period], slowness: Numbers) -> bool:
+    """Compare a period's p99 with the baseline; for a backlog, that includes other backlogs."""
+    inside = slowness[period.calls]
+    is_backlog = fills_and_drains(np.exp(inside[~np.isnan(inside)]))
+    baseline = _p99(slowness[outside([period] if is_backlog else candidates, len(slowness))])
+    return _p99(inside) - baseline >= (_LEAST_RISE_OF_QUEUE if is_backlog else _LEAST_RISE)
 
 
 def _densest(values: Numbers) -> tuple[float, Numbers]:
@@ -96,14 +94,6 @@ def _scan(events: Numbers, length: int) -> tuple[float, slice]:
     ratio[(inside <= expected) | (expected > 1 - USUAL_SHARE)] = 0
     best = ratio.argmax()
     return len(events) * float(ratio[best]), slice(first[best], last[best] + 1)
-
-
-def _least_rise(slow: Calls) -> float:
-    """Return the logarithm of the factor by which p99 must rise, given a period's slow calls."""
-    if neighbour_correlation(slow.duration - slow.duration.mean()) < _QUEUE_CORRELATION:
-        return _LEAST_RISE
-    is_sustained = np.ptp(slow.start) >= _SUSTAINED * np.max(slow.end - slow.start)
-    return _LEAST_RISE_OF_QUEUE if is_sustained else math.inf
 
 
 def _p99(values: Numbers) -> float:

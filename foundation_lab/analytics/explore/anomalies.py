@@ -103,7 +103,7 @@ class Verdict(NamedTuple):
     Attributes:
         subjects: All that were examined.
         entries: The significant anomalies and then the undecided ones, the largest first.
-        rare: The large anomalies of too few seeds to speak for the system.
+        dismissed: Large changes that ordinary queueing explains, or that too few seeds show.
         failing: The subjects with a high error rate outside anomalies, the highest first.
         stuck: Those with stuck work outside anomalies.
         drifting: Those without anomalies whose values change gradually.
@@ -113,7 +113,7 @@ class Verdict(NamedTuple):
 
     subjects: Sequence[Tested]
     entries: Sequence[Entry]
-    rare: Sequence[Entry]
+    dismissed: Sequence[Entry]
     failing: Sequence[Tested]
     stuck: Sequence[Tested]
     drifting: Sequence[Tested]
@@ -203,7 +203,7 @@ def judge(study: Study[Summary]) -> Verdict:
     entries = [*of_subjects, *(each for each in of_pools if _adds_to(of_subjects, *each))]
     entries.sort(key=lambda each: (each.anomaly.outcome is not Outcome.FOUND, -each.anomaly.size))
     shown = [each for each in entries if each.anomaly.outcome is not Outcome.NOT_FOUND]
-    rare = [each for each in entries if each.anomaly.outcome is Outcome.NOT_FOUND]
+    dismissed = [each for each in entries if each.anomaly.outcome is Outcome.NOT_FOUND]
     failing = [
         own
         for own in subjects
@@ -214,7 +214,7 @@ def judge(study: Study[Summary]) -> Verdict:
     return Verdict(
         subjects,
         shown,
-        rare=[each for each in rare if each.anomaly.is_large],
+        dismissed=[each for each in dismissed if each.anomaly.is_large],
         failing=sorted(failing, key=lambda own: -own.error_rate),
         stuck=[own for own in subjects if own.stuck],
         drifting=[own for own in drifting if not any(each.subject is own for each in shown)],

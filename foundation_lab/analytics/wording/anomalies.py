@@ -116,10 +116,9 @@ def footer(verdict: Verdict) -> list[str]:
 def cautions(verdict: Verdict) -> list[str]:
     """Return what the table does not show."""
     texts = _lasting_problems(verdict)
-    texts += [
-        with_variant(each.subject.variant.phrase, describe(each))
-        for each in verdict.rare[:_MOST_NAMED]
-    ]
+    for entry in verdict.dismissed[:1]:
+        reason = "" if len(entry.subject.seeds) > 1 else ", which ordinary queueing can explain"
+        texts.append(with_variant(entry.subject.variant.phrase, describe(entry) + reason))
     if verdict.untested:
         names = first_few(
             (_in_variant(code(own.label.name), own) for own in verdict.untested), _MOST_NAMED

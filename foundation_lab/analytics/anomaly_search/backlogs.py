@@ -1,0 +1,98 @@
+"""Tells the backlog that a healthy queue builds by chance from an incident.
+
+The latencies in a queue depend on each other, but its arrivals and service times do not. A backlog
+has a cause if more calls arrived, if they were served more slowly, or if service paused for longer
+than its heavy tail explains.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+
+from foundation_lab.analytics.anomaly_search.findings import strictness
+from foundation_lab.analytics.autocorrelation import neighbour_correlation
+from foundation_lab.analytics.metrics.definitions import percentiles_of
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.series.unusual_periods import Calls
+
+_LARGEST_FACTOR: Final = 8
+"""A p99 that rises more than this is worth reporting, whatever its cause."""
+
+_SLOW: Final = 0.1
+"""Calls below this share of a period's p99 have bypassed its queue, as cache hits do."""
+
+_QUEUE_CORRELATION: Final = 0.3
+_LEAST_VARIATION: Final = 0.2
+"""Successive latencies in a backlog are at least this alike, and vary by this share overall."""
+
+_LEAST_SCORE: Final = 4.0
+_LEVEL: Final = 0.03
+_LONGEST: Final = 15
+"""The number of service times from which their tail is extrapolated."""
+
+
+def service_times(calls: Calls) -> Numbers:
+    """Return how long each success was next in line, which one server spends serving it."""
+    by_end = np.flatnonzero(calls.has_latency)
+    by_end = by_end[np.argsort(calls.end[by_end], kind="stable")]
+    ends, times = calls.end[by_end], np.full(len(calls), np.nan)
+    times[by_end] = np.minimum(ends - calls.start[by_end], np.diff(ends, prepend=-np.inf))
+    return times
+
+
+def is_random_backlog(
+    calls: Calls, service: Numbers, period: Numbers, is_usual: Numbers, subjects: int
+) -> bool:
+    """Return whether the calls at the positions `period` may have queued without any cause."""
+    inside, usual = period[calls.has_latency[period]], is_usual & calls.has_latency
+    if not len(inside) or usual.sum() <= _LONGEST or not service[usual].any():
+        return False
+    latencies = calls.duration[inside]
+    (peak,) = percentiles_of(latencies, [0.99])
+    median, tail = percentiles_of(calls.duration[usual], [0.5, 0.99])
+    is_within_reach = peak * median < tail * min(tail, _LARGEST_FACTOR * median) * strictness(
+        subjects
+    )
+    return (
+        is_within_reach
+        and fills_and_drains(latencies)
+        and _arrival_score(calls.start, period) < _LEAST_SCORE
+        and _rank_score(service[inside], service[usual]) < _LEAST_SCORE
+        and _expected_above(float(service[inside].max()), service[usual]) > _LEVEL / subjects
+    )
+
+
+def fills_and_drains(latencies: Numbers) -> bool:
+    """Return whether the slow ones of successive latencies rise and fall as in one queue."""
+    latencies = latencies[latencies >= _SLOW * percentiles_of(latencies, [0.99])[0]]
+    mean = latencies.mean()
+    is_smooth = neighbour_correlation(latencies - mean) + 2 / len(latencies) > _QUEUE_CORRELATION
+    return is_smooth and bool(latencies.std() > _LEAST_VARIATION * mean)
+
+
+def _arrival_score(starts: Numbers, period: Numbers) -> float:
+    """Return the standard errors by which the first half of a period has more arrivals."""
+    filling = starts[period[: len(period) // 2 + 1]]
+    expected = len(starts) * np.ptp(filling) / (np.ptp(starts) or 1)
+    return 2 * (math.sqrt(len(filling) - 1) - math.sqrt(expected))
+
+
+def _rank_score(inside: Numbers, usual: Numbers) -> float:
+    """Return the standard errors by which the first of some values rank above others, at most."""
+    ranks = np.sort(usual).searchsorted(inside) / len(usual) - 0.5
+    counts = np.arange(1, len(ranks) + 1)
+    return float(np.max(ranks.cumsum() / np.sqrt(counts * (1 + counts / len(usual)) / 12)))
+
+
+def _expected_above(value: float, usual: Numbers) -> float:
+    """Return how many values of a run reach a value, if their tail is a power law (Hill, 1975)."""
+    threshold, *longest = np.sort(usual)[-_LONGEST - 1 :]
+    if not 0 < threshold < value:
+        return _LONGEST
+    excess = float(np.log(np.divide(longest, threshold)).sum())
+    return float(_LONGEST * (excess / (excess + math.log(value / threshold))) ** _LONGEST)
