@@ -23,8 +23,11 @@ if TYPE_CHECKING:
 _LARGEST_FACTOR: Final = 8
 """A p99 that rises more than this is worth reporting, whatever its cause."""
 
+_BYPASS: Final = 0.01
+"""Calls below this share of the usual p99 have bypassed the queue, as cache hits do."""
+
 _SLOW: Final = 0.1
-"""Calls below this share of a period's p99 have bypassed its queue, as cache hits do."""
+"""Calls above this share of a period's p99 show the shape of its backlog."""
 
 _QUEUE_CORRELATION: Final = 0.3
 _LEAST_VARIATION: Final = 0.2
@@ -36,43 +39,42 @@ _LONGEST: Final = 15
 """The number of service times from which their tail is extrapolated."""
 
 
-def service_times(calls: Calls) -> Numbers:
-    """Return how long each success was next in line, which one server spends serving it."""
-    by_end = np.flatnonzero(calls.has_latency)
-    by_end = by_end[np.argsort(calls.end[by_end], kind="stable")]
-    ends, times = calls.end[by_end], np.full(len(calls), np.nan)
-    times[by_end] = np.minimum(ends - calls.start[by_end], np.diff(ends, prepend=-np.inf))
-    return times
-
-
-def is_random_backlog(
-    calls: Calls, service: Numbers, period: Numbers, is_usual: Numbers, subjects: int
-) -> bool:
+def is_random_backlog(calls: Calls, period: Numbers, is_usual: Numbers, subjects: int) -> bool:
     """Return whether the calls at the positions `period` may have queued without any cause."""
-    inside, usual = period[calls.has_latency[period]], is_usual & calls.has_latency
-    if not len(inside) or usual.sum() <= _LONGEST or not service[usual].any():
+    median, tail = percentiles_of(calls.duration[is_usual & calls.has_latency], [0.5, 0.99])
+    has_queued = calls.has_latency & (calls.duration > _BYPASS * tail) & (calls.end > calls.start)
+    inside, usual = period[has_queued[period]], is_usual & has_queued
+    if not len(inside) or usual.sum() <= _LONGEST:
         return False
-    latencies = calls.duration[inside]
-    (peak,) = percentiles_of(latencies, [0.99])
-    median, tail = percentiles_of(calls.duration[usual], [0.5, 0.99])
-    is_within_reach = peak * median < tail * min(tail, _LARGEST_FACTOR * median) * strictness(
-        subjects
-    )
+    slow, service = slow_ones(calls.duration[inside]), _service_times(calls, has_queued)
+    reach = min(tail / median, _LARGEST_FACTOR) if median > 0 else _LARGEST_FACTOR
     return (
-        is_within_reach
-        and fills_and_drains(latencies)
+        percentiles_of(slow, [0.99])[0] < tail * reach * strictness(subjects)
+        and share_a_queue(slow)
+        and bool(slow.std() > _LEAST_VARIATION * slow.mean())
         and _arrival_score(calls.start, period) < _LEAST_SCORE
         and _rank_score(service[inside], service[usual]) < _LEAST_SCORE
         and _expected_above(float(service[inside].max()), service[usual]) > _LEVEL / subjects
     )
 
 
-def fills_and_drains(latencies: Numbers) -> bool:
-    """Return whether the slow ones of successive latencies rise and fall as in one queue."""
-    latencies = latencies[latencies >= _SLOW * percentiles_of(latencies, [0.99])[0]]
-    mean = latencies.mean()
-    is_smooth = neighbour_correlation(latencies - mean) + 2 / len(latencies) > _QUEUE_CORRELATION
-    return is_smooth and bool(latencies.std() > _LEAST_VARIATION * mean)
+def slow_ones(latencies: Numbers) -> Numbers:
+    """Return those of a period's latencies that may have waited in its queue."""
+    return np.asarray(latencies[latencies >= _SLOW * percentiles_of(latencies, [0.99])[0]])
+
+
+def share_a_queue(latencies: Numbers) -> bool:
+    """Return whether successive latencies are alike; a few seem less so than they are."""
+    correlation = neighbour_correlation(latencies - latencies.mean())
+    return correlation + 2 / len(latencies) > _QUEUE_CORRELATION
+
+
+def _service_times(calls: Calls, has_queued: Numbers) -> Numbers:
+    """Return how long each call was next in line, which one server spends serving it."""
+    by_end = np.flatnonzero(has_queued)[np.argsort(calls.end[has_queued], kind="stable")]
+    ends, times = calls.end[by_end], np.full(len(calls), np.nan)
+    times[by_end] = np.minimum(ends - calls.start[by_end], np.diff(ends, prepend=-np.inf))
+    return times
 
 
 def _arrival_score(starts: Numbers, period: Numbers) -> float:

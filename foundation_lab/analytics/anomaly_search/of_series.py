@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from typing import TYPE_CHECKING, Final
 
@@ -21,10 +22,12 @@ from foundation_lab.analytics.anomaly_search.profiles import Profile
 from foundation_lab.analytics.metrics.definitions import measure
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.series.excursions import (
+    FEWEST_AFFECTED,
     FEWEST_VALUES,
     OF_LOGARITHMS,
     USUAL_SHARE,
     Excursion,
+    Scale,
     find_excursions,
     find_undecided,
     fit_drift,
@@ -42,13 +45,18 @@ _LATENCY_OR_ERRORS: Final = re.compile(
 
 _MOST_WINDOWS: Final = 200
 
+_FINE: Final = OF_LOGARITHMS._replace(least_rise=math.log(1.05))
+"""A steady metric, such as an availability, matters long before it moves by a quarter."""
+
 
 def is_low_normal(name: str, unit: str) -> bool:
     """Return whether a series holds latencies or errors, whose drops are no anomalies."""
     return unit == SECONDS or bool(_LATENCY_OR_ERRORS.search(name))
 
 
-def find_shifts(values: Numbers, *, only_rises: bool) -> list[Excursion]:
+def find_shifts(
+    values: Numbers, scale: Scale = OF_LOGARITHMS, *, only_rises: bool
+) -> list[Excursion]:
     """Return the lasting departures of finite values from their baseline; drops score below 0.
 
     The baseline is the median, unless the first quarter of the series has another level.
@@ -57,14 +65,14 @@ def find_shifts(values: Numbers, *, only_rises: bool) -> list[Excursion]:
         return []
     scaled = _scaled(values)
     if only_rises:
-        shifts = find_excursions(scaled, OF_LOGARITHMS)
+        shifts = find_excursions(scaled, scale)
     else:
-        shifts = _both_ways(scaled, float(np.median(scaled)))
+        shifts = _both_ways(scaled, scale, float(np.median(scaled)))
         quarter = int(USUAL_SHARE * len(values))
         early = sum(max(min(end, quarter) - begin, 0) for begin, end, _ in shifts)
         at_both_ends = len(shifts) > 1 and (shifts[0].begin, shifts[-1].end) == (0, len(values))
         if early >= quarter or at_both_ends:
-            shifts = _both_ways(scaled, float(np.median(scaled[: shifts[0].end]))) or shifts
+            shifts = _both_ways(scaled, scale, float(np.median(scaled[: shifts[0].end]))) or shifts
     # The beginning of a long shift may also have been found on its own.
     return [
         shift
@@ -89,11 +97,17 @@ def search_series(
     """Search one of several `subjects`, whose values are the latencies of `samples`."""
     samples = samples[samples.has_latency]
     times, values, outcome = samples.start, samples.wait, Outcome.FOUND
-    shifts = [slice(begin, end) for begin, end, _ in find_shifts(values, only_rises=only_rises)]
-    stretches = [*shifts, *_spikes(values, shifts, subjects)]
+    sides = np.zeros(len(values))
+    for begin, end, score in find_shifts(values, only_rises=only_rises) or find_shifts(
+        values, _FINE, only_rises=only_rises
+    ):
+        sides[begin:end] = np.sign(score)
+    sides[sides == 0] = _spikes(values[sides == 0], subjects)
+    stretches = _runs(sides > 0) + ([] if only_rises else _runs(sides < 0))
     scaled = _scaled(values)
     drift = float(fit_drift(scaled)[-1]) if len(values) else 0.0
-    if not stretches and (doubt := find_undecided_shift(values, subjects, only_rises=only_rises)):
+    is_level = not stretches and abs(drift) < math.log(2)
+    if is_level and (doubt := find_undecided_shift(values, subjects, only_rises=only_rises)):
         stretches, outcome = [doubt], Outcome.UNDECIDED
 
     ends = np.append(times, horizon[1])[times.searchsorted(times, "right")]
@@ -103,10 +117,7 @@ def search_series(
     for stretch, interval in zip(stretches, intervals, strict=True):
         inside = measure(samples[stretch], whole)
         kind = RISE if inside.mean > baseline.mean else DROP
-        if kind == RISE or not only_rises:
-            anomalies.append(
-                Anomaly(kind, *interval, [inside], [baseline], outcome, is_of_series=True)
-            )
+        anomalies.append(Anomaly(kind, *interval, [inside], [baseline], outcome, is_of_series=True))
     windows = min(max(len(values) // 2, 1), _MOST_WINDOWS)
     signals = {RISE: scaled} if only_rises else {RISE: scaled, DROP: -scaled}
     return Findings(
@@ -127,35 +138,31 @@ def _scaled(values: Numbers) -> Numbers:
     return values if scaled is None else scaled
 
 
-def _both_ways(scaled: Numbers, baseline: float) -> list[Excursion]:
+def _both_ways(scaled: Numbers, scale: Scale, baseline: float) -> list[Excursion]:
     """Search the heavier side first, and the other side without what was found there."""
     shifts, deviations = [], scaled - baseline
     for sign in (1, -1) if deviations.mean() >= 0 else (-1, 1):
-        for begin, end, score in find_excursions(sign * deviations, OF_LOGARITHMS, baseline=0.0):
+        for begin, end, score in find_excursions(sign * deviations, scale, baseline=0.0):
             shifts.append(Excursion(begin, end, sign * score))
             deviations[begin:end] = 0
     return sorted(shifts)
 
 
-def _spikes(values: Numbers, shifts: list[slice], subjects: int) -> list[slice]:
-    """Return the runs of values that lie far outside the range of nearly all others."""
-    is_usual = np.ones(len(values), dtype=bool)
-    for shift in shifts:
-        is_usual[max(shift.start - 1, 0) : shift.stop + 1] = False
-    if is_usual.sum() < FEWEST_VALUES:
-        return []
-    usual = np.sort(values[is_usual])
-    trimmed = 4
-    low, high = usual[trimmed], usual[-1 - trimmed]
-    middle = np.median(usual)
-    # Skewed values have a long tail on one side, which ratios describe better than distances.
-    reach = 1.5 + strictness(subjects) / 2
-    top = middle + reach * max(high - middle, middle - low)
-    bottom = middle - reach * max(high - middle, middle - low)
-    if middle > 0:
-        top = max(top, middle * (high / middle) ** reach)
-    else:
-        top += high - middle
-    is_spike = is_usual & ((values > top) | (values < bottom)) & ~np.isclose(values, middle, atol=0)
-    edges = np.flatnonzero(np.diff(is_spike, prepend=False, append=False))
+def _spikes(values: Numbers, subjects: int) -> Numbers:
+    """Return 1 for a value far above the range of nearly all others, -1 far below, and else 0."""
+    if len(values) < FEWEST_VALUES:
+        return np.zeros(len(values))
+    trimmed = max(FEWEST_AFFECTED - 1, len(values) // 100)
+    low, middle, high = np.sort(values)[[trimmed, len(values) // 2, -1 - trimmed]]
+    is_rare_count = middle == 0 and np.array_equal(values, values.round())
+    spread = max(high - middle, middle - low, float(is_rare_count), _FINE.least_noise * abs(middle))
+    reach = 2 + strictness(subjects) / 2 + FEWEST_VALUES / len(values)
+    top, bottom = middle + reach * spread, middle - reach * spread
+    if low > 0:  # ratios describe the long tail of skewed values better than distances
+        top = max(top, middle * (high / middle) ** (reach - 1 / 2))
+    return np.asarray(1.0 * (values > top) - (values < bottom))
+
+
+def _runs(is_marked: Numbers) -> list[slice]:
+    edges = np.flatnonzero(np.diff(is_marked, prepend=False, append=False))
     return [slice(begin, end) for begin, end in edges.reshape(-1, 2)]

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.anomaly_search.backlogs import is_random_backlog, service_times
+from foundation_lab.analytics.anomaly_search.backlogs import is_random_backlog
 from foundation_lab.analytics.anomaly_search.findings import (
     ERROR_RATE,
     RISE,
@@ -63,10 +63,6 @@ _CONFIDENCE: Final = 0.99
 _BRIEF_DIP: Final = 0.5
 """A dip between two delays is no recovery if it is shorter than this share of both."""
 
-_APART_FROM_ZERO: Final = 0.3
-"""If p10 of the positive durations exceeds this share of their median, zeros are a class of their
-own, such as cache hits. For the waits in a queue, the share is 0.15."""
-
 _LEAST_SCORE: Final = 4
 """The standard errors of an undecided rise if its values were independent; else it is noise."""
 
@@ -112,26 +108,20 @@ def search_work(
     """Search the calls of one of several `subjects`."""
     order = calls.order()
     has_outcome = ~np.isnan(calls.failed[order])
-    judged = _rescaled(calls[order[has_outcome]])
+    judged = calls[order[has_outcome]]
     order = np.append(order[has_outcome], order[~has_outcome])
     calls = calls[order]
 
     search = find_periods(judged, blocks)
     residuals = search.slowness - search.drift
-    periods = _all_periods(judged, search.periods, residuals)
-    candidates = _candidates(periods)
+    candidates = _candidates(_all_periods(judged, search.periods, residuals))
     blockage = _blockage(calls, horizon)
     if blockage and not any(
         kind == ERROR_RATE and own.end > blockage.begin for kind, own, _ in candidates
     ):
-        periods.append(blockage)
         candidates.append(_Candidate(THROUGHPUT, blockage, Outcome.FOUND))
     candidates = candidates or _undecided(judged.failed, residuals, subjects)
     candidates = _without_backlogs(candidates, calls, subjects)
-    is_usual = outside(
-        [own for _, own, outcome in candidates if outcome is Outcome.FOUND], len(calls)
-    )
-    periods = [period for period in periods if not is_usual[period.calls].all()]
 
     work = _as_work(calls, horizon)
     starts = np.sort(judged.start)
@@ -153,13 +143,13 @@ def search_work(
         Timeline.of(work, horizon, anomalies, windows),
         Profile.of(work, horizon, judged.start, signals),
     )
-    return Searched(findings, merge_overlaps(periods), order)
+    return Searched(findings, _as_rows(candidates, search.periods, len(calls)), order)
 
 
 def _all_periods(calls: Calls, found: list[Period], slowness: Numbers) -> list[Period]:
     """Add slow tails, rush hours and growing error rates to the periods that stand out sharply."""
     is_usual = outside(found, len(calls))
-    periods = [*found, *find_slow_tails(np.where(is_usual, slowness, np.nan))]
+    periods = [*found, *find_slow_tails(calls, np.where(is_usual, slowness, np.nan))]
     is_usual = outside(periods, len(calls))
     peaks = find_slow_peaks(calls.start, np.where(is_usual, slowness, np.nan))
     periods += [peak for peak in peaks if is_usual[peak.calls].all()]
@@ -181,19 +171,12 @@ def _sustained_failures(failed: Numbers) -> list[Period]:
     return [Period(np.arange(rise.start, rise.stop), _score(failed, rise), frozenset({FAILING}))]
 
 
-def _rescaled(calls: Calls) -> Calls:
-    """Return calls whose durations have no unit, and are raised so that zeros have a logarithm.
-
-    For the waits in a queue, the amount that is added is about one service time.
-    """
-    latencies = calls.duration[calls.has_latency]
-    positive = latencies[latencies > 0]
-    if not len(positive):
-        return calls
-    zeros = 1 - len(positive) / len(latencies)
-    low, median = percentiles_of(positive, [0.1, 0.5])
-    offset = zeros / 1000 if low > _APART_FROM_ZERO * median else zeros
-    return replace(calls, duration=calls.duration.clip(0) / median + offset)
+def _as_rows(candidates: list[_Candidate], sharp: list[Period], count: int) -> list[Period]:
+    """Return the periods for `analytics.anomalies`, which keeps `sharp` ones apart at any dip."""
+    found = [each.period for each in candidates if each.outcome is Outcome.FOUND]
+    is_new = outside(sharp, count)
+    further = [each for each in found if is_new[each.calls].any()]
+    return merge_overlaps([*sharp, *further]) if found else []
 
 
 def _as_work(calls: Calls, horizon: Interval) -> Pieces:
@@ -224,8 +207,8 @@ def _without_backlogs(
     if {each.kind for each in candidates} != {RISE}:
         return candidates
     periods = [each.period for each in candidates]
-    service, is_usual = service_times(calls), outside(periods, len(calls))
-    if all(is_random_backlog(calls, service, own.calls, is_usual, subjects) for own in periods):
+    is_usual = outside(periods, len(calls))
+    if all(is_random_backlog(calls, own.calls, is_usual, subjects) for own in periods):
         return [each._replace(outcome=Outcome.NOT_FOUND) for each in candidates]
     return candidates
 

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.analytics.anomaly_search.backlogs import fills_and_drains
+from foundation_lab.analytics.anomaly_search.backlogs import share_a_queue, slow_ones
 from foundation_lab.analytics.metrics.definitions import percentiles_of
 from foundation_lab.analytics.series.excursions import FEWEST_AFFECTED, FEWEST_VALUES, USUAL_SHARE
-from foundation_lab.analytics.series.unusual_periods import SLOW, Period, outside
+from foundation_lab.analytics.series.unusual_periods import SLOW, Calls, Period, outside
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
@@ -36,8 +36,11 @@ _LEAST_RISE: Final = math.log(2)
 _LEAST_RISE_OF_QUEUE: Final = math.log(6)
 """The rise of p99. That of a queue which other calls bypass doubles by chance."""
 
+_SUSTAINED: Final = 8
+"""The backlog behind one long call is gone after this many times its duration."""
 
-def find_slow_tails(slowness: Numbers) -> list[Period]:
+
+def find_slow_tails(calls: Calls, slowness: Numbers) -> list[Period]:
     """Return the periods with a far higher p99, among the calls whose `slowness` is not NaN."""
     candidates: list[Period] = []
     rest = np.flatnonzero(~np.isnan(slowness))
@@ -55,13 +58,18 @@ def find_slow_tails(slowness: Numbers) -> list[Period]:
             if len(burst) >= FEWEST_AFFECTED
         ]
         rest = np.delete(rest, slice(slow[0], slow[-1] + 1))
-    return [each for each in candidates if _is_far_higher(each, candidates, slowness)]
+    return [each for each in candidates if _is_far_higher(each, candidates, calls, slowness)]
 
 
-def _is_far_higher(period: Period, candidates: list[Period], slowness: Numbers) -> bool:
+def _is_far_higher(
+    period: Period, candidates: list[Period], calls: Calls, slowness: Numbers
+) -> bool:
     """Compare a period's p99 with the baseline; for a backlog, that includes other backlogs."""
     inside = slowness[period.calls]
-    is_backlog = fills_and_drains(np.exp(inside[~np.isnan(inside)]))
+    own = calls[period.calls[~np.isnan(inside)]]
+    is_backlog = share_a_queue(slow_ones(own.duration))
+    if np.ptp(own.start) < (_SUSTAINED if is_backlog else 2) * _p99(own.end - own.start):
+        return False
     baseline = _p99(slowness[outside([period] if is_backlog else candidates, len(slowness))])
     return _p99(inside) - baseline >= (_LEAST_RISE_OF_QUEUE if is_backlog else _LEAST_RISE)
 

@@ -138,7 +138,7 @@ def largest_anomaly(streams: list[StreamRows], timed: Timed[Any], *, must_fail: 
 
 def _of_groups(timed: Timed[Any], groups: Sequence[str]) -> _Found:
     every, rows, subjects = _calls(timed.rows, timed, []), [], []
-    positions = positions_by_group(timed.rows, groups, every)
+    positions = positions_by_group(timed.rows, groups, every.order())
     moved = np.full(len(every), "", dtype="U4")
     for key, members in positions.items():
         subjects.append(own := _search(_label(timed, key), every[members], None, len(positions)))

@@ -47,6 +47,7 @@ _COLUMNS: Final = {
 
 _CONFIDENCE: Final = 0.95
 _NOTABLE_DRIFT: Final = math.log(1.5)
+_SMALL_STREAM: Final = 2_000
 _MOST_PANELS: Final = 12
 
 _REGULAR: Final = 0.15
@@ -172,7 +173,7 @@ def examine(source: Source) -> Summary:
     pooled = {
         label: search_work(Calls.joined(parts), horizon, count).findings
         for label, parts in pools.items()
-        if len(parts) > 1
+        if sum(len(part) < _SMALL_STREAM for part in parts) > 1
     }
     return Summary(found, pooled)
 

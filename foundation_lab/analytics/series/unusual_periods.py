@@ -9,7 +9,6 @@ from typing import Any, Final, NamedTuple
 
 import numpy as np
 import polars as pl
-from numpy.lib.stride_tricks import sliding_window_view
 
 from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.outcomes import is_large_change_of_share
@@ -18,6 +17,7 @@ from foundation_lab.analytics.series.excursions import (
     FEWEST_VALUES,
     MOST_BLOCKS,
     OF_LOGARITHMS,
+    USUAL_SHARE,
     Scale,
     find_excursions,
     fit_drift,
@@ -178,8 +178,9 @@ def periods_of_calls(calls: pl.DataFrame, groups: Sequence[str] = ()) -> pl.Data
     """Return the periods of a recording's calls, as if each group were given alone."""
     outermost = drop_nested(calls, groups)
     every, rows = Calls.of_rows(outermost), []
-    for key, members in positions_by_group(outermost, groups, every).items():
-        own = every[members]
+    by_end = np.argsort(every.end, kind="stable")
+    for key, members in positions_by_group(outermost, groups, by_end).items():
+        own = every[np.sort(members)]
         own = own[own.order()]
         periods = merge_overlaps(find_periods(own).periods)
         rows += [
@@ -198,15 +199,14 @@ def drop_nested(calls: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:
 
 
 def positions_by_group(
-    rows: pl.DataFrame, groups: Sequence[str], calls: Calls
+    rows: pl.DataFrame, groups: Sequence[str], order: Numbers
 ) -> dict[tuple[Any, ...], Numbers]:
-    """Return the positions of each group's rows, with the groups ordered by their first end."""
+    """Return the positions of each group's rows, as an `order` of all rows lists them."""
     if not groups:
-        return {(): np.arange(len(rows))}
-    numbered = rows.select(groups).with_row_index(ROW)
+        return {(): order}
+    numbered = rows.select(groups).with_row_index(ROW)[order]
     parts = numbered.partition_by(groups, as_dict=True, maintain_order=True)
-    positions = {key: part[ROW].to_numpy() for key, part in parts.items()}
-    return dict(sorted(positions.items(), key=lambda group: calls.end[group[1]].min()))
+    return {key: part[ROW].to_numpy() for key, part in parts.items()}
 
 
 def find_periods(calls: Calls, most_blocks: int = MOST_BLOCKS) -> Search:
@@ -333,9 +333,21 @@ def _find_releases(calls: Calls, numbers: Numbers, slowness: Numbers) -> Iterato
         return
     by_end = np.argsort(calls.end[numbers], kind="stable")
     values = slowness[by_end]
-    if sliding_window_view(values, FEWEST_AFFECTED).mean(axis=1).max() < _OF_STALLS.least_rise:
+    brief, long = (
+        _moving_means(values, max(size, FEWEST_AFFECTED))
+        for size in (0, 2 * len(values) // MOST_BLOCKS)
+    )
+    if (
+        min(brief.max(), long.max() - np.quantile(long, USUAL_SHARE).clip(max=0))
+        < _OF_STALLS.least_rise
+    ):
         return  # this saves the second search in most groups
     for begin, end, score in find_excursions(values, _OF_STALLS):
         period = Period(np.sort(numbers[by_end[begin:end]]), score, frozenset({SLOW}))
         if end - begin >= OF_FAILURES.least_rise * (period.end - period.begin):
             yield period
+
+
+def _moving_means(values: Numbers, size: int) -> Numbers:
+    sums = np.cumsum(np.append(0.0, values))
+    return np.asarray((sums[size:] - sums[:-size]) / size)
