@@ -115,7 +115,6 @@ def names():
         ("analytics.sweep", "lab.sweep"),
         ("lab.compare", "analytics.what_changed(run, other_run)"),
         ("lab.open", "lab.load"),
-        ("lab.anomalies", "analytics.anomalies"),
     ],
 )
 def test_a_natural_guess_is_refused_with_a_call_that_works(

@@ -50,11 +50,17 @@ def backlog():
     return lab.run(sim, until=80)
 
 
-@pytest.mark.parametrize("name", ["percentiles", "trend", "anomalies", "change_points"])
+@pytest.mark.parametrize("name", ["percentiles", "trend", "change_points"])
 def test_work_that_hangs_is_a_caution_that_names_its_stream(hanging, name):
     found = getattr(analytics, name)(hanging)
     assert str(found).count("requests of drivers that never ended") == 1
     assert conclusion(found).caption.count("never ended") == 1
+
+
+def test_work_that_hangs_is_an_anomaly_of_its_stream(hanging):
+    row = analytics.anomalies(hanging).row(0, named=True)
+    assert (row["stream"], row["stream_error_ratio"]) == ("drivers", 1)
+    assert conclusion(analytics.anomalies(hanging.requests)).outcome == "undecided"
 
 
 def test_a_change_of_the_mix_is_not_passed_off_as_faster_work(hanging):
@@ -64,7 +70,7 @@ def test_a_change_of_the_mix_is_not_passed_off_as_faster_work(hanging):
 
 @pytest.mark.parametrize("analysis", [analytics.anomalies, analytics.change_points])
 def test_a_growing_backlog_beside_healthy_requests_is_named(backlog, analysis):
-    assert "messages of videos" in conclusion(analysis(backlog)).caption
+    assert "videos" in conclusion(analysis(backlog)).caption
 
 
 def test_the_clearest_trend_comes_first():

@@ -41,6 +41,7 @@ class Anomaly(NamedTuple):
         outside: The metrics of the time without anomalies, in the same seeds.
         outcome: Whether it is significant, only large, or "not found" since chance explains it.
         is_of_series: Whether its values are samples, whose tail means nothing.
+        seed: A seed whose run shows it, if that is known.
     """
 
     kind: str
@@ -50,6 +51,7 @@ class Anomaly(NamedTuple):
     outside: Sequence[Metrics]
     outcome: Outcome = Outcome.FOUND
     is_of_series: bool = False
+    seed: int | None = None
 
     @property
     def metric(self) -> str:
@@ -119,6 +121,7 @@ class Findings(NamedTuple):
         drift: The logarithm of the factor by which its values changed gradually.
         timeline: Its metrics over time.
         profile: What the test across seeds needs.
+        seed: The seed of the run, if it was simulated.
     """
 
     anomalies: Sequence[Anomaly]
@@ -127,6 +130,7 @@ class Findings(NamedTuple):
     drift: float
     timeline: Timeline
     profile: Profile
+    seed: int | None = None
 
 
 def mean_of(seeds: Sequence[Metrics], metric: str) -> float:

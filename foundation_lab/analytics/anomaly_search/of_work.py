@@ -108,9 +108,9 @@ def search_work(
     """Search the calls of one of several `subjects`."""
     order = calls.order()
     has_outcome = ~np.isnan(calls.failed[order])
-    judged = calls[order[has_outcome]]
     order = np.append(order[has_outcome], order[~has_outcome])
     calls = calls[order]
+    judged = calls[: has_outcome.sum()]
 
     search = find_periods(judged, blocks)
     residuals = search.slowness - search.drift
@@ -124,14 +124,15 @@ def search_work(
     candidates = _without_backlogs(candidates, calls, subjects)
 
     work = _as_work(calls, horizon)
-    starts = np.sort(judged.start)
+    starts = np.sort(judged.start, kind="stable")
     intervals = [_interval(calls[each.period.calls], starts, horizon) for each in candidates]
     baseline = measure_outside(work, horizon, intervals)
     anomalies = [
         Anomaly(kind, *interval, [measure(work, horizon, *interval)], [baseline], outcome)
         for (kind, _, outcome), interval in zip(candidates, intervals, strict=True)
     ]
-    (tail,) = percentiles_of(residuals[judged.has_latency], [0.99])
+    timed = residuals[judged.has_latency]
+    tail = np.quantile(timed, 0.99) if len(timed) else 0.0
     is_in_tail = np.heaviside(residuals - tail, 0)
     signals = {"error_rate": judged.failed, "p50": search.slowness, "p99": is_in_tail}
     windows = min(max(len(work) // _IN_WINDOW, _IN_WINDOW), _MOST_WINDOWS)
@@ -219,17 +220,17 @@ def _blockage(calls: Calls, horizon: Interval) -> Period | None:
     Users who wait for a reply send nothing further, so these calls may be very few.
     """
     is_open = _is_open(calls, horizon)
-    ended = calls[~is_open]
-    waiting = np.flatnonzero(is_open & (calls.start >= ended.start.max(initial=-np.inf)))
+    waiting = np.flatnonzero(is_open & (calls.start >= calls.start[~is_open].max(initial=-np.inf)))
+    ended = (calls.end - calls.start)[~is_open]
     if len(ended) < _BLOCKED or not len(waiting):
         return None
     since = float(calls.start[waiting].min())
     silence, elapsed = min(horizon[1], calls.end[waiting].max()) - since, since - horizon[0]
-    (tail,) = percentiles_of(ended.end - ended.start, [0.99])
-    if elapsed <= 0 or silence < _BLOCKED * max(tail, elapsed / len(ended)):
+    due = len(ended) * silence / elapsed if elapsed > 0 else 0.0
+    if due < _BLOCKED or silence < _BLOCKED * percentiles_of(ended, [0.99])[0]:
         return None
     finding = FAILING if np.any(calls.failed[waiting] == 1) else SLOW
-    return Period(waiting, math.sqrt(len(ended) * silence / elapsed), frozenset({finding}))
+    return Period(waiting, math.sqrt(due), frozenset({finding}))
 
 
 def _undecided(failed: Numbers, slowness: Numbers, subjects: int) -> list[_Candidate]:

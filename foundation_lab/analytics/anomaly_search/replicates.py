@@ -176,7 +176,9 @@ def _of_single_runs(
     by_kind: dict[str, list[Span]] = {}
     for seed, findings in enumerate(seeds):
         for each in (own for own in findings.anomalies if own.outcome is not Outcome.NOT_FOUND):
-            by_kind.setdefault(each.kind, []).append(Span(seed, each.start, each.end, each))
+            by_kind.setdefault(each.kind, []).append(
+                Span(seed, each.start, each.end, each._replace(seed=findings.seed))
+            )
     shared, scattered = [], []
     for spans in by_kind.values():
         groups, rest = coinciding(spans, len(seeds), length)

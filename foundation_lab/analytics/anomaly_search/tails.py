@@ -79,7 +79,7 @@ def _densest(values: Numbers) -> tuple[float, Numbers]:
     best = 0.0, np.arange(0)
     if len(values) < FEWEST_VALUES:
         return best
-    median, *thresholds = percentiles_of(values, (0.5, *_QUANTILES))
+    median, *thresholds = np.quantile(values, (0.5, *_QUANTILES))
     clusters = np.cumsum(values <= median)
     for threshold in thresholds:
         high = np.flatnonzero((values >= threshold) & (values > median))

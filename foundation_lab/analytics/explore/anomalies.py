@@ -175,7 +175,8 @@ def examine(source: Source) -> Summary:
         for label, parts in pools.items()
         if sum(len(part) < _SMALL_STREAM for part in parts) > 1
     }
-    return Summary(found, pooled)
+    seed = source.scope.seed
+    return Summary({label: own._replace(seed=seed) for label, own in found.items()}, pooled)
 
 
 def conclude(study: Study[Summary]) -> Analysis:

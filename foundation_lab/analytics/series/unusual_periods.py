@@ -118,7 +118,7 @@ class Calls:
     def __len__(self) -> int:
         return len(self.start)
 
-    def __getitem__(self, chosen: Numbers) -> Calls:
+    def __getitem__(self, chosen: Numbers | slice) -> Calls:
         return Calls(*(column[chosen] for column in vars(self).values()))
 
     @property
@@ -140,8 +140,8 @@ class Calls:
         slowness = np.full(len(self), np.nan)
         if chosen.any():
             logarithms = np.log(self.duration[chosen].clip(_SHORTEST))
-            usual = np.full(len(logarithms), np.median(logarithms))
-            for members in _positions_by_value(self.route[chosen]):
+            usual, routes = np.full(len(logarithms), np.median(logarithms)), self.route[chosen]
+            for members in _positions_by_value(routes) if np.ptp(routes) else ():
                 if len(members) >= FEWEST_VALUES:
                     usual[members] = np.median(logarithms[members])
             slowness[chosen] = logarithms - usual
@@ -303,7 +303,7 @@ def _find_freezes(calls: Calls) -> Iterator[Period]:
 
     If a system with few users freezes, each user has only one slow call.
     """
-    starts = np.sort(calls.start)
+    starts = np.sort(calls.start, kind="stable")
     for gap in find_gaps(starts, starts, np.ones(len(starts)), _FREEZE_FACTOR):
         slowness = calls.slowness(~np.isnan(calls.duration))
         has_waited = waits_through(gap.start, gap.end, pl.lit(calls.start), pl.lit(calls.end))

@@ -54,7 +54,8 @@ def describe(entry: Entry) -> str:
         return change(name, anomaly.levels, (anomaly.start, anomaly.end), unit, write)
     time = "at varying times" if len(anomaly.inside) > 1 else "for a time"
     seeds = f"{len(anomaly.inside):,} of {count_text(len(subject.seeds), 'seed')}"
-    return f"{name} {moved(*anomaly.levels, unit, write)} {time} in {seeds}"
+    example = "" if anomaly.seed is None else f" (see seed {anomaly.seed})"
+    return f"{name} {moved(*anomaly.levels, unit, write)} {time} in {seeds}{example}"
 
 
 def change(

@@ -129,7 +129,7 @@ def periods(frame, **options):
     return anomalies(frame, **options).select("time", "end", "finding").rows()
 
 
-def test_rows_and_sentences_of_periods():
+def test_rows_of_periods():
     found = anomalies(calls((30, 60, 0.5), failing=(210, 240)))
     assert found.drop("score")[:, :10].rows() == [
         (30, 59.5, "slow", 30, 0.5, 0.1, 0, 0, 0, True),
@@ -137,9 +137,6 @@ def test_rows_and_sentences_of_periods():
     ]
     slow, failing = math.sqrt(1 / 30 + 1 / 240), math.sqrt(1 / 30 + 1 / 270)
     assert found["score"].to_list() == pytest.approx([math.log(5) / 0.01 / slow, 1 / 0.1 / failing])
-    assert "the median was 500 ms instead of 100 ms" in about_of(found).caption
-    assert "100 % failed instead of 0 %" in about_of(found).caption
-    assert "clearest" not in about_of(found).caption
 
 
 @pytest.mark.parametrize(("seconds", "expected"), [(0.124, []), (0.126, [(90, 119.126, "slow")])])
@@ -158,18 +155,11 @@ def test_merged_period_has_the_higher_score():
     assert anomalies(calls((90, 120, 1), failing=(120, 150)))["score"].item() > alone
 
 
-def test_caption_names_the_four_clearest_periods_in_the_order_of_time():
-    rises = [(120 * n + 30, 120 * n + 60, level) for n, level in enumerate((3, 1, 5, 2, 4))]
-    caption = about_of(anomalies(calls(*rises, count=900))).caption
-    assert [part[0] for part in caption.split("the median was ")[1:]] == list("3524")
-    assert "These are the clearest of 5 periods" in caption
-
-
 def test_groups_with_fewer_than_thirty_calls_are_not_judged():
     services = ["web"] * 241 + ["db"] * 30 + ["tax"] * 29
-    caption = about_of(anomalies(calls((30, 60, 1), service=services), by="service")).caption
-    assert "1 group cannot be judged: it takes 30 calls to see the usual" in caption
-    assert "In web, from " in caption
+    found = anomalies(calls((30, 60, 1), service=services), by="service")
+    assert found["service"].to_list() == ["web"]
+    assert about_of(found).cautions == ("too little data to test `tax`; analyse a longer period",)
 
 
 @pytest.mark.parametrize(("count", "is_slow"), [(29, True), (30, False)])
@@ -183,7 +173,7 @@ def test_route_with_thirty_calls_has_its_own_usual_duration(count, is_slow):
 )
 def test_steady_change_below_ten_times_is_mentioned_as_usual(factor, is_noted):
     found = anomalies(calls((0, 300, np.geomspace(1, factor, 300))))
-    assert ("A steady change" in about_of(found).caption) is is_noted
+    assert ("gradually" in about_of(found).caption) is is_noted
 
 
 def test_steady_change_is_subtracted_before_the_search():
@@ -194,27 +184,27 @@ def test_steady_change_is_subtracted_before_the_search():
 
 def test_steady_change_of_one_group_is_mentioned():
     rows = calls((0, 150, np.geomspace(1, 2, 150)), service=["web"] * 150 + ["db"] * 150)
-    assert "A steady change" in about_of(anomalies(rows, by="service")).caption
+    assert "gradually" in about_of(anomalies(rows, by="service")).caption
 
 
 @pytest.mark.parametrize("rows", [calls(count=0), calls(count=29), calls(failing=(0, 300))])
 def test_calls_without_enough_durations_have_no_steady_change(rows):
     caption = about_of(anomalies(rows)).caption
-    assert "steady" not in caption
-    assert ("cannot be judged" in caption) is (len(rows) < 30)
+    assert "gradually" not in caption
+    assert ("Too little data" in caption) is (len(rows) < 30)
 
 
-def test_sentence_gives_the_usual_share_of_failures():
+def test_row_gives_the_usual_share_of_failures():
     has_failed = pl.col("sequence").is_between(90, 119) | (pl.col("sequence") % 30 == 15)
     outcome = pl.when(has_failed).then(pl.lit("error")).otherwise("outcome")
-    caption = about_of(anomalies(calls().with_columns(outcome=outcome))).caption
-    assert "From 90 s to 119 s, 100 % failed instead of 3.33 %" in caption
+    found = anomalies(calls().with_columns(outcome=outcome))
+    assert found["error_ratio", "usual_error_ratio"].rows() == [(1, 9 / 270)]
 
 
 def test_line_that_only_chance_has_tilted_is_no_steady_change():
     durations = np.random.default_rng(3).exponential(1, 60)
     assert np.ptp(fit_drift(np.log(durations))) > math.log(1.5)
-    assert "steady change" not in about_of(anomalies(calls((0, 60, durations), count=60))).caption
+    assert "gradually" not in about_of(anomalies(calls((0, 60, durations), count=60))).caption
 
 
 @pytest.mark.parametrize(

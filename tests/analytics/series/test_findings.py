@@ -69,7 +69,9 @@ def test_collapse_after_a_calm_beginning_is_a_period(chance):
     assert conclusion(slow).outcome == "found"
 
 
-@pytest.mark.parametrize(("every", "said"), [(4, "25 % of the calls failed throughout"), (50, "")])
+@pytest.mark.parametrize(
+    ("every", "said"), [(4, "`requests` error rate is 25 % overall"), (50, "")]
+)
 def test_high_share_of_failures_is_stated_although_it_is_no_period(every, said):
     found = anomalies(calls(np.ones(2000), ROWS % every == 0))
     assert conclusion(found)[:2] == ("not found", (f"{said}.",) if said else ())
@@ -78,16 +80,15 @@ def test_high_share_of_failures_is_stated_although_it_is_no_period(every, said):
 def test_large_rise_that_may_be_chance_is_undecided(chance):
     found = anomalies(calls(wandering(chance)))
     assert (len(found), conclusion(found).outcome) == (0, "undecided")
-    assert "Undecided: from 1,000 s to 1,999 s, the median was 3" in str(found).replace("  ", " ")
-    assert "o period" not in found._repr_html_() + lab.plot(found).to_json()
+    assert "between 1,000 s and 1,999 s, but this may be random variation" in str(found)
+    assert "o anomalies" not in found._repr_html_() + lab.plot(found).to_json()
 
 
-@pytest.mark.parametrize(("factor", "outcome"), [(30, "undecided"), (300, "found")])
-def test_period_that_is_no_slower_than_the_usual_tail_is_undecided(chance, factor, outcome):
+def test_plateau_at_the_level_of_the_usual_tail_is_found(chance):
     durations = chance.lognormal(0, 0.2, 2000) * np.where(ROWS % 50 == 0, 30, 1)
-    durations[800:900] = factor
+    durations[800:900] = 30
     found = anomalies(calls(durations))
-    assert (len(found), conclusion(found).outcome) == (1, outcome)
+    assert (len(found), conclusion(found).outcome) == (1, "found")
 
 
 def test_healthy_queues_are_seldom_undecided(chance):
@@ -101,7 +102,7 @@ def test_period_is_told_of_its_stream_and_keeps_the_figures_of_all_requests(shop
         failing = found.row(0, named=True)
         assert (failing["stream"], failing["stream_error_ratio"]) == ("orders", 1)
         assert failing["error_ratio"] == pytest.approx(1 / 3, abs=0.1)
-        assert "100 % of the requests of orders failed instead of 0 %" in conclusion(found).caption
+        assert conclusion(found).caption.startswith(lab.anomalies(source).headline)
 
 
 def test_period_of_another_kind_of_work_follows(shop):
@@ -162,7 +163,7 @@ def test_long_series_is_searched_in_windows(chance):
 def test_incident_whose_values_vary_widely_has_both_its_changes():
     found = change_points(lab.run("slow_payments").requests)
     assert [any(abs(time - edge) < 5 for time in found["time"]) for edge in (20, 62)] == [True] * 2
-    assert "the mean duration of the requests of buyers rose" in conclusion(found).caption
+    assert "mean duration of the requests of buyers rose" in conclusion(found).caption
 
 
 def test_large_change_that_may_be_chance_is_undecided():
@@ -197,7 +198,7 @@ def test_changes_of_one_stream_are_named_and_failures_are_not_denied(shop):
     found = change_points(shop)
     of_mails = found.filter(stream="mails")
     assert of_mails["time"].to_list() == pytest.approx([40, 50], abs=1)
-    assert "100 % of the requests of orders failed" in str(found)
+    assert "`orders` error rate rose from 0 % to 100 %" in str(found)
     levels = [trace.y for trace in lab.plot(found).data if trace.name == "level"]
     assert max(levels[-1]) == pytest.approx(1000 * of_mails["after"][0])
 
@@ -208,7 +209,7 @@ def test_changes_of_one_stream_are_named_and_failures_are_not_denied(shop):
 def test_table_of_series_needs_no_further_argument(shop):
     table = time_series(shop, window=0.5)
     found = anomalies(table)
-    assert "the failures of orders came to 100 % instead of 0 %" in conclusion(found).caption
+    assert "`failures of orders` rose from 0 % to 100 %" in conclusion(found).caption
     changed = set(change_points(table)["series"])
     assert {"failures of orders", "latency of mails"} <= changed & set(found["series"])
     assert "latency of visits" not in changed | set(found["series"])

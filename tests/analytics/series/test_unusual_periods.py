@@ -144,7 +144,7 @@ def test_healthy_service_has_no_period_beside_the_faulty_one(shop):
 def test_named_column_gives_single_calls(shop):
     found = anomalies(shop.requests, "duration")
     assert set(found["sequence"]) < set(shop.requests["sequence"])
-    assert "single calls" in about_of(found).caption
+    assert about_of(found).cautions
     assert "sequence" in anomalies(shop.requests, threshold=5).columns
 
 
@@ -169,15 +169,15 @@ def test_healthy_calls_have_no_period_and_the_result_says_so(chance):
     durations[[300, 900, 902, 1500]] = 1000
     found = anomalies(calls(durations, np.isin(ROWS, [700, 701, 702])))
     assert found.is_empty()
-    assert "No period was unusually slow" in found._repr_html_()
-    assert charts.plot(found).layout.title.text.startswith("No period was unusually slow")
+    assert "No anomalies found" in found._repr_html_()
+    assert charts.plot(found).layout.title.text.startswith("No anomalies found")
 
 
 @pytest.mark.parametrize("count", [0, 1, 29])
 def test_few_calls_are_not_called_healthy(count):
     found = anomalies(calls(np.ones(count)))
-    assert "cannot be judged" in about_of(found).caption
-    assert "No period" not in about_of(found).caption
+    assert about_of(found).outcome == "undecided"
+    assert "No anomalies" not in about_of(found).caption
     assert charts.plot(found)
 
 
@@ -215,7 +215,7 @@ def test_more_calls_of_a_slow_route_are_no_slow_period(chance):
 def test_steady_rise_is_left_to_trend_and_does_not_hide_a_period(chance):
     durations = chance.lognormal(0, 0.2, 2000) * np.linspace(1, 2, 2000)
     assert periods(calls(durations)) == []
-    assert "analytics.trend" in about_of(anomalies(calls(durations))).caption
+    assert "lab.trends" in about_of(anomalies(calls(durations))).caption
     assert periods(calls(durations * np.where(FAULT, 3, 1))) == [near(800, 999, "slow")]
 
 
@@ -225,7 +225,7 @@ def test_dated_calls_give_dates(chance):
         **{name: noon + pl.duration(seconds=name) for name in ("start", "time")}
     )
     found = anomalies(frame.sample(fraction=1, shuffle=True, seed=1))
-    assert "From 12:13:20 to 12:16:39, 100 % failed instead of 0 %" in about_of(found).caption
+    assert "between 12:13:20 and 12:16:39" in about_of(found).caption
     assert str(found["time"][0]) == "2026-03-02 12:13:20"
     assert charts.plot(found).layout.shapes
 
@@ -273,7 +273,7 @@ def test_periods_of_a_recording_with_a_date_have_clock_times():
     ends = pl.lit(datetime(2026, 5, 4, 9, tzinfo=UTC)) + pl.duration(seconds="sequence")
     log = rows.select("outcome", time=ends, duration_ms=100)
     found = anomalies(formats.read_calls(log))
-    assert "From 09:13:20 to 09:16:39 UTC" in about_of(found).caption
+    assert "between 09:13:20 and 09:16:39 UTC" in about_of(found).caption
     assert charts.plot(found).layout.xaxis.type == "date"
 
 

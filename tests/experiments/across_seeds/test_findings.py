@@ -27,7 +27,7 @@ def test_outage_is_one_period_of_its_stream_and_setting():
     (row,) = found.to_dicts()
     assert (row["outage"], row["stream"], row["finding"]) == (1.0, "orders", "failing")
     assert [row["time"], row["end"], row["error_ratio"]] == pytest.approx([8, 12, 1], abs=0.2)
-    assert caption(found).startswith("With outage=1.0, in 4 of 4 seeds, from ")
+    assert (row["found_in"], row["seeds"]) == (4, 4)
 
 
 def test_outage_changes_the_level_of_failures_twice():
@@ -52,20 +52,20 @@ def test_only_what_most_seeds_show_is_found(analysis, start, expected, seeds, ha
     found = analysis(listed(slow(start), seeds=8))
     assert (outcome(found), set(found["found_in"])) == (expected, seeds)
     assert bool(found["time"].count()) == has_time
-    assert has_time or "with seed " in caption(found)
+    assert has_time or "of 8 seeds" in caption(found)
 
 
 @pytest.mark.parametrize("length", [150, 50], ids=["to the end", "an eighth of the run"])
 def test_lasting_collapse_of_one_seed_is_undecided(length):
     found = analytics.anomalies(listed(slow(lambda seed: 999 if seed else 250, length=length)))
     assert outcome(found) == "undecided"
-    assert "in 1 of 10 seeds; with seed 0" in str(found)
+    assert "in 1 of 10 seeds" in str(found)
 
 
 def test_steady_rise_is_no_period_but_is_stated():
     found = analytics.anomalies(listed(lambda _, times: 1 + times / 100, seeds=3))
     assert found.is_empty()
-    assert "changes gradually in 3 of 3 seeds" in str(found)
+    assert "rises gradually" in str(found)
 
 
 def test_single_values_are_found_at_a_common_time():

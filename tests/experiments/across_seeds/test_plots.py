@@ -59,5 +59,5 @@ def test_answers_are_sections_of_a_report(tmp_path):
     found = [analysed(name) for name in ("anomalies", "what_changed")]
     sections = {"Across seeds": [*found, lab.plot(found[0])]}
     page = lab.report(outages(), tmp_path / "report.html", sections=sections).read_text("utf-8")
-    assert "With outage=1.0, in 4 of 4 seeds, from" in page
+    assert "to 100 % between" in page
     assert "error rate rose from 0 % to 19.7 %" in page

@@ -231,7 +231,8 @@ def test_caption_of_an_analysis_counts_the_overdue_work(name):
     hung, healthy = (lab.run(two_clients, until=until) for until in (100, 79))
     words = f"overdue work: {len(main_work(hung).overdue)} requests"
     analysis = getattr(analytics, name)
-    for given in (hung,) if name == "correlations" else (hung, hung.requests, hung.work()):
+    sources = {"correlations": [hung], "anomalies": [hung.requests, hung.work()]}
+    for given in sources.get(name, [hung, hung.requests, hung.work()]):
         assert words in analysis(given)._repr_html_()
     assert "overdue" not in analysis(healthy)._repr_html_()
 

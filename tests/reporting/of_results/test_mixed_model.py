@@ -115,9 +115,7 @@ def test_unusual_periods_are_marked_in_the_panels_of_their_streams():
     assert marked == set(found.select("stream", "time", "end").rows())
     assert chart.panels[0].heading == "orders: failed (%)"
     assert chart.panels[-1].heading == "menus: median duration (ms)"  # it has no period of its own
-    assert chart.finding.startswith(
-        "From 34.7 s to 58.4 s, 96.7 % of the requests of orders failed"
-    )
+    assert chart.finding.startswith("orders error rate rose from 0.76 % to 96.7 %")
 
 
 def test_only_streams_without_an_incident_get_the_interval_of_a_slope():
