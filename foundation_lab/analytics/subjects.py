@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 import polars as pl
 
-from foundation_lab.analytics.display import About, Result, about_of, described
+from foundation_lab.analytics.display import Result, about_of, described
 from foundation_lab.errors import warn
 from foundation_lab.formatting import count_text
 from foundation_lab.presentation.prose import Note, code
@@ -55,8 +55,6 @@ TAKE_SWEEPS: Final = (
 """The analyses that take the results of a sweep."""
 
 _NOT_OF_REQUESTS: Final = "so the figures are not those of the requests"
-
-_OVERDUE: Final = "this leaves out overdue work"
 
 _ONLY_THESE_ROWS: Final = "only the dataframe's rows were examined, not unfinished requests"
 
@@ -260,14 +258,7 @@ def mixes_requests(recording: Recording, groups: Sequence[str]) -> bool:
 def note_on_overdue(source: object) -> list[str]:
     """Return a note on the overdue work that is missing from a recording's ended work."""
     overdue = _overdue_in(source) if isinstance(source, Recording) else overdue_beside(source)
-    return [f"{_OVERDUE}: {overdue} that never ended"] if overdue else []
-
-
-def with_overdue_as_caution(about: About) -> About:
-    """Return an `About` whose note on overdue work is its first caution, which `print` shows."""
-    overdue = [note for note in about.notes if note.startswith(_OVERDUE)]
-    notes = tuple(note for note in about.notes if note not in overdue)
-    return replace(about, cautions=(*overdue, *about.cautions), notes=notes)
+    return [f"this leaves out overdue work: {overdue} that never ended"] if overdue else []
 
 
 def with_scope(result: Result, source: object) -> Result:

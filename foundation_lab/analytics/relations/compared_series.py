@@ -23,6 +23,7 @@ from foundation_lab.analytics.series.windows import (
 )
 from foundation_lab.analytics.subjects import are_samples, measures_of, unmixed
 from foundation_lab.errors import warn
+from foundation_lab.presentation.prose import Note
 from foundation_lab.presentation.values import PER_SECOND, SECONDS, SHARE
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
@@ -151,8 +152,10 @@ def of_groups(
     series = windows.filter(pl.int_range(pl.len()) >= pl.lit(numbers).min())
     if not timed.column and isinstance(frame, Recording):
         warn(
-            "these are correlations of the numbers of calls, which all follow the load; for those "
-            "of their durations, give column='duration'"
+            Note(
+                "these are correlations of call counts, which all follow the load",
+                "for latency, pass `column='duration'`",
+            )
         )
     title = "Correlations of mean {}" if timed.column else "Correlations of counts"
     timed = timed.used_by("correlations", title, groups, window=length)

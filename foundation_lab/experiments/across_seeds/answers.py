@@ -115,6 +115,3 @@ def cautions_on_runs(repeats: Repeats[Any]) -> list[str]:
     elif all(runs.are_all_the_same for runs in results.runs):
         cautions.append("all seeds gave the same run, so they add nothing to it")
     return cautions
-
-
-as_clauses = list
