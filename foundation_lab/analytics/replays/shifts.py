@@ -16,8 +16,6 @@ import numpy as np
 
 from foundation_lab.analytics.autocorrelation import BATCHES
 from foundation_lab.analytics.metrics.ledger import ROUNDING
-from foundation_lab.analytics.metrics.significance import mean_effect
-from foundation_lab.analytics.replays import noise
 from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair
 from foundation_lab.analytics.replays.episodes import Effect, Occurrence, episodes_of
 from foundation_lab.analytics.replays.recovery import MEASURES
@@ -41,16 +39,8 @@ _LONGEST_WAVE: Final = 15
 """One wave of waiting can last this many spells by chance. In 13 pairs of seeds, one run of a
 busy queue had clearly more outliers than the other; in 12 of these, they filled 5 to 15 spells."""
 
-_WAVES: Final = 200
-"""Another seed can add as much waiting as this many typical waves of the calmer run hold. Among
-1,080 pairs of busy, short or heavy-tailed queues, 0 gave 110 false alarms, 150 gave 60, and 250
-gave 39, but missed half of the tenfold slowdowns that filled a tenth of a short run."""
-
 _OUTLIERS: Final = 2
 """With a heavy tail, this many unlucky draws can dominate a mean."""
-
-_THROUGHOUT: Final = 0.998
-"""The confidence with which the sections of a run must agree on a smaller delay."""
 
 _FEWEST: Final = 10
 """Fewer durations say too little of their own noise; a single election would have none at all."""
@@ -115,7 +105,6 @@ def shifts_of(
                 Shift(pair, measure, is_harm, period, measure in of_faults)
                 for measure, period in (others | of_faults).items()
                 if measure in of_faults or not _is_due_to_outliers(seen_pair, measure, period)
-                if measure in of_faults or is_replay or not _may_be_bad_luck(seen_pair, measure)
             ]
     return shifts
 
@@ -231,20 +220,6 @@ def _is_due_to_outliers(pair: Pair, measure: Measure, period: tuple[float, float
     kept = np.argsort(part.after.wait * part.after.is_ok)[:-_OUTLIERS]
     trimmed = replace(part, after=part.after[np.sort(kept)])
     return not is_harmed(trimmed, measure, *WHOLE_RUN, DEVIATIONS / 2).item()
-
-
-def _may_be_bad_luck(pair: Pair, measure: Measure) -> bool:
-    """Return whether a delay between two seeds is neither gross nor present throughout the run."""
-    if measure not in DELAYS:
-        return False
-    usual, waits = (pair.values("wait", run)[1] for run in pair.runs)
-    wave = noise.usual_dispersion(usual) / max(usual.mean(), ROUNDING)
-    if (waits.mean() - usual.mean()) * len(waits) > _WAVES * wave:
-        return False
-    edges = np.linspace(*pair.horizons[1], BATCHES + 1)
-    before, after, _ = pair.within(measure, edges[:-1], edges[1:])
-    low = mean_effect(after - before, _THROUGHOUT, are_sections=True).low
-    return low is None or low <= 0
 
 
 def _margins(pair: Pair, measure: Measure, starts: np.ndarray, ends: np.ndarray) -> np.ndarray:

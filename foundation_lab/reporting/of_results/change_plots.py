@@ -88,7 +88,7 @@ def _of_findings(result: Changes) -> Chart:
         )
         for change in shown
     ]
-    panels[:0] = _leading_panels(result._overview, changed)
+    panels += _headline_panels(result._overview, changed)
     canvas = Canvas(_TITLE, time, headings=[""] * len(panels), panel_height=150, gap=55)
     if result.across_seeds is not None:
         canvas.notes.append(BANDS)
@@ -112,7 +112,7 @@ def _of_findings(result: Changes) -> Chart:
     return _with_headings(canvas.finish(), [heading for *_, heading in panels])
 
 
-def _leading_panels(
+def _headline_panels(
     overview: Overview | None, changed: Sequence[Change]
 ) -> list[tuple[Change, tuple[str, str, float], str]]:
     """Return a panel for the metric in the headline of a sweep, unless a finding draws it."""

@@ -129,7 +129,5 @@ def test_two_unlucky_draws_are_no_delay(count, is_found):
     assert delays_with_outliers(count, 200, is_replay=True) is is_found
 
 
-def test_a_delay_between_two_seeds_is_gross_or_lasts_throughout():
-    assert delays_with_outliers(10, 22, is_replay=True)
-    assert not delays_with_outliers(10, 22, is_replay=False)
-    assert delays_with_outliers(10, 50, is_replay=False)
+def test_a_short_incident_is_a_delay_between_different_seeds_too():
+    assert delays_with_outliers(10, 22, is_replay=False)
