@@ -153,8 +153,8 @@ def of_groups(
     if not timed.column and isinstance(frame, Recording):
         warn(
             Note(
-                "these are correlations of call counts, which all follow the load",
-                "for latency, pass `column='duration'`",
+                "these are correlations of the numbers of calls, which all follow the load",
+                "for those of their durations, give column='duration'",
             )
         )
     title = "Correlations of mean {}" if timed.column else "Correlations of counts"

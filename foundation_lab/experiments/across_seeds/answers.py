@@ -24,8 +24,6 @@ Value = TypeVar("Value")
 CONFIDENCE: Final = 0.95
 """The confidence level for analyses that have no argument for it."""
 
-MORE_SEEDS: Final = "to decide, give the sweep more seeds"
-
 MOST_NAMED: Final = 3
 """The rows that a caption describes; the table has all of them."""
 
