@@ -23,6 +23,7 @@ from tests.verdicts.oracle import EVENTS
 
 FIRST, LAST = map(int, os.environ.get("RANDOM_SYSTEMS", "0:10").split(":"))
 SYSTEMS = [(family, number) for family in FAMILIES for number in range(FIRST // 10, LAST // 10)]
+SYSTEMS = sorted({*SYSTEMS, ("mild", 3)})  # one fault on several agents
 
 FORMATS = {
     "count": number_text,
@@ -108,9 +109,13 @@ def metrics_in(table):
 
 
 def periods_in(page):
-    table = page.partition("Streams by period")[2].partition("</table>")[0]
-    rows = re.findall(r"(?s)<tr.*?</tr>", table)
-    return [list(map(words, re.findall(r"(?s)<t[dh]\b.*?</t[dh]>", row))) for row in rows]
+    """Return the table of periods, including the further rows that a report folds."""
+    section = re.search(r"(?s)Streams by period.*?</(details|section)>", page)[0]
+    headings, *rows = (
+        list(map(words, re.findall(r"(?s)<t[dh]\b.*?</t[dh]>", row)))
+        for row in re.findall(r"(?s)<tr.*?</tr>", section)
+    )
+    return [headings, *(row for row in rows if row != headings)]
 
 
 def test_every_output_displays_the_periods_of_the_frame(run, tmp_path):
