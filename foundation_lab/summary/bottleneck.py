@@ -215,7 +215,7 @@ def _use(resource: ModelResource | ServiceUsage) -> str:
 def _waits(resource: ModelResource) -> str:
     waiters = resource.waiters
     noun = waiters.noun
-    parts = [f"no {noun} was {waiters.served}"]
+    parts = [f"no {noun} was {waiters.served}" if resource.requests else f"no new {noun} arrived"]
     if waiters.mean_wait is not None:
         mean, p95 = number_text(waiters.mean_wait), number_text(waiters.p95_wait)
         served = f"{waiters.served} " if waiters.withdrawn or waiters.still_waiting else ""

@@ -79,7 +79,9 @@ def test_answer_says_what_the_figures_support(model, text, is_trouble):
 
 
 def test_part_of_a_run_has_its_own_bottleneck():
-    assert summarise(recorded(CLINIC).between(10, 50)).model_resources[0].resource == "nurse"
+    assert answer_of(recorded(CLINIC).between(10, 50)).sentence.endswith(
+        "(capacity 1, 100 % busy): no new request arrived."
+    )
 
 
 def test_lifetimes_leave_out_processes_of_the_warm_up():
