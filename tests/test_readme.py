@@ -5,7 +5,6 @@ import re
 import nbformat
 import pytest
 
-from foundation_lab import analytics
 from tests.manual import outputs
 from tests.manual.blocks import PAGES, README, ROOT, blocks_of, run_command, run_page
 
@@ -19,9 +18,7 @@ def test_readme_shows_what_its_examples_give(tmp_path, monkeypatch):
     assert names["change"].findings
     assert not names["change"].regressions
     quotes = dict(re.findall(r'(?m)^(\w+) = .*\n# "(.*)"$', TEXT))
-    assert quotes["gain"] in str(names["gain"])
-    for name in ("links", "shared_links"):
-        assert quotes[name] in analytics.conclusion(names[name]).caption
+    assert quotes == {name: names[name].headline for name in ("links", "shared_links", "gain")}
     picture = outputs.picture_line(tmp_path / outputs.REPORT)
     assert picture in TEXT, "the picture is out of date: run `make outputs`"
 
