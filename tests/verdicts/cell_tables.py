@@ -59,12 +59,8 @@ def objective_row(scene, row):
 
 def stream_row(scene, row):
     tally = Tally.of(scene.run, *scene.stream(row["stream"]))
-    row["count"].lies_between(*tally.judged)
-    if row["count"].value:
-        row["error rate"].equals(1 - tally.count("ok") / row["count"].value)
-    _value(row["throughput"].removesuffix("/s")).equals(tally.count("ok") / scene.run.until)
-    for percent in (50, 95, 99) if tally.count("ok") else ():
-        row[f"p{percent}"].equals(tally.quantile(percent / 100))
+    row["throughput"] = _value(row["throughput"].removesuffix("/s"))
+    _check_metrics(row, tally, scene.run.until)
 
 
 def route_row(scene, row):
@@ -83,19 +79,11 @@ def period_row(scene, row):
         scene.run.until,
         *(time for fault in scene.run.faults for time in fault[2:4] if time),
     ]
-    start, end = (row[edge].equals_that_of(edges, float)[0] for edge in ("start", "end"))
+    start, end = (row[edge].equals_that_of(edges, float)[0] for edge in ("from", "to"))
     tally = Tally.of(scene.run, *scene.stream(row["stream"]))
-    tally = tally.begun(start, math.inf if end == scene.run.until else end)
-    row["overdue"].lies_between(*tally.lost)
-    row["count"].equals(tally.ended + row["overdue"].value)
-    row["failed"].equals(tally.count("failed"))
-    row["per second"].equals(row["count"].value / (end - start))
-    _check_success(tally, row["success"])
-    _check_quantiles(tally, {0.5: row["p50"], 0.95: row["p95"], 0.99: row["p99"]})
-    if row["mean"]:
-        durations = tally["wait"][tally["ok"]]
-        most = math.inf if tally.lost[1] else durations.mean()  # late work counts, too
-        row["mean"].lies_between(durations.mean() if len(durations) else 0, most)
+    _check_metrics(
+        row, tally.begun(start, math.inf if end == scene.run.until else end), end - start
+    )
 
 
 def error_row(scene, row):
@@ -206,17 +194,13 @@ def _value(text: str) -> Figure | str | None:
     return None if text == "—" else text
 
 
-def _check_success(tally, figure):
-    require(figure or not tally.judged[0], "the success is left out")
-    if figure:
-        figure.lies_between(*tally.share("ok"))
-
-
-def _check_quantiles(tally, figures):
-    for share, figure in figures.items():
-        require(figure or not tally.count("ok"), "a latency is left out")
-        if figure:
-            tally.check_quantile_with_late_work(figure, share)
+def _check_metrics(row, tally, seconds):
+    row["count"].lies_between(*tally.judged)
+    if row["count"].value:
+        row["error rate"].equals(1 - tally.count("ok") / row["count"].value)
+    row["throughput"].equals(tally.count("ok") / seconds)
+    for percent in (50, 95, 99) if tally.count("ok") else ():
+        row[f"p{percent}"].equals(tally.quantile(percent / 100))
 
 
 def _check_objection(scene, text, objective):

@@ -11,7 +11,6 @@ import numpy as np
 
 if TYPE_CHECKING:
     from tests.verdicts.oracle import Events
-    from tests.verdicts.sentences.figures import Figure
 
 EXACT = 1e-8
 """Times that differ by less are the same."""
@@ -103,17 +102,6 @@ class Tally:
         """Return a quantile of the durations of the successes."""
         durations = self["wait"][self["ok"]]
         return float(np.quantile(durations, share)) if len(durations) else math.nan
-
-    def check_quantile_with_late_work(self, figure: Figure, share: float) -> None:
-        """Check a quantile that includes old open work if that succeeded after the run."""
-        durations = self["wait"][self["ok"]]
-        ages = self["wait"][self["perhaps_lost"]]
-        if not len(durations):
-            figure.lies_between(ages.min(initial=math.inf), math.inf)
-            return
-        with_all = np.append(durations, np.full(len(ages), 1e9))
-        least = min(np.quantile(durations, share), np.quantile(np.append(durations, ages), share))
-        figure.lies_between(least, np.quantile(with_all, share))
 
 
 def _rows_of(pieces: list, until: float) -> list[tuple]:
