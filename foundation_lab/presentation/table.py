@@ -98,7 +98,7 @@ class TextTable:
         return sizes
 
     def _row(self, tag: str, texts: Sequence[str]) -> str:
-        cells = []
+        cells: list[str] = []
         for heading, text in zip(self.headings, texts, strict=True):
             side = "right;white-space:nowrap" if heading in self.numeric else "left"
             if self.is_grouped and not cells:

@@ -34,6 +34,8 @@ _LOSSES: tuple[Measure, ...] = ("errors", "unfinished")
 _FEWEST: Final = 3
 """Fewer failures or successes may be luck."""
 
+_SIGNIFICANCE: Final = 0.01
+
 _ENDING: Final = 0.1
 """The last share of a run, by which it is judged whether harm lasted."""
 
@@ -92,22 +94,33 @@ def _effect(
     is_older_trouble = pieces.is_overdue & (pieces.start < spans[0][0] - usual.wait.max(initial=0))
     during = pieces[overlaps_any(pieces.start, pieces.end, spans) & ~is_older_trouble]
     harmed = _worse_measures(whole, usual, during)
+    if _are_background_failures(pieces, usual, during):
+        harmed = tuple(measure for measure in harmed if measure != "errors")
     if _starts_less_often(whole, first_fault, period.start, max(end for _, end in spans)):
         harmed = (*harmed, "rate")
     effect = Effect(whole, harmed, Recovery(None), usual, during, whole)
     return effect.changed(recovery=_recovery(effect, period, first_fault)) if harmed else effect
 
 
+def _are_background_failures(every: Pieces, usual: Pieces, during: Pieces) -> bool:
+    """Return whether rare failures, which also occur later, may have spared the baseline."""
+    failed = int(during.is_failed.sum())
+    if not 0 < failed <= NO_BAD_LUCK * len(during) or failed == every.is_failed.sum():
+        return False
+    return (len(during) / (len(during) + len(usual))) ** failed > _SIGNIFICANCE
+
+
 def _recovery(effect: Effect, period: Period, first_fault: float) -> Recovery:
     """Return from when a stream was served as before the faults, if the run shows that."""
     whole, usual = effect.pair, effect.usual
     pieces, (begin, end) = whole.after, whole.horizons[1]
+    later = pieces.begun_in(period.last_change - ROUNDING, period.until)
     ending = pieces.begun_in(max(end - _ENDING * (end - begin), period.last_change), np.inf)
-    if period.until == end and grossly_worse(whole, usual, ending):
+    # A bad ending alone may be a busy spell that has nothing to do with the fault.
+    if period.until == end and all(grossly_worse(whole, usual, work) for work in (ending, later)):
         return Recovery(None, is_lasting=True)
     if period.is_open or not len(usual) or "unfinished" in effect.harmed:
         return Recovery(None)
-    later = pieces.begun_in(period.last_change - ROUNDING, period.until)
     later = later if period.until == end else later.between(period.last_change, period.until)
     lingering = _aftermath(effect, later)
     rest = later[lingering:]
@@ -152,12 +165,12 @@ def _worse_measures(whole: Pair, usual: Pieces, later: Pieces) -> tuple[Measure,
         before, after = (own.mean() if len(own) else 0.0 for own in values)
         if after <= before + by:  # the noise costs far more to estimate than these means
             return False
-        is_new = before == 0 and measure != "tail"
+        is_new = before == 0 and measure not in {"tail", "latency"}
         return is_new or bool(pair.overall(measure).is_clear(DEVIATIONS))
 
     losses = tuple(filter(rose, _LOSSES))
-    has_known_tail = usual.is_ok.sum() * TAIL >= 1
-    is_slower = (is_much_slower(later, usual) and rose("wait")) or (
-        has_known_tail and len(later) >= FEW and rose("tail", by=TAIL)
-    )
+    is_slower = is_much_slower(later, usual) and rose("wait")
+    if not is_slower and min(usual.is_ok.sum(), later.is_ok.sum()) >= FEW:
+        has_p99 = usual.is_ok.sum() >= 1 / TAIL
+        is_slower = rose("latency", by=np.log1p(TOLERANCE)) or (has_p99 and rose("tail", by=TAIL))
     return (*losses, "wait") if is_slower else losses

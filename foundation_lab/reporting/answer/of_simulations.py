@@ -127,7 +127,7 @@ def _without_faults(evidence: Evidence) -> Card:
 
 def _patterns(evidence: Evidence) -> list[str]:
     """Return the headlines of the report's own findings on a slow period and on a drift."""
-    if evidence.faults.harms or not evidence.has_latencies:
+    if any(row.is_harmed for row in evidence.faults.rows) or not evidence.has_latencies:
         return []
     anomalies, trends = evidence.analysis(api.anomalies), evidence.analysis(api.trends)
     headlines = [anomalies.headline] if anomalies.outcome == "found" else []

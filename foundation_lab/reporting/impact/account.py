@@ -46,11 +46,6 @@ class Faults:
             if row.is_trouble
         ]
 
-    @property
-    def spans(self) -> list[tuple[float, float]]:
-        """The intervals in which some stream was harmed."""
-        return [(row.start, row.end) for row in self.rows if row.is_harmed]
-
 
 def faults_of(run: Recording, *, may_call_function: bool, most_events: int | None = None) -> Faults:
     """Return what the faults did; this repeats the run at most once."""

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 _SCOPES: Final = {
     "no faults": "without → with the faults, for work started between a fault and recovery",
-    "other faults": "“on top of the others” compares with a rerun that lacks only that fault",
+    "other faults": "rows “on top of the others” compare with a rerun that lacks only that fault",
     "before": "before → with the faults (no rerun), for work started between a fault and recovery",
 }
 
@@ -88,6 +88,8 @@ def label(row: FaultRow, write: Formatter) -> str:
 
 def recovery(row: FaultRow, write: Formatter) -> str:
     """Return the cell that says how the harm ended."""
+    if row.outcome == "no harm" and row.compared_with == "before":
+        return "no clear harm"
     if row.recovered_at is None:
         return Strong(row.outcome) if row.outcome == "not recovered" else row.outcome
     return write.time(row.recovered_at) + (", partly" if row.outcome == "left stuck work" else "")
@@ -184,7 +186,7 @@ def _harmless(row: FaultRow, finding: Finding, fault: str) -> str:
     if row.compared_with == "before":
         if row.outcome == "unknown":
             return f"no work precedes the {fault}, so only a rerun can show the effect"
-        return f"no stream degraded significantly during the {fault}"
+        return f"this run alone shows no clear harm from the {fault}"
     if effects[0].is_clear:
         return f"{fault} had a measurable effect, but none that counts as harm"
     if any(effect.pair.differs for effect in effects):

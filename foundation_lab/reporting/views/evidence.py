@@ -210,9 +210,7 @@ class Evidence:
 
     @cached_property
     def passing_periods(self) -> list[tuple[float, float]]:
-        """The incidents that have normal times on both sides, or the effects of the faults."""
-        if not self.is_searched:
-            return self.faults.spans
+        """The incidents that have normal times on both sides."""
         first, last = self.requests.select(pl.min("time"), last=pl.max("time")).row(0)
         margin = _MARGIN * (last - first)
         spans = self.found.periods.select("start", "end").rows()

@@ -94,9 +94,17 @@ def test_a_longer_tail_alone_is_trouble(table):
     assert not row.effect.is_trouble
 
 
-def test_a_slight_delay_is_harm_but_no_trouble():
-    (row,) = with_rerun(steady(), steady(range(50, 100), 0.7))
-    assert (row.is_harmed, row.is_trouble) == (True, False)
+@pytest.mark.parametrize(
+    ("wait", "verdicts"), [(0.59, (False, False)), (0.74, (True, False)), (0.76, (True, True))]
+)
+def test_a_slight_delay_is_harm_but_no_trouble(table, wait, verdicts):
+    (row,) = table(steady(), steady(range(150, 200), wait), fault(150, 200))
+    assert (row.is_harmed, row.is_trouble) == verdicts
+
+
+def test_a_slow_spell_at_the_very_end_does_not_undo_a_recovery():
+    (row,) = alone(None, steady(range(280, 295), 1.5, failed=range(50, 100)))
+    assert row.recovered_at == 100
 
 
 def test_work_that_did_not_start_ranks_after_the_failures_upstream(table):
@@ -111,6 +119,14 @@ def test_work_that_did_not_start_ranks_after_the_failures_upstream(table):
 
 def test_one_run_does_not_blame_a_fault_for_less_load():
     assert not alone(None, ledger(missing=[(50, 100)]))[0].is_harmed
+
+
+@pytest.mark.parametrize(
+    ("failed", "is_harmed"),
+    [([70], True), ([70, 80, 250], False), ([60, 70, 80, 250], True)],
+)
+def test_one_run_does_not_blame_a_fault_for_rare_background_failures(failed, is_harmed):
+    assert alone(None, steady(failed=failed))[0].is_harmed == is_harmed
 
 
 def test_one_run_states_no_recovery_while_users_stay_away():

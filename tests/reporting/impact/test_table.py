@@ -51,7 +51,7 @@ def test_a_rerun_shows_a_cause(run, effect):
         (steady(failed=range(50, 110)), "60 `c0` requests failed during and after"),
         (steady(hung=DURING), "50 `c0` requests hung during"),
         (steady(failed=[1, *DURING]), "`c0` error rate rose from 2 % to 100 % during"),
-        (steady(), "No stream degraded significantly during"),
+        (steady(), "This run alone shows no clear harm from"),
     ],
 )
 def test_one_run_shows_only_a_coincidence_and_says_so(run, effect):

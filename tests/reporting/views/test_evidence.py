@@ -3,7 +3,7 @@
 import polars as pl
 import pytest
 
-from foundation_lab import Simulation, formats
+from foundation_lab import Simulation
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer, reasons
@@ -41,13 +41,6 @@ def test_work_is_what_has_ended_and_has_a_unit_of_time():
 def test_calls_without_a_client_are_the_requests():
     known = Evidence(play([(1, e.backend.Served("db", "ok", 0.0, 0.5, 0.5))], until=2))
     assert known.requests.select("service", "duration").rows() == [("db", 0.5)]
-
-
-def test_simulation_has_no_passing_periods_without_a_fault_and_is_not_searched():
-    known = Evidence(play([(1, e.request.Finished("web", "ok", None, 0.5))], until=2))
-    assert (known.is_searched, known.passing_periods) == (False, [])
-    calls = pl.DataFrame({"time": [1.0, 2.0], "duration": 0.1})
-    assert Evidence(formats.read_calls(calls, unit="s")).is_searched
 
 
 @pytest.mark.parametrize(("least", "weight"), [(20, 1), (10, 2)])

@@ -66,14 +66,6 @@ class Figure:
         require(holds, f"{self} should be from {least:.6g} to {most:.6g}")
 
 
-def equals_or_is_omitted(figure: Figure | None, count: int) -> None:
-    """Check a count that its sentence leaves out if it is 0."""
-    if figure is None:
-        require(not count, f"a count of {count} is left out")
-    else:
-        figure.equals(count)
-
-
 def _value_and_half_step(kind: str, text: str) -> tuple[float, float]:
     if ":" in text:
         minutes, seconds = text.split(":")
