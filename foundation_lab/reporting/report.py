@@ -137,7 +137,7 @@ def write_report(
     Imported metrics get one chart each, at most 24; counters show their increase per second.
 
     For simulations above 500,000 events, the report uses a uniform sample of requests, about
-    250,000 events in all, and says so. The calls between services are estimated from this sample.
+    100,000 events in all, and says so. The calls between services are estimated from this sample.
     Counts, latencies and the slowest requests are exact.
     `analytics.investigate` and the views of a notebook use all calls of a simulation. For imports
     above 1.5 million calls, the calls between services come from such a sample, too. Above 5

@@ -2,18 +2,24 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
+from weakref import WeakKeyDictionary
 
 from foundation_lab.formatting import first_few, printable
-from foundation_lab.recording.schema import Estimate
+from foundation_lab.recording.aggregates.aggregates import Aggregates
+from foundation_lab.recording.schema import Estimate, Facts
 from foundation_lab.recording.work.kinds import kind_named
 from foundation_lab.recording.work.later import suspects_in
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
+
+_GUESSES: Final[WeakKeyDictionary[Recording, tuple[Facts, tuple[Estimate, ...]]]] = (
+    WeakKeyDictionary()
+)
+"""Every analysis asks for the estimates, and a guess reads all work of the run."""
 
 
 def estimates_in(run: Recording | Aggregates) -> tuple[Estimate, ...]:
@@ -21,6 +27,14 @@ def estimates_in(run: Recording | Aggregates) -> tuple[Estimate, ...]:
     facts = run.facts
     if facts.estimates or facts.has_looked_ahead or facts.later_work or facts.files:
         return facts.estimates
+    if isinstance(run, Aggregates):  # aggregates may still grow
+        return _guessed(run)
+    if run not in _GUESSES or _GUESSES[run][0] is not facts:
+        _GUESSES[run] = facts, _guessed(run)
+    return _GUESSES[run][1]
+
+
+def _guessed(run: Recording | Aggregates) -> tuple[Estimate, ...]:
     return tuple(suspect.estimate() for suspect in suspects_in(run) if suspect.guess.overdue)
 
 

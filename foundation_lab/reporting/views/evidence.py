@@ -36,9 +36,11 @@ from foundation_lab.reporting.views.examples import EXAMPLES, Example, chosen, e
 MOST_EVENTS = 500_000
 """Above this many events, the calls of a simulation are sampled, which bounds a report's memory."""
 
-SAMPLED_EVENTS = 250_000
-"""The events that a sample aims at. This is half of `MOST_EVENTS`, so that the smallest sample
-takes every second request."""
+SAMPLED_EVENTS = 100_000
+"""The events that the sample of a simulation aims at."""
+
+SAMPLED_CALLS = 250_000
+"""The calls that the sample of an import aims at."""
 
 LEAST_SAMPLE = 2_000
 """The fewest requests in a sample. About 20 of them then lie beyond the p99."""
@@ -90,7 +92,7 @@ class Evidence:
         """The number of requests that each one in the `sample` stands for."""
         run = self.recording
         if self._is_large_import:
-            return max(imported_calls(run) // SAMPLED_EVENTS, 2)
+            return max(imported_calls(run) // SAMPLED_CALLS, 2)
         if len(run) <= MOST_EVENTS or self.is_searched:
             return 1
         ids = pl.concat(run.batches("request.finished", ["correlation_id"]))["correlation_id"]

@@ -40,7 +40,7 @@ def shop(*incidents, **arguments):
 def small_limits(monkeypatch):
     monkeypatch.setattr(survey, "LARGE", 10_000)
     monkeypatch.setattr(survey, "LOADED", 2_500)
-    monkeypatch.setattr(evidence, "SAMPLED_EVENTS", 2_000)
+    monkeypatch.setattr(evidence, "SAMPLED_CALLS", 2_000)
     whole = Recording.calls.fget
 
     def calls(recording):
