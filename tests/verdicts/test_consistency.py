@@ -43,7 +43,7 @@ def run(request, tmp_path_factory):
 
 
 def from_events(run, stream, start, end):
-    """Return the metrics of `FORMATS`. Only the verdict on stuck work comes from the package."""
+    """Return the metrics of `FORMATS`. Only the fate of open work comes from the package."""
 
     def is_inside(time):
         return start - 1e-9 <= time and (time < end - 1e-9 or end == run.recording.horizon[1])
@@ -55,7 +55,8 @@ def from_events(run, stream, start, end):
     latencies = [piece.end - piece.start for piece in pieces if piece.ok]
     count = sum(piece.end is not None for piece in pieces) + sum(map(is_inside, stuck))
     error_rate = 1 - len(latencies) / count if count else None
-    percentiles = np.quantile(latencies, [0.5, 0.99]) if latencies else [None, None]
+    late = [took for _, began, took in work.late.filter(group=stream).rows() if is_inside(began)]
+    percentiles = np.quantile(latencies + late, [0.5, 0.99]) if latencies + late else [None, None]
     return [count, error_rate, len(latencies) / (end - start), *percentiles]
 
 

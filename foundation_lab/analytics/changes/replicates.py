@@ -6,13 +6,14 @@ import math
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import pairwise
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
 from foundation_lab.analytics.changes.cells import BLOCKS
 from foundation_lab.analytics.metrics.definitions import measure, started_in
 from foundation_lab.analytics.replays.backlog import ends_with_backlog
+from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.sketch import Sample, numbers_at
 
 if TYPE_CHECKING:
@@ -20,6 +21,9 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.floats import Numbers
     from foundation_lab.analytics.metrics.ledger import Pieces
+
+_QUANTILES: Final = {"p50": 0.5, "p99": 0.99}
+_WEIGHTS: Final = {"error_rate": "total", "errors": "ended", "mean": "succeeded"}
 
 
 class Summary(NamedTuple):
@@ -51,7 +55,7 @@ class Summary(NamedTuple):
             "wait": ratio(float(waits.sum()), len(waits)),
             "rate": ratio(len(part), seconds),
         }
-        return cls(metrics._asdict() | others, Sample.of(part.wait[part.has_latency]))
+        return cls(metrics._asdict() | others, Sample.of(part.latencies))
 
     @property
     def latencies(self) -> Numbers:
@@ -107,8 +111,20 @@ class Contrast:
         return self.wholes if self.is_sweep else list(sections)
 
     def values(self, metric: str) -> tuple[float, float]:
-        """Return a metric before and after, averaged over the seeds."""
-        return paired_means(values_in(self.wholes, metric))
+        """Return a metric before and after. Seeds are pooled as in `lab.percentiles`."""
+        if len(self.runs) == 1 or metric not in {*_QUANTILES, *_WEIGHTS}:
+            return paired_means(values_in(self.wholes, metric))
+        before, after = (_pooled(side, metric) for side in zip(*self.wholes, strict=True))
+        return before, after
+
+
+def _pooled(seeds: Sequence[Summary], metric: str) -> float:
+    if metric in _QUANTILES:
+        return intervals.pooled_quantile([seed.sample for seed in seeds], _QUANTILES[metric])
+    values, weights = np.array(
+        [(seed.values[metric], seed.values[_WEIGHTS[metric]]) for seed in seeds]
+    ).T
+    return ratio(np.nansum(values * weights), weights.sum())
 
 
 def values_in(pairs: Sequence[tuple[Summary, Summary]], metric: str) -> Numbers:

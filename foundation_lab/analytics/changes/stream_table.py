@@ -13,6 +13,7 @@ from foundation_lab.analytics.changes.effects import LATENCIES
 from foundation_lab.analytics.changes.moves import Move, Row
 from foundation_lab.analytics.changes.populations import NAMES
 from foundation_lab.analytics.changes.replicates import Contrast, Profile, Summary, ratio
+from foundation_lab.analytics.metrics.definitions import percentiles_of
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.replays.comparison import DELAYS, MOST_GROUPS, Pair
 from foundation_lab.analytics.replays.rule import TOLERANCE
@@ -80,11 +81,11 @@ class StreamTable:
         """Return the table as `Changes.streams` describes it."""
         lines = []
         for stream, pair in self.pairs.items():
-            sides = zip(NAMES, stream.wholes[0], pair.horizons, strict=True)
-            for run, (values, _), (first, last) in sides:
+            sides = zip(NAMES, stream.wholes[0], pair.runs, pair.horizons, strict=True)
+            for run, (values, _), work, (first, last) in sides:
                 success = ratio(values["succeeded"], values["total"])
                 ending = ratio(values["ended"], last - first), values["in_flight"]
-                numbers = success, values["p50"], values["p99"], *ending
+                numbers = success, *percentiles_of(work.wait[work.is_ok], (0.5, 0.99)), *ending
                 lines.append((stream.name, pair.kind.name, run, *numbers))
         return pl.DataFrame(lines, schema=SCHEMA, orient="row").fill_nan(None)
 

@@ -35,12 +35,14 @@ class Distribution(NamedTuple):
         percentiles: The exact value of each quantile that was asked for.
         sketch: Its values in a form that can be pooled across seeds.
         older: The work in flight that is not stuck, but has outlasted the highest percentile.
+        late: The work in flight whose latency the look-ahead has measured.
     """
 
     metrics: Metrics
     percentiles: list[float]
     sketch: Sample
     older: int
+    late: int
 
 
 def examine(source: Source) -> dict[Label, Distribution]:
@@ -70,6 +72,8 @@ def conclude(study: Study[dict[Label, Distribution]]) -> Analysis:
     cautions = []
     if stuck := [row for row in rows if row.values["stuck"]]:
         cautions.append(wording.on_stuck_work(stuck))
+    if late := [row for row in rows if row.values["late"]]:
+        footer.append(wording.on_late_work(late))
     beyond = 1 - max(quantiles)
     if cut_off := [row for row in rows if row.values["older"] > beyond * row.values["count"]]:
         cautions.append(wording.on_unfinished_work(cut_off))
@@ -80,9 +84,10 @@ def conclude(study: Study[dict[Label, Distribution]]) -> Analysis:
 def _distribution(subject: Subject, source: Source) -> Distribution:
     work, values = subject.work, subject.values
     percentiles = percentiles_of(values, source.query.quantiles)
-    ages = work.wait[work.is_open & ~work.is_overdue]
+    ages = work.wait[work.is_open & ~work.is_overdue & ~work.has_latency]
     older = int(np.sum(ages > max(percentiles))) if len(values) else len(ages)
-    return Distribution(measure(work, source.scope.period), percentiles, Sample.of(values), older)
+    metrics, late = measure(work, source.scope.period), int(np.sum(work.is_open & work.has_latency))
+    return Distribution(metrics, percentiles, Sample.of(values), older, late)
 
 
 def _pooled(
@@ -96,6 +101,7 @@ def _pooled(
         "error_rate": failed / total if total and label.has_outcomes else None,
         "throughput": throughput if variant.scope.has_times else None,
         "stuck": sum(seed.metrics.stuck for seed in seeds),
+        "late": sum(seed.late for seed in seeds),
         "older": sum(seed.older for seed in seeds),
     }
     names = quantile_names(quantiles)

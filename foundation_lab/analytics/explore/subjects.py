@@ -68,7 +68,7 @@ class Subject:
     @property
     def values(self) -> Numbers:
         """The latency of each success, or the value of each sample."""
-        return np.asarray(self.work.wait[self.work.has_latency])
+        return self.work.latencies
 
     def between(self, horizon: tuple[float, float], start: float, end: float) -> Subject:
         """Return the part that started in an interval."""

@@ -1,7 +1,8 @@
 """The metrics of a stream in a time interval: a window, a fault period or the whole run.
 
 Work belongs to the interval in which it started, however late it ended, so adjacent intervals add
-up. Stuck work counts as failed. Work that the end of the run merely cut off has no outcome.
+up. Stuck work counts as failed. Work that the end of the run merely cut off has no outcome. If it
+was unusually slow and succeeded in the look-ahead, its latency counts, as it does for objectives.
 """
 
 from __future__ import annotations
@@ -116,7 +117,7 @@ def _measure_between(work: Pieces, horizon: tuple[float, float], edges: Numbers)
 
 def _metrics(work: Pieces, seconds: float, in_flight: int) -> Metrics:
     total, succeeded = work.judged, int(work.is_ok.sum())
-    latencies = work.wait[work.has_latency]
+    latencies = work.latencies
     p50, p95, p99 = percentiles_of(latencies, (0.5, 0.95, 0.99))
     return Metrics(
         total=total,

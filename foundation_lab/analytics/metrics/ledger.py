@@ -41,6 +41,7 @@ class Pieces:
         groups: The names of these.
         outcomes: Its outcome, such as ``timeout``. No comparison needs it, so a selection drops it.
         is_timed: Whether its duration is known, which a log may omit; ``None`` if all are.
+        late: Its final duration if it is among `Work.late`, and else NaN; ``None`` if none is.
     """
 
     start: np.ndarray
@@ -52,6 +53,7 @@ class Pieces:
     groups: tuple[str, ...] = ()
     outcomes: pl.Series | None = None
     is_timed: np.ndarray | None = None
+    late: np.ndarray | None = None
 
     def __len__(self) -> int:
         return len(self.start)
@@ -66,6 +68,7 @@ class Pieces:
             self.group[chosen],
             self.groups,
             is_timed=None if self.is_timed is None else self.is_timed[chosen],
+            late=None if self.late is None else self.late[chosen],
         )
 
     @property
@@ -83,7 +86,14 @@ class Pieces:
     @property
     def has_latency(self) -> np.ndarray:
         """Whether each piece counts for latency: it succeeded, and its duration is known."""
-        return self.is_ok if self.is_timed is None else self.is_ok & self.is_timed
+        in_the_run = self.is_ok if self.is_timed is None else self.is_ok & self.is_timed
+        return in_the_run if self.late is None else in_the_run | ~np.isnan(self.late)
+
+    @property
+    def latencies(self) -> np.ndarray:
+        """The duration of each piece that `has_latency`."""
+        durations = self.wait if self.late is None else np.fmax(self.wait, self.late)
+        return np.asarray(durations[self.has_latency])
 
     @cached_property
     def sorted_ends(self) -> np.ndarray:
@@ -197,8 +207,15 @@ def _as_arrays(work: Work) -> Pieces:
         outcome=None,
         is_timed=True,
     )
+    if len(work.late):
+        keys = ["group", "start", "tie"]
+        tie = pl.int_range(pl.len()).over("group", "start")
+        late = work.late.select("group", "start", tie=tie, late="duration")
+        # Of work that started together, any piece that is not stuck can stand for a late one.
+        unfinished = unfinished.sort("is_overdue", maintain_order=True).with_columns(tie=tie)
+        unfinished = unfinished.join(late, keys, "left", maintain_order="left").drop("tie")
     rows = (
-        pl.concat([ended, unfinished], how="vertical_relaxed")
+        pl.concat([ended, unfinished], how="diagonal_relaxed")
         .with_columns(pl.col("start", "wait").round(_DECIMALS), pl.col("group").cast(pl.String))
         .sort("start", "wait", "is_failed", "group")
     )

@@ -98,7 +98,7 @@ def history_of(topic: Topic, work: Pieces, period: tuple[float, float]) -> Histo
     edges = np.linspace(*period, WINDOWS + 1)
     parts = [started_in(work, period, *edges[place : place + 2]) for place in range(WINDOWS)]
     metrics = [measure(part, period) for part in parts]
-    samples = [part.wait[part.has_latency] for part in parts]
+    samples = [part.latencies for part in parts]
     times = np.array([part.start.mean() if len(part) else np.nan for part in parts])
     # Where the run's end cut off most of the work, only the fast and the rejected are left.
     cut_off = np.array([1 - part.judged / len(part) if len(part) else 0 for part in parts])
@@ -154,8 +154,7 @@ def pooled(seeds: Sequence[History], metric: str, span: Span) -> float:
     chosen = slice(*span)
     if metric in _QUANTILES:
         sketches = [sketch for seed in seeds for sketch in seed.sketches[chosen]]
-        estimate = intervals.percentile(sketches, _QUANTILES[metric], 0.95).estimate
-        return math.nan if estimate is None else estimate
+        return intervals.pooled_quantile(sketches, _QUANTILES[metric])
     signals = [seed.tracks[metric].signal for seed in seeds]
     values = np.concatenate([signal.values[0, chosen] for signal in signals])
     counts = np.concatenate([signal.counts[0, chosen] for signal in signals]) * np.isfinite(values)

@@ -54,6 +54,11 @@ def on_unfinished_work(rows: Sequence[Row]) -> str:
     return f"tail latency is understated, as older work is unfinished: {_counted(rows, 'older')}"
 
 
+def on_late_work(rows: Sequence[Row]) -> str:
+    """Return the note for the rows whose latency includes work that outlasted the run."""
+    return f"includes slow work that finished after the run: {_counted(rows, 'late')}"
+
+
 def _counted(rows: Sequence[Row], field: str) -> str:
     counts = (
         f"{count_text(values[field], f'{code(label.name)} {label.noun}')} {variant.phrase}".rstrip()

@@ -115,7 +115,7 @@ def _result(
             outcome=Outcome.of_all(effect.outcome for effect in effects),
             cautions=tuple(dict.fromkeys(cautions)),
         ),
-        _overview=replace(overview, scope=f"means over {basis}"),
+        _overview=replace(overview, scope=basis),
     )
 
 

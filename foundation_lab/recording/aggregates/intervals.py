@@ -130,6 +130,12 @@ def holm(p_values: Sequence[float | None], confidence: float) -> list[bool | Non
 # -- Percentiles -----------------------------------------------------------------------------------
 
 
+def pooled_quantile(samples: Sequence[Sample], q: float) -> float:
+    """Return the estimate of `percentile` without its interval; NaN without values."""
+    merged = _Merged(samples)
+    return math.nan if merged.is_empty else merged.quantile(q)
+
+
 def percentile(samples: Sequence[Sample], q: float, confidence: float) -> Interval:
     """Return a quantile of the values of all runs together.
 

@@ -4,7 +4,16 @@ import pandas as pd
 import polars as pl
 import pytest
 
-from foundation_lab import Backend, Simulation, Workload, constant_rate, exponential, lab, poisson
+from foundation_lab import (
+    Backend,
+    Simulation,
+    Workload,
+    analytics,
+    constant_rate,
+    exponential,
+    lab,
+    poisson,
+)
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.across_seeds import studies
 
@@ -87,6 +96,8 @@ def test_a_sweep_pools_its_seeds_and_is_rerun_once(monkeypatch):
     assert row[2:5] == pytest.approx(truth[:3])
     assert row[5:8] == pytest.approx(truth[3:], rel=0.02)
     assert row[8] < row[7] < row[9]
+    compared = analytics.what_changed(sweep)._overview.rows[0].values  # noqa: PD011
+    assert [compared[name][1] for name in ("error_rate", "p50", "p99")] == pytest.approx(row[3:8:2])
     monkeypatch.delattr(studies, "repeat")
     assert lab.percentiles(sweep).frame.equals(frame)
 
@@ -104,6 +115,24 @@ def test_stuck_work_counts_as_failed():
     assert any("Stuck work" in caution for caution in result.cautions)
     assert any("stuck" in caution for caution in lab.percentiles(run, by="outcome").cautions)
     assert "not unfinished requests" in lab.percentiles(run.requests.sort("time")).footer
+
+
+def test_slow_work_that_outlasts_the_run_has_the_same_latency_everywhere():
+    def exports(seed=1):
+        sim = Simulation(seed)
+        Workload(
+            sim, "web", constant_rate(1), lambda: sim.sleep(50 if 29.5 < sim.now < 32.5 else 0.1)
+        )
+        return sim
+
+    run = lab.run(exports, until=60.5)
+    result = lab.percentiles(run)
+    assert result.frame.select("count", "error_rate", "p99").row(0) == (len(run.requests), 0, 50)
+    assert run.periods["p99"].item() == run.frame("clients")["p99"][0] == 50
+    assert lab.percentiles(run.between(20, 40)).frame["p99"].item() == 50
+    assert lab.percentiles(run, end=20).frame["p99"].item() == pytest.approx(0.1)
+    assert "3 `web` requests" in result.footer
+    assert not result.cautions
 
 
 def test_a_tail_that_is_still_in_flight_gets_a_caution():
