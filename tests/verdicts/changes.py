@@ -56,16 +56,17 @@ def _metrics(pieces: list, period: tuple | None, until: float, stuck: float) -> 
     start, end = period or (0, until)
     last = end if end < until else math.inf
     own = [piece for piece in pieces if start - EXACT <= piece.start < last - EXACT]
-    latencies = [piece.age for piece in own if piece.ok]
+    latencies = [piece.late or piece.age for piece in own if piece.ok or piece.late]
+    succeeded = sum(piece.ok for piece in own)
     stuck = min(stuck, sum(piece.end is None for piece in own))
     failed = sum(piece.failed for piece in own) + stuck
     p50, p99 = np.quantile(latencies or [math.nan], [0.5, 0.99])
     return {
         "started": len(own),
         "stuck": stuck,
-        "error_rate": failed / (failed + len(latencies) or math.nan),
+        "error_rate": failed / (failed + succeeded or math.nan),
         "p50": p50,
         "mean": np.mean(latencies or [math.nan]),
         "p99": p99,
-        "throughput": len(latencies) / (min(end, until) - start),
+        "throughput": succeeded / (min(end, until) - start),
     }

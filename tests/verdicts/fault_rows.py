@@ -50,7 +50,7 @@ def check_metrics(metrics, tally: Tally, seconds: float) -> None:
         "failed": failed,
         "error_rate": failed / total if total else math.nan,
         "throughput": tally.count("ok") / seconds if seconds else math.nan,
-        "mean": tally.where(tally["ok"]).mean_wait,
+        "mean": tally.latencies.mean() if len(tally.latencies) else math.nan,
         "p50": tally.quantile(0.5),
         "p99": tally.quantile(0.99),
     }

@@ -60,6 +60,7 @@ class Piece:
     group: str
     first: dict = field(compare=False, repr=False)
     last: dict | None = field(default=None, compare=False, repr=False)
+    late: float | None = None  # its duration, if the look-ahead saw it succeed after the run
 
     @property
     def failed(self) -> bool:
@@ -134,6 +135,15 @@ class Events:
                 begun = pieces[place]
                 ok = row["event"] in ends and row.get("outcome", "ok") == "ok"
                 pieces[place] = replace(begun, end=time, ok=ok, age=time - begun.start, last=row)
+        for later in self._recording.facts.later_work:
+            for start, duration in later.late if later.kind == kind else ():
+                place = next(
+                    place
+                    for place in places.values()
+                    if abs(pieces[place].start - start) < 1e-8 and pieces[place].late is None
+                    if later.group in {"", pieces[place].group}
+                )
+                pieces[place] = replace(pieces[place], late=duration)
         return pieces
 
 

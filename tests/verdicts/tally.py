@@ -16,7 +16,7 @@ EXACT = 1e-8
 """Times that differ by less are the same."""
 
 _COLUMNS = np.dtype(
-    [(name, float) for name in ("start", "end", "wait")]
+    [(name, float) for name in ("start", "end", "wait", "late")]
     + [(name, bool) for name in ("ok", "failed", "open", "surely_lost", "perhaps_lost")]
 )
 
@@ -98,9 +98,13 @@ class Tally:
     def longest_wait(self) -> float:
         return float(self.waits.max()) if len(self.waits) else math.nan
 
+    @property
+    def latencies(self) -> np.ndarray:
+        return np.append(self["wait"][self["ok"]], self["late"][self["late"] > 0])
+
     def quantile(self, share: float) -> float:
         """Return a quantile of the durations of the successes."""
-        durations = self["wait"][self["ok"]]
+        durations = self.latencies
         return float(np.quantile(durations, share)) if len(durations) else math.nan
 
 
@@ -112,7 +116,8 @@ def _rows_of(pieces: list, until: float) -> list[tuple]:
     has_old_work = any(piece.end is None and piece.age > 2 * typical[0] for piece in pieces)
     return [
         (
-            *(piece.start, until if is_open else piece.end, piece.age, piece.ok, piece.failed),
+            *(piece.start, until if is_open else piece.end, piece.age, piece.late or 0),
+            *(piece.ok, piece.failed),
             *(is_open, is_open and piece.age > patience, is_open and has_old_work),
         )
         for piece in pieces
