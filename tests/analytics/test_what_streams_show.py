@@ -89,7 +89,7 @@ def test_a_report_names_the_collapse_of_a_small_stream(tmp_path):
     inject(sim, ledger, Latency(delay=0.5), when=Once(at=30))
     lab.report(lab.run(sim, until=60), tmp_path / "report.html")
     page = (tmp_path / "report.html").read_text(encoding="utf-8")
-    assert "The requests of payers were slow from 3" in page
+    assert "payers</code> p50 latency rose" in page
 
 
 def test_a_single_stream_is_named():

@@ -58,9 +58,9 @@ def is_random_backlog(calls: Calls, period: Numbers, is_usual: Numbers, subjects
     )
 
 
-def slow_ones(latencies: Numbers) -> Numbers:
-    """Return those of a period's latencies that may have waited in its queue."""
-    return np.asarray(latencies[latencies >= _SLOW * percentiles_of(latencies, [0.99])[0]])
+def slow_ones(latencies: Numbers, share: float = _SLOW) -> Numbers:
+    """Return those of a period's latencies that reach a share of its p99."""
+    return np.asarray(latencies[latencies >= share * percentiles_of(latencies, [0.99])[0]])
 
 
 def share_a_queue(latencies: Numbers) -> bool:

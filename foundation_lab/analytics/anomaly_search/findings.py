@@ -80,6 +80,12 @@ class Anomaly(NamedTuple):
         is_large = is_large_change_of_share if self.kind == ERROR_RATE else is_large_change
         return is_large(*self.levels)
 
+    @property
+    def extra_failures(self) -> float:
+        """The failures per run beyond those of the baseline."""
+        baseline, value = self._levels_of(ERROR_RATE)
+        return (value - baseline) * mean_of(self.inside, "total")
+
     def overlaps(self, other: Anomaly) -> bool:
         """Return whether another one is of the same kind, and may be at the same time."""
         return self.kind == other.kind and not (self.end <= other.start or other.end <= self.start)

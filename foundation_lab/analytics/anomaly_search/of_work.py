@@ -256,10 +256,13 @@ def _score(values: Numbers, rise: slice) -> float:
 def _interval(calls: Calls, starts: Numbers, horizon: Interval) -> Interval:
     """Return the interval from the first start until the calls ended, or the next one started."""
     last, ended = calls.start.max() + 2 * ROUNDING, calls.end.max()
+    if ended <= last:  # the last call took no time, but must lie within the interval
+        ended = calls.start.max() + np.ptp(calls.start) / max(len(calls) - 1, 1)
     following = starts[starts.searchsorted(last, "right") :][:1].min(initial=horizon[1])
-    return float(calls.start.min()), float(
-        ended if last < ended < following - ROUNDING else following
-    )
+    first, end = calls.start.min(), ended if last < ended < following - ROUNDING else following
+    # If the run began only a few typical gaps before its first call, the interval begins with the run.
+    is_opening = first <= starts[0] and (first - horizon[0]) * len(calls) < 5 * (end - first)
+    return float(min(first, horizon[0]) if is_opening else first), float(end)
 
 
 def _confirmed_drift(search: Search) -> float:

@@ -34,10 +34,12 @@ _MOST_SCANS: Final = 10
 
 _LEAST_RISE: Final = math.log(2)
 _LEAST_RISE_OF_QUEUE: Final = math.log(6)
+_HUGE_RISE: Final = math.log(15)
 """The rise of p99. That of a queue which other calls bypass doubles by chance."""
 
 _SUSTAINED: Final = 8
-"""The backlog behind one long call is gone after this many times its duration."""
+_LONG_SUSTAINED: Final = 30
+"""The longest backlog behind one long call, and in a busy queue, as multiples of its wait."""
 
 
 def find_slow_tails(calls: Calls, slowness: Numbers) -> list[Period]:
@@ -67,11 +69,14 @@ def _is_far_higher(
     """Compare a period's p99 with the baseline; for a backlog, that includes other backlogs."""
     inside = slowness[period.calls]
     own = calls[period.calls[~np.isnan(inside)]]
-    is_backlog = share_a_queue(slow_ones(own.duration))
-    if np.ptp(own.start) < (_SUSTAINED if is_backlog else 2) * _p99(own.end - own.start):
-        return False
-    baseline = _p99(slowness[outside([period] if is_backlog else candidates, len(slowness))])
-    return _p99(inside) - baseline >= (_LEAST_RISE_OF_QUEUE if is_backlog else _LEAST_RISE)
+    length, wait = np.ptp(own.start), _p99(own.end - own.start)
+    is_queue = any(share_a_queue(slow_ones(own.duration, share)) for share in (0.1, 0.4))
+    rise = _p99(inside) - _p99(slowness[outside(candidates, len(slowness))])
+    if length >= (_LONG_SUSTAINED if is_queue else _SUSTAINED) * wait:
+        return rise >= _LEAST_RISE
+    beside_others = _p99(inside) - _p99(slowness[outside([period], len(slowness))])
+    is_sustained = length >= (_SUSTAINED if is_queue else 2) * wait
+    return beside_others >= (_LEAST_RISE_OF_QUEUE if is_sustained else _HUGE_RISE)
 
 
 def _densest(values: Numbers) -> tuple[float, Numbers]:

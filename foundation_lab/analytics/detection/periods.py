@@ -159,13 +159,17 @@ def _of_streams(timed: Timed[Any], source: Any) -> _Found:
         whole = subjects[streams.index(main[0])]
     else:
         label = _label(timed, (wording.pool_name(kind.noun) if streams else kind.name,))
-        whole = _search(label, _calls(timed.rows, timed, main), horizon, len(streams))
+        whole = _search(label, _calls(timed.rows, timed, main), horizon, max(len(streams), 1))
     rows = _combine(whole, subjects, len(timed.rows))
 
     drawn = [own for own in subjects if own.is_main or own.findings.anomalies]
     series = pl.concat(
         _plotted(own.calls).with_columns(
-            **{STREAM: pl.lit(own.label.name), IS_MAIN: own.is_main, MOVED: pl.lit(_moved(own))}
+            **{
+                STREAM: pl.lit(own.label.name),
+                IS_MAIN: pl.lit(own.is_main),
+                MOVED: pl.lit(_moved(own)),
+            }
         )
         for own in (drawn if len(drawn) > 1 else [whole])
     )

@@ -202,7 +202,7 @@ def judge(study: Study[Summary]) -> Verdict:
         [Entry(own, each) for own in group for each in across_seeds(own.seeds, len(subjects))]
         for group in (subjects, pools)
     )
-    entries = [*of_subjects, *(each for each in of_pools if _adds_to(of_subjects, *each))]
+    entries = [*(each for each in of_pools if _adds_to(of_subjects, *each)), *of_subjects]
     entries.sort(key=lambda each: (each.anomaly.outcome is not Outcome.FOUND, -each.anomaly.size))
     shown = [each for each in entries if each.anomaly.outcome is not Outcome.NOT_FOUND]
     dismissed = [each for each in entries if each.anomaly.outcome is Outcome.NOT_FOUND]
@@ -241,13 +241,17 @@ def curve_of(subject: Tested, metric: str) -> Curve:
 
 
 def _adds_to(entries: Sequence[Entry], pool: Tested, anomaly: Anomaly) -> bool:
-    """Return whether a pool has a significant anomaly that none of its streams shows."""
-    return anomaly.outcome is Outcome.FOUND and not any(
-        (own.variant, own.label.noun) == (pool.variant, pool.label.noun)
-        and each.outcome is Outcome.FOUND
-        and each.overlaps(anomaly)
+    """Return whether a pool has a significant anomaly that its streams mostly fail to show."""
+    known = [
+        each
         for own, each in entries
+        if (own.variant, own.label.noun) == (pool.variant, pool.label.noun)
+        if each.outcome is Outcome.FOUND and each.overlaps(anomaly)
+    ]
+    is_wider = anomaly.kind == ERROR_RATE and anomaly.extra_failures > 2 * sum(
+        each.extra_failures for each in known
     )
+    return anomaly.outcome is Outcome.FOUND and (is_wider or not known)
 
 
 def _row(subject: Tested, anomaly: Anomaly) -> Row:

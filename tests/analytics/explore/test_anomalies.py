@@ -101,7 +101,7 @@ def test_interval_includes_a_last_failure_that_took_no_time():
 @pytest.mark.parametrize(
     ("starts", "ending"),
     [
-        ((300, 600, 900), "3 periods, about 300 s apart)."),
+        ((300, 600, 900), "3 periods, about 5 min apart)."),
         ((300, 450, 900), "(largest of 3 periods)."),
     ],
 )
@@ -135,6 +135,13 @@ def test_outage_of_many_small_clients_is_found_in_their_pool():
     assert lab.anomalies(frame).frame["stream", "start", "count"].rows() == [
         ("all requests", 300, 30)
     ]
+
+
+@pytest.mark.parametrize(("every", "expected"), [(1, ["big"]), (5, ["all requests", "big"])])
+def test_pool_has_a_row_if_its_streams_show_few_of_the_failures(every, expected):
+    clients = np.where((TIMES % every == 0) & (TIMES > 20), "big", (TIMES % 50).astype(str))
+    found = lab.anomalies(requests(failed=during(300, 360), client=clients))
+    assert found.frame["stream"].to_list() == expected
 
 
 @pytest.mark.filterwarnings("ignore:The success rate is an estimate")
@@ -185,6 +192,22 @@ def test_backlogs_of_a_heavy_tailed_queue_are_only_a_caution():
     ]
     assert sum(found.outcome == "not found" for found in results) >= 9
     assert sum("ordinary queueing" in str(found.cautions) for found in results) >= 3
+
+
+def test_lower_level_dismisses_backlogs_in_calls_without_a_client():
+    for seed in range(3):
+        frame = queue(np.random.default_rng(seed).exponential(5, 1200), noise(seed + 50, 1.5))
+        said = analytics.conclusion(analytics.anomalies(frame.drop("client")))
+        assert said[:2] == (
+            lab.anomalies(frame).outcome,
+            lab.anomalies(frame.drop("client")).cautions,
+        )
+
+
+@pytest.mark.parametrize(("peak", "count"), [(50, 0), (80, 1)])
+def test_backlog_of_one_among_many_replicas_counts_if_it_is_huge(peak, count):
+    is_hit = during(500, 800) & (TIMES % 20 == 0)
+    assert len(rows(requests(np.where(is_hit, peak * (TIMES - 400) / 400, 4.0)))) == count
 
 
 @pytest.mark.parametrize("cause", ["arrivals", "service", "pause"])
