@@ -65,7 +65,8 @@ def slow_ones(latencies: Numbers, share: float = _SLOW) -> Numbers:
 
 def share_a_queue(latencies: Numbers) -> bool:
     """Return whether successive latencies are alike; a few seem less so than they are."""
-    correlation = neighbour_correlation(latencies - latencies.mean())
+    ranks = np.sort(latencies).searchsorted(latencies)  # one long service would hide the likeness
+    correlation = max(neighbour_correlation(each - each.mean()) for each in (latencies, ranks))
     return correlation + 2 / len(latencies) > _QUEUE_CORRELATION
 
 

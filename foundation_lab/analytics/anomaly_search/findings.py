@@ -10,7 +10,7 @@ import numpy as np
 
 from foundation_lab.analytics.metrics.definitions import Metrics, measure, measure_windows
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
-from foundation_lab.analytics.metrics.significance import change_size
+from foundation_lab.analytics.metrics.significance import TAIL_LEAD, change_size
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
 
 if TYPE_CHECKING:
@@ -61,7 +61,8 @@ class Anomaly(NamedTuple):
         """
         if self.kind in {ERROR_RATE, THROUGHPUT}:
             return self.kind
-        best = "p50" if self.is_of_series else max(("p50", "p99"), key=self._size_of)
+        is_tail = self._size_of("p99") >= self._size_of("p50") + TAIL_LEAD
+        best = "p99" if is_tail and not self.is_of_series else "p50"
         return "mean" if self._size_of("mean") > 2 * self._size_of(best) else best
 
     @property

@@ -260,7 +260,7 @@ def _interval(calls: Calls, starts: Numbers, horizon: Interval) -> Interval:
         ended = calls.start.max() + np.ptp(calls.start) / max(len(calls) - 1, 1)
     following = starts[starts.searchsorted(last, "right") :][:1].min(initial=horizon[1])
     first, end = calls.start.min(), ended if last < ended < following - ROUNDING else following
-    # If the run began only a few typical gaps before its first call, the interval begins with the run.
+    # If the run began only a few typical gaps before its first call, so does the interval.
     is_opening = first <= starts[0] and (first - horizon[0]) * len(calls) < 5 * (end - first)
     return float(min(first, horizon[0]) if is_opening else first), float(end)
 

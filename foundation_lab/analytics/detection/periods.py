@@ -44,6 +44,7 @@ from foundation_lab.analytics.subjects import (
 )
 from foundation_lab.analytics.wording import anomalies as wording
 from foundation_lab.errors import warn
+from foundation_lab.formatting import count_text
 from foundation_lab.presentation.values import NUMBER, SECONDS
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.recording import Recording
@@ -106,7 +107,7 @@ def find_unusual_periods(frame: Rows[Frame], by: str | Sequence[str], time: str)
     if found.is_empty() and kind is None and isinstance(frame, Recording):
         _warn_of_other_periods(frame, groups)
 
-    timed = _concluded(timed, frame, _verdict(subjects, pools, timed))
+    timed = _concluded(timed, frame, _verdict(subjects, pools, timed), len(rows))
     series = timed.with_given_times(series.sort("time", maintain_order=True), "time")
     is_split = len(subjects) > 1 and not groups
     shown = (*groups, *_MAIN_COLUMNS, *(_OF_STREAM if is_split else ()))
@@ -273,7 +274,7 @@ def _verdict(subjects: list[_Searched], pools: list[_Searched], timed: Timed[Any
     return judge(Study(Query(), [variant], pl.DataFrame()))
 
 
-def _concluded(timed: Timed[Frame], source: Any, verdict: Verdict) -> Timed[Frame]:
+def _concluded(timed: Timed[Frame], source: Any, verdict: Verdict, periods: int) -> Timed[Frame]:
     """Return the calls with the headline, outcome, cautions and notes of their result."""
     overdue = note_on_overdue(unmixed(source, timed.about.groups, with_peers=True))
     has_stuck_work = (
@@ -281,9 +282,12 @@ def _concluded(timed: Timed[Frame], source: Any, verdict: Verdict) -> Timed[Fram
     )
     missing = [] if has_stuck_work else overdue
     headline, outcome = wording.headline(verdict), verdict.outcome
-    if missing and outcome is Outcome.NOT_FOUND:
+    if periods and outcome is not Outcome.FOUND:  # one operation was slow, but not its stream
+        headline, outcome = count_text(periods, "unusual period"), Outcome.FOUND
+    elif missing and outcome is Outcome.NOT_FOUND:
         headline, outcome = wording.STUCK_WORK_IS_MISSING, Outcome.UNDECIDED
     notes = [note for note in timed.about.notes if note not in overdue]
+    notes += [] if periods else wording.footer(verdict)
     notes += note_on_other_work(source) or note_on_messages(source)
     about = replace(
         timed.about,

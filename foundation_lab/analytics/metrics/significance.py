@@ -16,6 +16,9 @@ if TYPE_CHECKING:
 _BACKGROUND_ERRORS: Final = 0.02
 """Added to both sides of the odds, so that a rise from 0 % to 2 % ranks like a doubled latency."""
 
+TAIL_LEAD: Final = math.log(1.5)
+"""A tail percentile is noisier than the median, so it must move this much further to be named."""
+
 _LARGEST_FACTOR: Final = 200
 """A rise from zero counts as this factor, which ranks below an outage."""
 

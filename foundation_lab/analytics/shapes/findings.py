@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import math
 from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.metrics.significance import change_size, mean_effect
+from foundation_lab.analytics.metrics.significance import TAIL_LEAD, change_size, mean_effect
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
 from foundation_lab.analytics.shapes.change import Change, Windows, change_of
 from foundation_lab.analytics.shapes.fitting import CLEAR, FEWEST_WINDOWS, fit_shape, mean_of_seeds
@@ -23,8 +22,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.floats import Numbers
 
-_TAIL_LEAD: Final = math.log(1.5)
-"""A tail percentile is noisier than the median, so it must move this much further to be named."""
 
 _SUSPECT: Final = 0.4
 """The corrected p-value below which a large, lasting change is undecided."""
@@ -239,7 +236,7 @@ def _is_large(metric: str, before: float, after: float) -> bool:
 
 def _moved_most(latencies: Sequence[Finding]) -> Finding:
     typical, first = latencies[0], min(latencies, key=_rank)
-    is_alike = typical.outcome is first.outcome and first.size < typical.size + _TAIL_LEAD
+    is_alike = typical.outcome is first.outcome and first.size < typical.size + TAIL_LEAD
     return typical if is_alike else first
 
 

@@ -104,9 +104,9 @@ def pool_name(noun: str) -> str:
 
 
 def footer(verdict: Verdict) -> list[str]:
-    """Return what the values of the table are."""
+    """Return what the values of the table are, or where to look instead."""
     if not verdict.entries:
-        return []
+        return [Note("", "see `lab.trends`")] * _leads_with_drift(verdict)
     has_seeds = any(len(own.seeds) > 1 for own in verdict.subjects)
     return [
         "the baseline is the time outside anomalies",
@@ -116,7 +116,7 @@ def footer(verdict: Verdict) -> list[str]:
 
 def cautions(verdict: Verdict) -> list[str]:
     """Return what the table does not show."""
-    texts = _lasting_problems(verdict)
+    texts = _lasting_problems(verdict)[1 if _leads_with_drift(verdict) else 0 :]
     for entry in verdict.dismissed[:1]:
         reason = "" if len(entry.subject.seeds) > 1 else ", which ordinary queueing can explain"
         texts.append(with_variant(entry.subject.variant.phrase, describe(entry) + reason))
@@ -135,6 +135,10 @@ def cautions(verdict: Verdict) -> list[str]:
 def on_undecided(remedy: str) -> str:
     """Return the caution of a result whose largest change is undecided."""
     return Note("the change is large but not statistically significant", f"use {remedy} to decide")
+
+
+def _leads_with_drift(verdict: Verdict) -> bool:
+    return bool(verdict.drifting) and not (verdict.entries or verdict.failing or verdict.stuck)
 
 
 def _lasting_problems(verdict: Verdict) -> list[str]:

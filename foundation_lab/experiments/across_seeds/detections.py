@@ -34,6 +34,7 @@ from foundation_lab.experiments.across_seeds import answers, courses
 from foundation_lab.experiments.across_seeds.repeats import Repeats, Run, repeat
 from foundation_lab.experiments.across_seeds.work import Part, Subject, Work, work_in
 from foundation_lab.formatting import share_text
+from foundation_lab.presentation.prose import Note
 from foundation_lab.presentation.values import SHARE
 from foundation_lab.recording.aggregates.intervals import LEAST_RUNS
 
@@ -301,8 +302,10 @@ def _judged(detection: _Detection, key: tuple[Any, ...], by_seed: dict[int, _OfR
     drifting = sum(_drifts(own.levels) for own in searched.values())
     if not rows and drifting >= NEARLY_ALL * seeds:
         cautions.append(
-            f"the {part.series} changes gradually {answers.in_seeds(drifting, seeds)}, which "
-            "counts as usual; see analytics.trend"
+            Note(
+                f"the {part.series} changes gradually {answers.in_seeds(drifting, seeds)}",
+                "see `lab.trends`",
+            )
         )
     outcome = Outcome.of(is_significant=bool(rows), is_large=is_doubtful)
     return _Verdict(outcome, rows, lead, minor, cautions, notes)
@@ -314,7 +317,7 @@ def _on_missing_work(runs: Sequence[_Searched], seeds: int) -> Iterator[str]:
     if hanging := sum(run.part.overdue > 0 for run in runs):
         yield f"some {words} never ended {answers.in_seeds(hanging, seeds)}"
     if not any(run.is_judged for run in runs):
-        yield f"there are too few {words} to see what is usual; make the runs longer"
+        yield Note(f"there are too few {words} to see what is usual", "make the runs longer")
 
 
 def _drifts(levels: courses.Course) -> bool:

@@ -105,7 +105,7 @@ def test_anomalies_point_to_the_messages_of_a_stalled_consumer(tmp_path):
         assert analytics.anomalies(recording).is_empty()
     assert len(analytics.anomalies(recording.work("messages"), by="service")) == 1
     for rows in (recording.requests, recording.calls):
-        assert "give recording.work('messages')" in about_of(analytics.anomalies(rows)).caption
+        assert "recording.work('messages')" in about_of(analytics.anomalies(rows)).caption
 
 
 def test_anomalies_do_not_warn_of_steady_messages(recording, recwarn):
