@@ -154,8 +154,9 @@ def _findings(recording: Recording) -> list[str]:
 
 def _whole_run(evidence: Evidence, summary: Summary) -> str:
     """Return the metrics of each stream, unless the answer has them already."""
-    is_shown = not evidence.faults.findings and not summary.run.is_simpy_model
-    if is_shown or not evidence.has_latencies:
+    if not evidence.has_latencies:
+        return markup.small_print(summary.run.estimate or "")
+    if not (evidence.faults.findings or summary.run.is_simpy_model):
         return ""
     card = evidence.analysis(percentiles)._card
     return Card("Whole run", card.table, [summary.run.estimate or ""]).html()

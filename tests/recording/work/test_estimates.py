@@ -1,6 +1,5 @@
 """An estimated success rate is flagged wherever it is shown."""
 
-import html
 import warnings
 
 import pytest
@@ -9,6 +8,7 @@ from typer.testing import CliRunner
 from foundation_lab import Backend, Pause, Simulation, SlowDown, Workload, inject, lab, timestamps
 from foundation_lab.cli import app
 from foundation_lab.errors import EstimatedSuccess
+from foundation_lab.presentation import markup
 from foundation_lab.recording.schema import Estimate
 from foundation_lab.recording.work.estimates import caution_on
 from foundation_lab.reporting import summarise
@@ -44,7 +44,7 @@ def test_cell_and_report_of_a_held_simulation_have_the_caution(tmp_path):
     assert summarise(sim.recording).run.estimate == caution
     report = lab.report(sim.recording, tmp_path / "report.html").read_text(encoding="utf-8")
     for page in (sim.recording._repr_html_(), report):
-        assert f">{caution}<" in html.unescape(page)
+        assert markup.inline(caution) in page
 
 
 def test_run_without_suspect_work_is_no_estimate(recwarn):

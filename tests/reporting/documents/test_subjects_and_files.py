@@ -114,7 +114,8 @@ def test_workbook_opens_with_the_answer_and_has_own_tables(run, tmp_path):
     found = sheets(write_report(run, tmp_path / "r.XLSX", sections=own))
     assert list(found)[:5] == ["answer", "run", "Costs year", "Costs year 2", "clients"]
     sentence = verdict(run, tmp_path)[0].replace("\u00a0", " ")
-    assert found["answer"][0] == ["What happened", sentence]
+    heading, text = found["answer"][0]
+    assert (heading, text.splitlines()[0]) == ("What happened", sentence)
     assert ["Advice", "Buy more."] in found["answer"]
     assert found["Costs year"] == [["plan", "cost"], ["=1+1", 1.5], ["b", ""]]
 
