@@ -89,11 +89,6 @@ def calls_of(recording: Recording, all_of: dict[str, CallPart] | None = None) ->
     if not frames:
         return pl.DataFrame(schema=SCHEMA)
     calls = _merged(frames)
-    clients = (
-        recording.frame("request.started", ["correlation_id", "client"])
-        .drop_nulls()
-        .unique("correlation_id", keep="first", maintain_order=True)
-    )
     if recording.facts.exact_parents:
         parents, opened, waited = spans_of(recording, calls, parts)
         wait = waited.fill_null(0)
@@ -102,26 +97,41 @@ def calls_of(recording: Recording, all_of: dict[str, CallPart] | None = None) ->
         calls = calls.with_columns(start=start, duration=duration)
     else:
         parents = enclosing_calls(calls)
-    asked = calls.select("correlation_id").join(
-        clients, on="correlation_id", how="left", maintain_order="left"
-    )
-    return calls.with_columns(asked["client"], parent=parents).select(*SCHEMA)
+    started = recording.frame(_STARTED, ["sequence", "correlation_id", "client"]).drop_nulls()
+    clients = started["client"][first_with_same_id(recording, calls, started)]
+    return calls.with_columns(clients, parent=parents).select(*SCHEMA)
+
+
+def first_with_same_id(recording: Recording, rows: pl.DataFrame, others: pl.DataFrame) -> pl.Series:
+    """Return for each row the index of the first of `others` with its correlation id, or null.
+
+    Both frames have the `sequence` and the `correlation_id` of events of the recording.
+    """
+    if (in_memory := recording._in_memory) is not None:  # several times faster than a join
+        sequences = (each["sequence"].to_numpy() for each in (rows, others))
+        found = pl.Series("index", in_memory.first_with_same_id(*sequences))
+        return found.cast(pl.get_index_type(), strict=False)
+    key = "correlation_id"
+    firsts = others.select(key).with_row_index().unique(key, keep="first")
+    return rows.select(key).join(firsts, on=key, how="left", maintain_order="left")["index"]
 
 
 def calls_without_clients(recording: Recording) -> pl.DataFrame:
     """Return the simulated calls of services; only a `parent` that is among them is reliable.
 
-    If no service can contain a call of another, this skips the costly search for parents.
+    If no service can contain a call of another, this skips the costly search for parents. The
+    result has no client, operation, attempt or root error.
     """
+    columns = pl.exclude("client", "operation", "attempt", *ROOT_COLUMNS)
     parts = {name: part for name, part in call_parts(recording).items() if name not in _OF_CLIENTS}
     if not recording.facts.exact_parents or any(part.place != "whole" for part in parts.values()):
-        return recording.calls.filter(~has_role("client", recording))
+        return recording.calls.select(columns).filter(~has_role("client", recording))
     frames = (
         _traced(rows, part)
         for name, part in parts.items()
         for rows in _completed_by(recording, name, part)
     )
-    return pl.concat([pl.DataFrame(schema=SCHEMA), *frames])
+    return pl.concat([pl.DataFrame(schema=SCHEMA), *frames]).select(columns)
 
 
 def lazy_calls_of(recording: Recording) -> pl.LazyFrame:
@@ -274,12 +284,8 @@ def _outermost_requests(recording: Recording) -> pl.DataFrame | None:
         return None
 
     requests = _merged(_completed_by(recording, _FINISHED, parts[_FINISHED]))
-    rows = recording._in_memory
-    if rows is not None and (places := rows.of_same_emitter(_FINISHED, _STARTED)) is not None:
-        own_start = started["sequence", "time", "client"][pl.Series(places)]
-    else:
-        ids = requests.select("correlation_id")
-        own_start = ids.join(started, on="correlation_id", how="left", maintain_order="left")
+    places = first_with_same_id(recording, requests, started)
+    own_start = started["sequence", "time", "client"][places]
     is_after_start = (own_start["sequence"] < requests["sequence"]).fill_null(value=False)
     if not is_after_start.all() or own_start["sequence"].n_unique() < len(requests):
         return None
@@ -293,8 +299,8 @@ def _outermost_requests(recording: Recording) -> pl.DataFrame | None:
 
 def _begin_their_ids(events: pl.DataFrame, recording: Recording) -> bool:
     """Return whether each event has a correlation id that neither its cause nor another has."""
-    ids = events["correlation_id"]
-    if ids.null_count() or ids.n_unique() < len(ids):
+    firsts = first_with_same_id(recording, events, events)
+    if not firsts.eq_missing(pl.int_range(len(events), eager=True)).all():
         return False
     caused = events.select("correlation_id", sequence="cause").drop_nulls()
     if caused.is_empty():

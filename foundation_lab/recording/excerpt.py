@@ -136,8 +136,9 @@ class _Excerpt:
         self._kept = spine["sequence"]
         self._spine = spine.with_columns(self._new(spine["cause"]), sequence=pl.int_range(pl.len()))
         self._read: dict[str, pl.DataFrame] = {}
+        tables = whole.tables
         self.tables = {
-            name: msgspec.structs.replace(whole.tables[name], rows=rows)
+            name: msgspec.structs.replace(tables[name], rows=rows)
             for name, rows in spine["event"].value_counts().iter_rows()
         }
 

@@ -104,26 +104,29 @@ def _marks(recording: Recording, calls: pl.Series, parts: dict[str, CallPart]) -
     """
     import numpy as np  # noqa: PLC0415  (heavy)
 
-    # Both arrays are indexed by `sequence`; their last entry is that of `_NONE`.
+    # These arrays are indexed by `sequence`; their last entry is that of `_NONE`.
     size = len(recording) + 1
     nearest = np.full(size, _NONE, dtype=np.int32 if size < 2**31 else np.int64)
     is_call = np.zeros(size, dtype=bool)
     is_call[calls.to_numpy()] = True
     has_cause = pl.col("cause").is_between(0, "sequence", closed="left")
-    numbers = {name: number for number, name in enumerate(parts)}
+    part_of = np.full(size, _NONE, dtype=np.int16)
+    for number, name in enumerate(parts):
+        for batch in recording.batches(name, ["sequence"]):
+            part_of[batch["sequence"].to_numpy()] = number
     # A wait that took no time is not a row of `calls`, and does not matter here either.
-    without_row = [numbers[name] for name, part in parts.items() if part.place != "whole"]
+    needs_no_row = np.array([*(part.place != "whole" for part in parts.values()), False])
     marks, count = [], 0
-    for batch in recording.batches(columns=["sequence", "time", "event", "cause"]):
+    for batch in recording.batches(columns=["sequence", "time", "cause"]):
         sequence = batch["sequence"].to_numpy()
         events = batch.select(
             "sequence",
             "time",
             before=pl.when(has_cause).then("cause").fill_null(_NONE),
-            part=pl.col("event").replace_strict(numbers, default=_NONE, return_dtype=pl.Int16),
+            part=part_of[sequence],
             is_call=is_call[sequence],
         )
-        is_mark = (events["is_call"] | events["part"].is_in(without_row)).to_numpy()
+        is_mark = is_call[sequence] | needs_no_row[part_of[sequence]]
         before, first = events["before"].to_numpy().copy(), sequence[0]
         pending = np.flatnonzero(before >= first)
         while len(pending := pending[~is_mark[before[pending] - first]]):
@@ -212,17 +215,18 @@ def _match_in_waves(  # noqa: PLR0917  (the columns of `_matched`)
     pending = np.arange(len(befores))
     is_done = np.append(np.zeros(len(befores), bool), True)
     while True:
-        is_ready = is_done[befores[pending]]
-        wave = pending[is_ready]
+        is_ready = is_done.take(befores.take(pending))
+        wave = pending.compress(is_ready)  # several times faster than an irregular mask
         if len(wave) <= len(pending) * _SMALLEST_WAVE:
             return pending
-        bracket, span = brackets[wave], inside[befores[wave]]
-        closes = (bracket < 0) & (brackets[span] == -bracket)
-        start[wave[closes]] = span[closes]
-        np.maximum.at(end, span[closes], wave[closes].astype(end.dtype))
-        outer[wave] = np.where(closes, outer[span], span)
-        inside[wave] = np.where(bracket > 0, wave, outer[wave])
-        is_done[wave], pending = True, pending[~is_ready]
+        bracket, span = brackets.take(wave), inside.take(befores.take(wave))
+        closing = np.flatnonzero((bracket < 0) & (brackets.take(span) == -bracket))
+        ends, closed = wave.take(closing), span.take(closing)
+        start[ends] = closed
+        np.maximum.at(end, closed, ends.astype(end.dtype))
+        span[closing] = outer.take(closed)
+        outer[wave], inside[wave] = span, np.where(bracket > 0, wave, span)
+        is_done[wave], pending = True, pending.compress(~is_ready)
 
 
 def _by_row(marks: pl.DataFrame, parts: list[CallPart]) -> tuple[Any, Any, Any]:

@@ -31,7 +31,7 @@ from foundation_lab.recording.schema import STAMPS, Facts, TableFacts
 from foundation_lab.recording.sessions.table import are_sessions, ended_sessions, open_sessions
 from foundation_lab.recording.storage.batches import ROWS, batches_of
 from foundation_lab.recording.storage.columns import kind_of
-from foundation_lab.recording.storage.digest import digest_of
+from foundation_lab.recording.storage.digest import DERIVED, digest_of
 from foundation_lab.recording.storage.dtypes import KINDS, SPINE
 from foundation_lab.recording.storage.parquet_folder import (
     Integrity,
@@ -272,7 +272,7 @@ class Recording:
                 names = [name for name, facts in self.tables.items() if facts.deterministic]
                 self._digest = rows.digest(names)
             else:
-                self._digest = self._digest_of(self._stored())
+                self._digest = self._digest_of(self._stored(without=DERIVED))
         self._require_intact(*self.counts)
         return self._digest
 
@@ -909,10 +909,11 @@ class Recording:
                 raise UnknownName.among(f"column of {name or 'events'}", column, known)
         return pl.Schema(known if wanted is None else {each: known[each] for each in wanted})
 
-    def _stored(self) -> Stored:
-        """Return the rows as a folder stores them, without checking any file."""
+    def _stored(self, without: Sequence[str] = ()) -> Stored:
+        """Return the rows as a folder stores them, `without` some spine columns; check no file."""
+        spine = pl.Schema({name: dtype for name, dtype in SPINE.items() if name not in without})
         return {
-            name: batches_of(self._parts, name, self._schema(name) if name else pl.Schema(SPINE))
+            name: batches_of(self._parts, name, self._schema(name) if name else spine)
             for name in (None, *self.counts)
         }
 

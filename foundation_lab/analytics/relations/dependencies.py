@@ -14,8 +14,10 @@ import polars as pl
 from foundation_lab.analytics.outcomes import is_large_correlation
 from foundation_lab.analytics.relations.pairs import IS_SIGNIFICANT
 from foundation_lab.recording.call_roles import has_role
+from foundation_lab.recording.calls import first_with_same_id
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.kinds import AGENT_MESSAGES
+from foundation_lab.recording.sessions.table import ended_sessions
+from foundation_lab.recording.work.kinds import AGENT_MESSAGES, REQUESTS, Work
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -57,12 +59,14 @@ def _awaited(recording: Recording) -> set[tuple[str, ...]]:
     and a protocol for the messages of its agents.
     """
     calls, request = recording.calls, "correlation_id"
-    ends = recording._requests.group_by(request).agg(end=pl.max("time"))
+    requests = Work(REQUESTS, recording).ended.select("sequence", request, "time")
+    last_first = requests.sort("time", descending=True)
+    ends = last_first["time"][first_with_same_id(recording, calls, last_first)]
     queues = calls.filter(has_role("queue", recording)).select(request, queue="service").unique()
-    calls = calls.select("client", "service", request, "start").join(ends, request)
+    calls = calls.select("client", "service", request, "start", end=ends)
     is_within = (pl.col("end") - pl.col("start")).round(9) > 0
     return {
-        *calls.filter(is_within).select("client", "service").unique().iter_rows(),
+        *calls.select(pl.col("client", "service").filter(is_within)).unique().iter_rows(),
         *calls.filter(~is_within).join(queues, request)["queue", "service"].unique().iter_rows(),
-        *((name, AGENT_MESSAGES.plural) for name in recording.sessions["protocol"].unique()),
+        *((name, AGENT_MESSAGES.plural) for name in ended_sessions(recording)["protocol"].unique()),
     }

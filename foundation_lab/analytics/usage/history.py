@@ -104,6 +104,7 @@ class Spans(NamedTuple):
 
     def take(self, rows: Array) -> Spans:
         """Return some rows, given as numbers or as a mask."""
+        rows = np.flatnonzero(rows) if rows.dtype == bool else rows  # a mask is much slower
         return Spans(*(column[rows] for column in self))
 
 
@@ -170,7 +171,9 @@ class Steps:
     def lengths(self, first: float, last: float) -> Array:
         """Return for how long each step lasts within a period."""
         within = self.time.clip(first, last)
-        return np.asarray(np.where(self.is_last, last, np.roll(within, -1)) - within)
+        ends = np.roll(within, -1)
+        ends[self.is_last] = last
+        return np.asarray(np.subtract(ends, within, out=ends))
 
     def at(self, resource: Array, time: Any) -> Array:
         """Return the index of each resource's step at a time, or of its first if that is later."""

@@ -130,13 +130,17 @@ def ended_sessions(recording: Recording) -> pl.DataFrame:
     return sessions_of(recording).ended.select(*SCHEMA)
 
 
-def open_sessions(recording: Recording) -> pl.DataFrame:
-    """Return `Recording.open_sessions`; this is quick for a recording without agents."""
+def unfinished_sessions(recording: Recording) -> pl.DataFrame:
+    """Return the sessions without an outcome; this is quick for a recording without agents."""
     starts = (coordination.Started.event_name, coordination.PeerStarted.event_name)
     if not guessed.shapes_in(recording) and recording.counts.keys().isdisjoint(starts):
-        rows = pl.DataFrame(schema=SCHEMA)
-    else:
-        rows = sessions_of(recording).open
+        return pl.DataFrame(schema=SCHEMA)
+    return sessions_of(recording).open.select(*SCHEMA)
+
+
+def open_sessions(recording: Recording) -> pl.DataFrame:
+    """Return `Recording.open_sessions`."""
+    rows = unfinished_sessions(recording)
     age = (recording.horizon[1] - pl.col("start")).alias("age")
     traffic = ("messages", "lost", "late")
     return rows.select("session_id", "protocol", "start", age, "result", *traffic, "service")

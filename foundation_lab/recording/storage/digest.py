@@ -159,8 +159,6 @@ def _joined(texts: pl.Series) -> bytes | memoryview:
     if len(texts) < MANY:
         # In polars 1.37, `str.join` panics on a column that repeats one literal.
         return "".join(texts.to_list()).encode()
-    if (texts == texts[0]).all():
-        return texts[0].encode() * len(texts)  # type: ignore[no-any-return]
     array = texts.to_arrow(compat_level=pl.CompatLevel.oldest())
     _, offsets, content = array.buffers()
     ends = memoryview(offsets).cast("q")

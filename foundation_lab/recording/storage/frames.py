@@ -136,16 +136,16 @@ class Rows:
             is_kept[self._tables[name].places] = True
         return self.spine(rows=np.flatnonzero(is_kept))
 
-    def of_same_emitter(self, name: str, other: str) -> Numbers | None:
-        """Return for each row of a table a row of another one with its emitter, if all have one.
+    def first_with_same_id(self, sequences: Numbers, others: Numbers) -> Numbers:
+        """Return for some events the index of the first of `others` with their correlation id.
 
-        An emitter has one correlation id, and its number is much faster to look up.
+        The index is -1 if there is none, or if the event has no id.
         """
-        emitters = self._origin[self._tables[other].places]
-        row_of_emitter = np.full(len(self._correlation), -1, dtype=np.int32)
-        row_of_emitter[emitters] = np.arange(len(emitters), dtype=np.int32)
-        rows = row_of_emitter[self._origin[self._tables[name].places]]
-        return rows if rows.min() >= 0 else None
+        own, theirs = (self._id_numbers[self._origin[e - self._first]] for e in (sequences, others))
+        first = np.full(len(self._id_numbers) + 1, len(others))
+        np.minimum.at(first, theirs, np.arange(len(others)))
+        first[first == len(others)] = first[-1] = -1
+        return np.asarray(first.take(own))
 
     def without_same_emitter(self, name: str, other: str) -> pl.DataFrame:
         """Return the rows of the spine for the events whose emitter has none of another name."""
@@ -267,6 +267,16 @@ class Rows:
         codes = self._correlation.copy()
         codes[random_ids] = np.arange(len(self._texts), len(self._texts) + len(random_ids))
         return codes
+
+    @cached_property
+    def _id_numbers(self) -> Numbers:
+        """For each emitter, the first one with its correlation id; -1 if it has no id."""
+        require_threads()
+        ids = _decode(*self._correlation_ids).to_frame("id").with_row_index()
+        shared = ids.filter(pl.col("id").is_duplicated())  # grouping all takes much longer
+        numbers = np.arange(len(ids), dtype=np.int32)
+        numbers[shared["index"]] = shared.select(pl.min("index").over("id")).to_series()
+        return np.where(ids["id"].is_null(), -1, numbers)
 
     def _fields(self, name: str, wanted: Sequence[str], rows: slice) -> dict[str, pl.Series]:
         columns = self._tables[name].columns.items()

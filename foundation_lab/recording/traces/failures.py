@@ -16,6 +16,7 @@ from foundation_lab.recording.calls import ROOT_COLUMNS, calls_of
 from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
 from foundation_lab.recording.sessions.table import failed_sessions
 from foundation_lab.recording.traces.placed import served_calls
+from foundation_lab.recording.traces.trees import or_null, rows_of
 from foundation_lab.telemetry.events import coordination, queue
 
 if TYPE_CHECKING:
@@ -37,11 +38,13 @@ def with_root_errors(
     recording: Recording, rows: pl.DataFrame, calls: pl.DataFrame | None = None
 ) -> pl.DataFrame:
     """Return some calls of a recording with the `ROOT_COLUMNS`; pass all `calls` if at hand."""
+    if recording._calls is not None and not recording.facts.files and "kind" in rows.columns:
+        return _with_roots_from(recording.calls, rows)
     failed = rows.filter(pl.col("outcome") != "ok")
     roots = failed.select("sequence", root_error="error", root_service="service")
     if failed["correlation_id"].count() and _may_have_inner_calls(recording):
         roots = roots.update(_roots(recording, failed, calls), on="sequence")
-    return rows.join(roots, on="sequence", how="left", maintain_order="left")
+    return _with_roots_from(roots, rows)
 
 
 def with_roots_of_messages(recording: Recording, messages: pl.DataFrame) -> pl.DataFrame:
@@ -138,6 +141,11 @@ def fatal_sessions(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     return pl.concat([calls.clear(), innermost.drop("since")], how="diagonal_relaxed")
 
 
+def _with_roots_from(known: pl.DataFrame, rows: pl.DataFrame) -> pl.DataFrame:
+    places = or_null(rows_of(rows["sequence"].to_numpy(), known["sequence"].to_numpy()))
+    return rows.with_columns(known.select(*ROOT_COLUMNS).rechunk()[places])
+
+
 def _may_have_inner_calls(recording: Recording) -> bool:
     """Return whether calls can be nested; the lines of an access log are not."""
     return not recording.facts.files or recording.calls["parent"].count() > 0
@@ -146,6 +154,9 @@ def _may_have_inner_calls(recording: Recording) -> bool:
 def _roots(recording: Recording, failed: pl.DataFrame, calls: pl.DataFrame | None) -> pl.DataFrame:
     """Return the `sequence` and the `ROOT_COLUMNS` of failed calls."""
     calls = _calls_of(recording, failed["correlation_id"].drop_nulls()) if calls is None else calls
+    has_failed = pl.col("outcome") != "ok"
+    is_within = pl.col("parent").is_in(pl.col("sequence").filter(has_failed).implode())
+    calls = calls.filter(has_failed | is_within)
     sessions = fatal_sessions(recording, calls)
     # The error of a session is a reason, such as no_bids, and never the type that its caller saw.
     unnamed = sessions.with_columns(error=pl.lit(None, pl.String))

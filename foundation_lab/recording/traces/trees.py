@@ -12,6 +12,9 @@ Numbers = np.ndarray[Any, Any]
 NO_ROW: Final = -1
 """Stands for a row that does not exist, such as the parent of a root."""
 
+_DENSE: Final = 8
+"""A lookup table beats a binary search up to this many entries per wanted key."""
+
 
 def rows_of(wanted: Numbers, keys: Numbers) -> Numbers:
     """Return the row of each wanted key among distinct keys, or `NO_ROW`.
@@ -21,6 +24,11 @@ def rows_of(wanted: Numbers, keys: Numbers) -> Numbers:
     """
     if not len(keys):
         return np.full(len(wanted), NO_ROW)
+    are_indices = keys.dtype == wanted.dtype == np.int64 and keys.min() >= 0
+    if are_indices and keys.max() < _DENSE * len(wanted):
+        table = np.full(keys.max() + 2, NO_ROW)  # the last entry is for the keys out of range
+        table[keys[::-1]] = np.arange(len(keys))[::-1]
+        return table.take(wanted.clip(-1, len(table) - 1))
     order = np.argsort(keys, kind="stable")
     rows = order[np.searchsorted(keys[order], wanted).clip(max=len(keys) - 1)]
     return np.where(keys[rows] == wanted, rows, NO_ROW)

@@ -20,7 +20,11 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.dataframes import with_facts_of
-from foundation_lab.recording.sessions.table import are_sessions, ended_sessions, sessions_of
+from foundation_lab.recording.sessions.table import (
+    are_sessions,
+    sessions_of,
+    unfinished_sessions,
+)
 from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.recording.work import fates, own_events, rows, stores, traced_messages
 from foundation_lab.recording.work.overdue import Ended, OpenWork, judge, together
@@ -120,8 +124,7 @@ class Work:
         if self.kind.name == REQUESTS.name:
             return rows.unfinished_requests(self.recording)
         if self.kind.name == SESSIONS.name:
-            still_open = sessions_of(self.recording).all.filter(pl.col("outcome").is_null())
-            return rows.with_core(still_open.select(ended_sessions(self.recording).columns))
+            return rows.with_core(unfinished_sessions(self.recording))
         return _rows_of(self.recording, self.kind.name).unfinished
 
     @property

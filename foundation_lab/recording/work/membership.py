@@ -126,8 +126,12 @@ class _Deliveries:
         self._ids[own] = ids
         inherits = (self._ids[causes] == self._ids[own]) & (self._decisions[own] == _UNDECIDED)
         origins, first = np.where(inherits, causes, own), own[:1]
+        pending = np.flatnonzero(inherits)
         for _ in range(len(own).bit_length()):  # each step halves the chains within the batch
-            origins = np.where(origins < first, origins, origins[(origins - first).clip(0)])
+            pending = pending[origins[pending] >= first]
+            further = origins[origins[pending] - first]
+            has_moved = further != origins[pending]
+            origins[pending], pending = further, pending[has_moved]
         self._decisions[own] = self._decisions[origins]
         return np.asarray(self._decisions[own])
 
@@ -147,7 +151,8 @@ class _Traces:
 
     def decide(self, ids: np.ndarray) -> np.ndarray:
         """Return the decision for each hash of a correlation id."""
+        ids, places = np.unique(ids, return_inverse=True)  # sorted keys are found much faster
         is_inside, is_outside = (
             side.searchsorted(ids, "right") > side.searchsorted(ids) for side in self._sides
         )
-        return np.where(is_inside == is_outside, _UNDECIDED, is_inside)
+        return np.where(is_inside == is_outside, _UNDECIDED, is_inside)[places]

@@ -7,6 +7,7 @@ Each function returns the work that has ended and the work that is still open, w
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
+from weakref import WeakKeyDictionary
 
 import polars as pl
 
@@ -47,6 +48,8 @@ _EXPORT_DELAY: Final = 5.0
 """The seconds for which OpenTelemetry's SDKs hold spans back by default. The last spans of a
 consumer may be missing from the files for that reason alone."""
 
+_UNANSWERED: Final[WeakKeyDictionary[Recording, pl.DataFrame]] = WeakKeyDictionary()
+
 
 def with_core(rows: pl.DataFrame) -> pl.DataFrame:
     """Return rows that begin with the columns of `CORE`; those that they lack are null."""
@@ -57,7 +60,9 @@ def with_core(rows: pl.DataFrame) -> pl.DataFrame:
 
 def unfinished_requests(recording: Recording) -> pl.DataFrame:
     """Return the requests of clients that have not ended."""
-    times, clients, ids = _unanswered_starts(recording)
+    if recording not in _UNANSWERED:
+        _UNANSWERED[recording] = _unanswered_starts(recording)
+    times, clients, ids = _UNANSWERED[recording]
     known = {"start": times, "service": clients, "correlation_id": ids, "client": clients}
     # `DataFrame.clear` starts a query for each column, which adds 7 % to a small run in a sweep.
     nulls = {name: pl.Series([None] * len(times), dtype=dtype) for name, dtype in CORE.items()}

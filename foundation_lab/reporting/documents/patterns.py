@@ -9,6 +9,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+import numpy as np
+
 from foundation_lab.analytics.explore import api, correlations
 from foundation_lab.analytics.explore.dispatch import study_of
 from foundation_lab.analytics.explore.source import Query
@@ -49,8 +51,8 @@ def _correlations(evidence: Evidence) -> list[tuple[str, Card]]:
     first, last = run.horizon
     length = (last - first) / evidence.weight
     onsets = evidence.analysis(api.anomalies).frame["start"].drop_nulls()
-    middle = onsets[0] if len(onsets) else evidence.requests["time"].median()
-    start = min(max(middle - length / 2, first), last - length)
+    middle = onsets[0] if len(onsets) else np.median(evidence.requests["time"].to_numpy())
+    start = min(max(float(middle) - length / 2, first), last - length)
     part = run.between(start, start + length)
     if not streams_of(part):
         return []

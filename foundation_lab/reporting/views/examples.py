@@ -16,9 +16,10 @@ from foundation_lab.analytics.calls.call_trees import add_inner_calls, by_parent
 from foundation_lab.analytics.calls.groups import sessions_within
 from foundation_lab.formatting import duration_text
 from foundation_lab.recording.call_roles import ends_of_waits, kinds_with_role
-from foundation_lab.recording.traces.attributes import shown_calls, with_routes
+from foundation_lab.recording.traces.attributes import attribute_texts, shown_calls, with_routes
 from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.recording.traces.routes import OTHER
+from foundation_lab.recording.traces.trees import find_parents, or_null
 from foundation_lab.reporting.views.drawing import Windows
 
 if TYPE_CHECKING:
@@ -175,9 +176,13 @@ def _slowest_by(rows: pl.DataFrame, group: pl.Expr) -> pl.Series:
 
 
 def _with_inner_calls(recording: Recording, requests: pl.DataFrame) -> pl.DataFrame:
-    calls = served_calls(recording)
+    # Only attributes name peers, so a simulation without them needs no pass over all its calls.
+    is_plain = not recording.facts.files and attribute_texts(recording).is_empty()
+    calls = recording.calls if is_plain else served_calls(recording)
     ids = requests["correlation_id"]
     calls = calls if ids.has_nulls() else calls.filter(_is_in("correlation_id", ids))
+    if is_plain:
+        calls = calls.with_columns(caller=pl.col("service").gather(or_null(find_parents(calls))))
     return add_inner_calls(calls.filter(_is_in("sequence", requests["sequence"])), calls)
 
 

@@ -9,12 +9,14 @@ from __future__ import annotations
 from itertools import chain, zip_longest
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+import numpy as np
 import polars as pl
 
-from foundation_lab.recording.calls import SCHEMA, requests_of
+from foundation_lab.recording.calls import SCHEMA, first_with_same_id
 from foundation_lab.recording.texts.shown import is_shown
 from foundation_lab.recording.traces.attributes import attribute_texts, with_routes
 from foundation_lab.recording.traces.headings import without_copies
+from foundation_lab.recording.traces.trees import or_null, rows_of
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -90,8 +92,9 @@ def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
     if is_small and (recording.facts.files or len(attribute_texts(recording))):
         rows = without_copies(recording.with_attributes(requests), recording.facts)
     else:
-        routes = with_routes(recording).select("sequence", "route")
-        rows = requests.join(routes, on="sequence", how="left", maintain_order="left")
+        calls = with_routes(recording)
+        places = rows_of(requests["sequence"].to_numpy(), calls["sequence"].to_numpy())
+        rows = requests.with_columns(calls["route"].gather(or_null(places)))
 
     grouping = [name for name in rows.columns if _can_group(rows[name])]
     columns = [name for name in grouping if is_shown(name, recording.facts)]
@@ -107,7 +110,7 @@ def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
             "keep_fields."
         )
     if is_small:
-        ranked.insert(0, _of_callees(recording.calls, rows, weights))
+        ranked.insert(0, _of_callees(recording, rows, weights))
     else:
         notes.append(
             f"Above {_MOST_FOR_ALL_KINDS:,} requests, only routes and receivers have filters."
@@ -121,12 +124,12 @@ def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
 
     groups = list(dict.fromkeys([*_OWN_COLUMNS, None, *columns]))
     kept = sorted(candidates[:MOST_FILTERS], key=lambda each: groups.index(each.column))
-    offered = tuple(_filter(each, rows, recording.calls) for each in kept)
+    offered = tuple(_filter(each, rows, recording) for each in kept)
     return Filters(_source(recording, requests), offered, " ".join(notes))
 
 
 def _source(recording: Recording, requests: pl.DataFrame) -> str:
-    if requests_of(recording)["sequence"].equals(requests["sequence"]):
+    if recording._requests["sequence"].equals(requests["sequence"]):
         return _REQUESTS
     return "recording.with_attributes(analytics.requests(recording.calls))"
 
@@ -169,21 +172,32 @@ def _of_column(column: pl.Series, weights: pl.DataFrame) -> list[_Candidate]:
     return [_Candidate(column.name, value) for value in ranked["value"]]
 
 
-def _of_callees(calls: pl.DataFrame, rows: pl.DataFrame, weights: pl.DataFrame) -> list[_Candidate]:
+def _of_callees(
+    recording: Recording, rows: pl.DataFrame, weights: pl.DataFrame
+) -> list[_Candidate]:
     """Return the services that are called within requests."""
-    inner = calls.lazy().filter(pl.col("parent").is_not_null())
-    numbered = rows.lazy().select("correlation_id").with_row_index("row")
-    pairs = inner.join(numbered, on="correlation_id").select("row", "service").unique().collect()
-    ranked = _ranked(weights[pairs["row"]].with_columns(value=pairs["service"]), weights)
+    inner = recording.calls.select("sequence", "correlation_id", "service", "parent").drop_nulls()
+    pairs = inner.select(value="service", row=first_with_same_id(recording, inner, rows))
+    # Requests that share an id share their calls, so the first has the weights of all.
+    firsts = first_with_same_id(recording, rows, rows).fill_null(len(rows)).to_numpy()
+    sums = np.zeros((weights.width, len(rows) + 1), np.int64)
+    for total, column in zip(sums, weights, strict=True):
+        np.add.at(total, firsts, column.to_numpy())
+    totals = [
+        (value, *sums.take(own["row"].unique().to_numpy(), axis=1).sum(axis=1))
+        for (value,), own in pairs.drop_nulls().partition_by("value", as_dict=True).items()
+    ]
+    schema = {"value": pl.String(), **weights.schema}
+    ranked = _ranked(pl.DataFrame(totals, schema, orient="row"), weights)
     entries = set(rows["service"].unique())
     return [_Candidate(None, value) for value in ranked["value"] if value not in entries]
 
 
-def _filter(candidate: _Candidate, rows: pl.DataFrame, calls: pl.DataFrame) -> Filter:
+def _filter(candidate: _Candidate, rows: pl.DataFrame, recording: Recording) -> Filter:
     column, value = candidate
     if column is None:
-        ids = calls.filter(service=value)["correlation_id"].implode()
-        chosen = rows["correlation_id"].is_in(ids)
+        calls = recording.calls.select("sequence", "correlation_id", "service")
+        chosen = first_with_same_id(recording, rows, calls.filter(service=value)).is_not_null()
         code = f"recording.calls.filter(service={value!r})['correlation_id'].implode()"
         condition = f"rows['correlation_id'].is_in({code})"
     else:

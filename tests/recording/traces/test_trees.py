@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from foundation_lab.recording.traces.trees import NO_ROW, Trees
+from foundation_lab.recording.traces.trees import NO_ROW, Trees, rows_of
 
 
 @pytest.mark.parametrize("seed", range(20))
@@ -22,3 +22,9 @@ def test_walk_is_that_of_a_recursion_and_leaves_out_cycles(seed):
     ]
     for root in np.flatnonzero(parents == NO_ROW):
         assert (trees.roots()[[root, *below(root)]] == root).all()
+
+
+@pytest.mark.parametrize("scale", [1, -1, 10**12])
+def test_rows_are_found_among_dense_and_sparse_keys(scale):
+    wanted, keys = np.array([4, 0, -2, 5, 3, 9, 2]), np.array([2, 4, 0])
+    assert rows_of(wanted * scale, keys * scale).tolist() == [1, 2, *[NO_ROW] * 4, 0]
