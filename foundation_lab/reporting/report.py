@@ -136,7 +136,7 @@ def write_report(
 
     Imported metrics get one chart each, at most 24; counters show their increase per second.
 
-    For simulations above 500,000 events, the report uses a uniform sample of requests, about
+    For simulations above a million events, the report uses a uniform sample of requests, about
     100,000 events in all, and says so. The calls between services are estimated from this sample.
     Counts, latencies and the slowest requests are exact.
     `analytics.investigate` and the views of a notebook use all calls of a simulation. For imports
@@ -491,6 +491,8 @@ def _figures(
     from foundation_lab.reporting.views.resources import resources_of
 
     recording = evidence.recording
+    # This builds the calls, so that the other figures need not build parts of them.
+    services = _services(evidence) if len(evidence.requests) else None
     resources, example = resources_of(recording, summary), example_of(recording)
     charts = {
         name: _drawn(f"chart-{name.replace('_', '-')}", chart, evidence, clock)
@@ -505,8 +507,8 @@ def _figures(
         picture, figures = figures[:1], figures[1:]
     if example is not None:
         figures.append(Section("one-session", *example))
-    if len(evidence.requests):
-        figures.insert(0, _services(evidence))
+    if services is not None:
+        figures.insert(0, services)
         # The requests of an import are the evidence for its incidents, and have ids to look up.
         (figures if evidence.is_searched else folded).append(_slowest_requests(evidence))
     return picture, figures, folded

@@ -11,7 +11,7 @@ from foundation_lab.recording.recording import Recording
 def run(request, tmp_path):
     sim = Simulation(seed=1)
     for name in ("a", None, "b", "a", "c", None, "b"):
-        with sim.telemetry.correlated(name):
+        with sim.telemetry.context(correlation_id=name):
             sim.telemetry.emit("shop.step", {}, {})
     if request.param == "memory":
         return sim.recording

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.recording.call_roles import call_parts, has_role
-from foundation_lab.recording.excerpt import excerpt
+from foundation_lab.recording.traces.failures import calls_with_ids
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -30,9 +30,8 @@ def reached_servers(run: Recording, event: type[Event], is_counted: pl.Expr) -> 
     counts as having reached one. The result is ``None`` if none of them called any service, or if
     one was given up without a trace at a server: a backend records a call only when it leaves.
     """
-    part = _requests_with(run, event, is_counted)
-    starts = part.frame(event).filter(is_counted)
-    calls = part.calls.with_columns(_REQUEST)
+    starts = run.frame(event).filter(is_counted)
+    calls = _calls_beside(run, starts).with_columns(_REQUEST)
     keys = ["correlation_id", "service", "attempt", "start"]
     began = starts.select(
         _REQUEST,
@@ -47,11 +46,11 @@ def reached_servers(run: Recording, event: type[Event], is_counted: pl.Expr) -> 
         .select("correlation_id", "opened", "sequence", "outcome")
     )
 
-    served = calls.filter(has_role("server", part) | has_role("queue", part))
+    served = calls.filter(has_role("server", run) | has_role("queue", run))
     has_reached = pl.col("sequence").is_in(_ancestors(calls, served).implode())
     # A server may work on after its caller has given up, and then its call may have no row yet.
     given_up = attempts.filter(~has_reached, pl.col("outcome").is_in(["timeout", "cancelled"]))
-    arrived = given_up.join(_arrivals(part), on="correlation_id").filter(
+    arrived = _with_arrivals(run, given_up).filter(
         pl.col("arrival").is_between("opened", "sequence")
     )
     if arrived["sequence"].n_unique() < len(given_up):
@@ -69,18 +68,16 @@ def answered_by_fallbacks(run: Recording, event: type[Event], is_counted: pl.Exp
     request failed only later: no event marks the end of a substitute, so the failure may be that
     of its second step, or that of a step after it.
     """
-    part = _requests_with(run, event, is_counted)
+    calls = _calls_beside(run, run.frame(event).filter(is_counted))
     is_failed = pl.col("outcome") != "ok"
-    ends = part.calls.sort("sequence").select(
+    ends = calls.sort("sequence").select(
         _REQUEST,
         "sequence",
         next_end="time",
         next_failed=is_failed,
         request_failed=is_failed.last().over(_REQUEST),
     )
-    uses = part.frame(event).with_columns(
-        _REQUEST, next_use=pl.col("time").shift(-1).over(_REQUEST)
-    )
+    uses = run.frame(event).with_columns(_REQUEST, next_use=pl.col("time").shift(-1).over(_REQUEST))
     uses = uses.filter(is_counted).join_asof(
         ends.cast({"sequence": uses.schema["sequence"]}),
         on="sequence",
@@ -96,10 +93,12 @@ def answered_by_fallbacks(run: Recording, event: type[Event], is_counted: pl.Exp
     return len(uses) - uses.filter(has_failed).height
 
 
-def _requests_with(run: Recording, event: type[Event], is_counted: pl.Expr) -> Recording:
-    """Return only the requests that have some events; all calls of a long run take much memory."""
-    ids = run.frame(event).filter(is_counted)["correlation_id"]
-    return run if ids.has_nulls() else excerpt(run, ids.unique())
+def _calls_beside(run: Recording, events: pl.DataFrame) -> pl.DataFrame:
+    """Return the calls of the requests that have some events."""
+    ids = events["correlation_id"].unique()
+    if ids.has_nulls():
+        return run.calls
+    return calls_with_ids(run, ids).filter(pl.col("correlation_id").is_in(ids.implode()))
 
 
 def _ancestors(calls: pl.DataFrame, inner: pl.DataFrame) -> pl.Series:
@@ -111,12 +110,12 @@ def _ancestors(calls: pl.DataFrame, inner: pl.DataFrame) -> pl.Series:
     return pl.concat(levels)
 
 
-def _arrivals(run: Recording) -> pl.DataFrame:
-    """Return the request and the sequence number (`arrival`) of each start of a server's call."""
-    starts = [
-        run.frame(name, ["correlation_id", "sequence"]).select(_REQUEST, arrival="sequence")
+def _with_arrivals(run: Recording, attempts: pl.DataFrame) -> pl.DataFrame:
+    """Join attempts with the sequence number (`arrival`) of each server call of their request."""
+    joined = [
+        attempts.join(batch.select(_REQUEST, arrival="sequence"), on="correlation_id")
         for name, part in call_parts(run).items()
         if part.kind.role == "server" and part.place == "start"
+        for batch in run.batches(name, ["correlation_id", "sequence"])
     ]
-    nothing = pl.DataFrame(schema={"correlation_id": pl.String, "arrival": pl.Int64})
-    return pl.concat([nothing, *starts], how="vertical_relaxed")
+    return pl.concat([attempts.clear().with_columns(arrival="sequence"), *joined])

@@ -141,6 +141,18 @@ def fatal_sessions(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     return pl.concat([calls.clear(), innermost.drop("since")], how="diagonal_relaxed")
 
 
+def calls_with_ids(recording: Recording, correlation_ids: pl.Series) -> pl.DataFrame:
+    """Return at least the calls with some ids. All calls take much more time and memory."""
+    if recording._calls is not None and not recording.facts.files:
+        return recording.calls
+    part = excerpt(recording, correlation_ids)
+    calls = served_calls(part) if recording.facts.files else calls_of(part)
+    numbers = sequences_in_whole(part)
+    return calls.with_columns(
+        sequence=numbers.gather(calls["sequence"]), parent=numbers.gather(calls["parent"])
+    )
+
+
 def _with_roots_from(known: pl.DataFrame, rows: pl.DataFrame) -> pl.DataFrame:
     places = or_null(rows_of(rows["sequence"].to_numpy(), known["sequence"].to_numpy()))
     return rows.with_columns(known.select(*ROOT_COLUMNS).rechunk()[places])
@@ -153,7 +165,8 @@ def _may_have_inner_calls(recording: Recording) -> bool:
 
 def _roots(recording: Recording, failed: pl.DataFrame, calls: pl.DataFrame | None) -> pl.DataFrame:
     """Return the `sequence` and the `ROOT_COLUMNS` of failed calls."""
-    calls = _calls_of(recording, failed["correlation_id"].drop_nulls()) if calls is None else calls
+    if calls is None:
+        calls = calls_with_ids(recording, failed["correlation_id"].drop_nulls())
     has_failed = pl.col("outcome") != "ok"
     is_within = pl.col("parent").is_in(pl.col("sequence").filter(has_failed).implode())
     calls = calls.filter(has_failed | is_within)
@@ -177,15 +190,3 @@ def _roots(recording: Recording, failed: pl.DataFrame, calls: pl.DataFrame | Non
         )
         levels.append(pending.drop("reached"))
     return pl.concat(levels).unique("sequence", keep="last")
-
-
-def _calls_of(recording: Recording, correlation_ids: pl.Series) -> pl.DataFrame:
-    """Return at least the calls with some ids. Most requests succeed, so this saves much time."""
-    if recording._calls is not None and not recording.facts.files:
-        return recording.calls
-    part = excerpt(recording, correlation_ids)
-    calls = served_calls(part) if recording.facts.files else calls_of(part)
-    numbers = sequences_in_whole(part)
-    return calls.with_columns(
-        sequence=numbers.gather(calls["sequence"]), parent=numbers.gather(calls["parent"])
-    )

@@ -33,7 +33,7 @@ from foundation_lab.recording.work.kinds import (
 from foundation_lab.reporting.impact.account import Faults, faults_of
 from foundation_lab.reporting.views.examples import EXAMPLES, Example, chosen, examples, windows_of
 
-MOST_EVENTS = 500_000
+MOST_EVENTS = 1_000_000
 """Above this many events, the calls of a simulation are sampled, which bounds a report's memory."""
 
 SAMPLED_EVENTS = 100_000

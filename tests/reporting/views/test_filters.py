@@ -1,6 +1,7 @@
 """The filters of `explore`, on calls whose groups are known. Seed 5."""
 
 import random
+from types import SimpleNamespace
 
 import numpy as np
 import polars as pl
@@ -104,3 +105,13 @@ def test_view_with_many_filters_and_long_traces_stays_below_400_kb():
     view = views.explore(formats.read_calls(pl.DataFrame(rows, infer_schema_length=None)))
     assert len(view.data["filters"]) == 40
     assert len(view.output().encode()) < 400_000
+
+
+def test_requests_that_share_an_id_share_their_callees_and_repeated_calls_count_once():
+    calls = pl.DataFrame(
+        {"correlation_id": [*"abbbc", None], "service": ["x", "y", "y", "y", "z", "w"]}
+    ).with_columns(sequence=0, parent=0)
+    rows = pl.DataFrame({"correlation_id": [*"abca", None], "service": "web"})
+    weights = pl.DataFrame({"microseconds": [20, 30, 35, 20, 1], "requests": [1] * 5})
+    found = filters._of_callees(SimpleNamespace(calls=calls, _in_memory=None), rows, weights)
+    assert [each.value for each in found] == ["x", "z", "y"]
