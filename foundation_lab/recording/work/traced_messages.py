@@ -44,7 +44,8 @@ def messages(recording: Recording) -> pl.DataFrame:
     calls = recording.lazy_calls()
     links = _links(recording)
     if links.is_empty() and _collect(calls.select("kind").filter(_KIND == "consumer")).is_empty():
-        return pl.DataFrame()
+        # In polars 1.37, a frame without columns gains a row when a constant is added.
+        return pl.DataFrame(schema={"sequence": pl.Int64})
     facts = messaging_facts(recording)
     handled = _without_other_steps(_with_subscriptions(_handlings(calls, links, facts)))
     # A consumer that polls may begin its span before the message is sent, and clocks may differ.
