@@ -1,8 +1,8 @@
 """The analyses of `foundation_lab.analytics` for the results of a sweep.
 
-One run describes one seed. Here the run is the unit: each is repeated with its events, reduced to a
-few figures where it ran, and these figures get the intervals of `recording.aggregates.intervals`.
+A sweep keeps no events, so `repeats` reruns each seed and reduces it to a small summary in its
+worker. `studies` hands these summaries to the four `lab` analyses.
 
-Start reading at `dispatch`, then `repeats` and `trends`. `work` divides a run into its streams,
-`courses` gives the lines and bands of the plots, and `answers` the tables and their captions.
+The other modules, reached through `dispatch`, build the frames of the lower-level functions. `work`
+divides a run into streams, `courses` has the curves of plots, and `answers` the shared columns.
 """
