@@ -330,7 +330,7 @@ def _workbook(
             f"{facts.name if title is None else title}, {_period(recording, recording.clock)}",
         ),
     ]
-    main_tables, appendix = _tables(recording, summary)
+    main_tables, appendix = _tables(recording, summary, as_sheets=True)
     lists = {"answer": rows, "run": list(msgspec.to_builtins(summary.run).items())}
     of_analyses = [sheet_of(heading, card) for heading, card in analyses if card.table.rows]
     effects = (
@@ -402,9 +402,11 @@ def _basis(
     )
 
 
-def _tables(recording: Recording, summary: Summary) -> tuple[list[Table], list[Table]]:
+def _tables(
+    recording: Recording, summary: Summary, *, as_sheets: bool = False
+) -> tuple[list[Table], list[Table]]:
     """Return the main tables, and those of components and events, which form the appendix."""
-    every = list(displayed_tables(recording, summary))
+    every = list(displayed_tables(recording, summary, as_sheets=as_sheets))
     if recording.facts.files:
         every = for_imports(every, summary)
     every = for_agents(every, recording, summary)

@@ -38,30 +38,36 @@ def tables(summary: Summary) -> tuple[Table, ...]:
 
 
 def displayed_tables(
-    recording: Recording, summary: Summary, is_wanted: Callable[[str], bool] = lambda _: True
+    recording: Recording,
+    summary: Summary,
+    is_wanted: Callable[[str], bool] = lambda _: True,
+    *,
+    as_sheets: bool = False,
 ) -> tuple[Table, ...]:
     """Return the tables that cells and reports display, with the standard metric definitions.
 
     The summary differs for the sake of the programs that read it: it counts requests in the period
-    in which they ended, and its throughput includes failures.
+    in which they ended, and its throughput includes failures. Programs read workbooks, too, so
+    `as_sheets` the tables also have the summary's columns.
     """
+    extra = ("client", "finished", "success") if as_sheets else ()
     first = chosen_tables(summary, lambda name: is_wanted(name) and name in _BEFORE_PERIODS)
-    periods = [periods_table(recording)] if is_wanted("periods") else []
+    periods = [periods_table(recording, *extra)] if is_wanted("periods") else []
     others = chosen_tables(
         summary, lambda name: is_wanted(name) and name not in {*_BEFORE_PERIODS, "periods"}
     )
     return tuple(
-        _with_throughput(table, summary) if table.name == "clients" else table
+        _with_throughput(table, summary, as_sheet=as_sheets) if table.name == "clients" else table
         for table in (*first, *periods, *others)
         if table.rows
     )
 
 
-def _with_throughput(clients: Table, summary: Summary) -> Table:
-    """Return the table of clients with successes per second in place of requests per second."""
-    place = clients.columns.index(Column("per second", "number"))
+def _with_throughput(clients: Table, summary: Summary, *, as_sheet: bool) -> Table:
+    """Return the table of clients with successes per second; only a sheet keeps all per second."""
     columns = list(clients.columns)
-    columns[place] = Column("throughput", "number")
+    place = len(columns) if as_sheet else columns.index(Column("per second", "number"))
+    columns[place : place + 1] = [Column("throughput", "number")]
     rows = tuple(
         (*row[:place], client.goodput, *row[place + 1 :])
         for row, client in zip(clients.rows, _clients_and_total(summary), strict=True)

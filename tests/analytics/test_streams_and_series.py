@@ -139,7 +139,8 @@ def test_intervals_of_correlated_values_say_that_they_rest_on_one_run(analyse):
     correlated = analyse(series(20 + lfilter([1], [1, -0.6], NOISE)))
     assert ONE_RUN in str(correlated)
     assert "lab.sweep(model, seeds=10)" in correlated._repr_html_()
-    assert plot(correlated).notes[0] == ONE_RUN.lower()
+    assert plot(correlated).notes[0].startswith(ONE_RUN.lower())
+    assert "lab.sweep" not in plot(correlated).notes[0]
     assert not conclusion(analyse(series(20 + NOISE))).cautions
 
 

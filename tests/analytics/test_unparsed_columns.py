@@ -31,6 +31,6 @@ def test_percentages_are_numbers_and_other_units_get_a_caution():
 
 
 def test_a_group_column_stays_text():
-    frame = pl.DataFrame({"rollout": ["5%", "50%"], "duration": [2, 1]})
+    frame = pl.DataFrame({"rollout": ["5%", "50%"], "duration": [2, 1], "outcome": "ok"})
     result = lab.percentiles(frame, by="rollout")
     assert (result.frame["rollout"].to_list(), result.cautions) == (["5%", "50%"], ())

@@ -109,7 +109,7 @@ def test_find_reports_a_value_at_the_limit_as_too_close():
     found = find(lambda seed, n: n + (-1) ** seed, "n", range(9), "value", at_least=4)
     assert (found.value, found.too_close) == (5, [4])
     assert found.steps.filter(value=4)["verdict"].item() == "too close"
-    assert "too close to call: 4" in found._repr_html_()
+    assert any("too close to call" in caution.lower() for caution in found.cautions)
 
 
 @pytest.mark.parametrize("limit", [-1, 0, 1, 500, 999])

@@ -3,6 +3,8 @@
 import html.parser
 import json
 
+from python_calamine import CalamineWorkbook
+
 ATTACK = "<script>alert(1)</script></script>\"'<!--&<img src=x onerror=alert(2)>"
 
 
@@ -31,3 +33,8 @@ class Page(html.parser.HTMLParser):
     def data(self, identity: str) -> object:
         places = [a.get("id") for tag, a in self.elements if tag == "script"]
         return json.loads(self.scripts[places.index(identity)])
+
+
+def sheets(path):
+    book = CalamineWorkbook.from_path(path)
+    return {name: book.get_sheet_by_name(name).to_python() for name in book.sheet_names}

@@ -139,6 +139,11 @@ def test_every_output_displays_the_periods_of_the_frame(run, tmp_path):
         [write(value) for write, value in zip(FORMATS.values(), row, strict=True)]
         for row in numbers
     ]
+    released = frame.select("stream", pl.col("count") - pl.col("overdue"), "success").rows()
+    assert values[0][-3:] == ["client", "finished", "success"]
+    assert [row[-3:] for row in values[1:]] == [close_to(list(row)) for row in released]
+    if run.summary.clients:
+        assert {"per second", "throughput"} <= {*book.get_sheet_by_name("clients").to_python()[0]}
     assert metrics_in(values) == [close_to(list(row)) for row in numbers]
     assert metrics_in(periods_in(page)) == texts
     assert metrics_in(periods_in(recording._repr_html_()))[:20] == texts[:20]

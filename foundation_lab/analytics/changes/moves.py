@@ -57,7 +57,7 @@ class Row:
     @classmethod
     def of(cls, stream: Contrast) -> Row:
         """Return the row of a whole stream."""
-        values = {metric: stream.values(metric) for metric in stream.wholes[0][0].values}
+        values = {metric: stream.pooled(metric) for metric in stream.wholes[0][0].values}
         return cls(stream.name, stream.noun, values, stream.setting, stream=stream)
 
 

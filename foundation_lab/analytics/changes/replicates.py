@@ -111,9 +111,13 @@ class Contrast:
         return self.wholes if self.is_sweep else list(sections)
 
     def values(self, metric: str) -> tuple[float, float]:
-        """Return a metric before and after. Seeds are pooled as in `lab.percentiles`."""
+        """Return a metric before and after, averaged over the seeds."""
+        return paired_means(values_in(self.wholes, metric))
+
+    def pooled(self, metric: str) -> tuple[float, float]:
+        """Return a metric of all seeds' work together, as `lab.percentiles` shows it."""
         if len(self.runs) == 1 or metric not in {*_QUANTILES, *_WEIGHTS}:
-            return paired_means(values_in(self.wholes, metric))
+            return self.values(metric)
         before, after = (_pooled(side, metric) for side in zip(*self.wholes, strict=True))
         return before, after
 

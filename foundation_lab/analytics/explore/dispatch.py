@@ -40,7 +40,7 @@ def study_of(data: Any, query: Query, examine: Callable[[Source], Summary]) -> S
         try:
             source = Source.of(run, query)
             summary = examine(source)
-        except ValueError as error:
+        except (ValueError, LookupError) as error:
             error.add_note(f"This concerns the run {name!r}.")
             raise
         variants.append(Variant(index, str(name), f"in run {code(name)}", source.scope, [summary]))

@@ -22,7 +22,7 @@ from foundation_lab.analytics.unparsed_columns import cautions_on_columns, parse
 from foundation_lab.analytics.usage.reading import period_of
 from foundation_lab.clock import Clock, Moment
 from foundation_lab.errors import UnknownName
-from foundation_lab.presentation.prose import code
+from foundation_lab.presentation.prose import Note, code
 from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.call_roles import has_role
@@ -76,6 +76,7 @@ class Scope:
         origin: The date of second 0, if a dataframe has dates.
         backdrop: The faults that a plot shows.
         cautions: What applies to every analysis of these data.
+        omits_stuck_work: Whether the run has stuck work that cannot be assigned to a subject.
     """
 
     keys: tuple[str, ...]
@@ -87,6 +88,7 @@ class Scope:
     origin: datetime | None = None
     backdrop: dataframes.Backdrop | None = None
     cautions: tuple[str, ...] = ()
+    omits_stuck_work: bool = False
 
 
 @dataclass(frozen=True)
@@ -153,17 +155,16 @@ def _of_run(run: Recording, query: Query) -> Source:
     streams = streams_of(run)
     if not streams:
         require_calls(run)
-    cautions = [caution_on(estimates_in(run)), *(defect.text for defect in run.facts.defects)]
+    omitted = _stuck_work(streams)
     keys, groups = (STREAM, *query.groups), query.groups
     whole = [stream for stream in streams if groups in ([], [stream.kind.group_noun])]
     if _CALL_COLUMNS.intersection(groups):
         keys, found = tuple(groups), _of_services(run, query)
-        cautions += _stuck_work(streams)
     elif whole and query.column in {None, "duration"}:
         keys, found = tuple(groups) or keys, [subjects.of_stream(stream) for stream in whole]
+        omitted = []
     else:
         found = _subdivided(run, streams, query)
-        cautions += _stuck_work(streams)
 
     first, last = period_of(run)
     if math.isinf(last):  # a SimPy model ran until an infinite timeout ended
@@ -171,7 +172,11 @@ def _of_run(run: Recording, query: Query) -> Source:
     found = [subject.between((run.horizon[0], last), first, math.inf) for subject in found]
     write = Formatter(run.clock, is_simpy_model(run.counts))
     seed = None if run.facts.files else run.facts.seed
-    scope = Scope(keys, (first, last), write, seed, cautions=tuple(filter(None, cautions)))
+    on_open_work = omitted or filter(None, [caution_on(estimates_in(run))])
+    cautions = (*on_open_work, *(defect.text for defect in run.facts.defects))
+    scope = Scope(
+        keys, (first, last), write, seed, cautions=cautions, omits_stuck_work=bool(omitted)
+    )
     return Source(run, query, scope, found)
 
 
@@ -230,7 +235,10 @@ def _of_work(rows: pl.DataFrame, query: Query, label: Label) -> list[Subject]:
 def _stuck_work(streams: Sequence[Stream]) -> list[str]:
     """Return cautions for a result that is computed from rows, which stuck work lacks."""
     return [
-        f"{stream.kind.counted(stuck)} got stuck in {code(stream.name)}; they are not counted here"
+        Note(
+            f"not counted: {stream.kind.counted(stuck)} stuck in {code(stream.name)}",
+            "`run.open_requests()` shows where",
+        )
         for stream in streams
         if (stuck := int(stream.pieces.is_overdue.sum()))
     ]
@@ -265,6 +273,10 @@ def _of_frame(data: Any, query: Query) -> Source:
     clock = Clock.of(timed.origin or dataframes.start_of(data), period[1])
     write = Formatter(clock, timed.about.in_model_time)
     cautions = cautions_on_columns(rows, None, are_all_used=not (is_work or query.column))
+    if is_work and "outcome" not in rows.columns:
+        cautions.append(
+            Note("failures are unknown", "add an `outcome` column with 'ok' or 'error'")
+        )
     scope = Scope(
         keys, period, write, has_times=has_times, origin=timed.origin, cautions=tuple(cautions)
     )

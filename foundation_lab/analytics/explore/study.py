@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 import polars as pl
 
 from foundation_lab.analytics.explore.result import Analysis, Curve, PlotData
+from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.wording.phrases import with_variant
 from foundation_lab.analytics.wording.scope import scope_notes
 from foundation_lab.presentation.card import Card
@@ -20,7 +21,6 @@ from foundation_lab.presentation.values import COUNT, MISSING, TEXT, TIME
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.source import Query, Scope
     from foundation_lab.analytics.explore.subjects import Label
-    from foundation_lab.analytics.outcomes import Outcome
 
 Summary = TypeVar("Summary")
 Part = TypeVar("Part")
@@ -111,6 +111,9 @@ class Study(Generic[Summary]):
         `columns` has the unit of each further column. `rows` and `curves` are ordered by
         importance, and all texts are clauses.
         """
+        if any(variant.scope.omits_stuck_work for variant in self.variants):
+            headline += " (excluding stuck work)"
+            outcome = Outcome.UNDECIDED if outcome is Outcome.NOT_FOUND else outcome
         frame = self._frame(columns, rows)
         footer = [*scope_notes(self), *footer]
         if len(rows) > _MOST_ROWS:

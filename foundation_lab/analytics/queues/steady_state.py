@@ -32,11 +32,12 @@ from foundation_lab.analytics.frames import (
     finite_rows,
     parts,
 )
-from foundation_lab.analytics.outcomes import rests_on_one_run
+from foundation_lab.analytics.outcomes import next_step, rests_on_one_run
 from foundation_lab.analytics.ranks import ranked
 from foundation_lab.analytics.samples.intervals import is_too_short, mean_error, mean_interval
 from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.subjects import messages_instead, unmixed
+from foundation_lab.presentation.prose import Note, statement_of
 from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
@@ -355,7 +356,9 @@ def steady_state(
     if means["is_too_short"].any():
         timed = timed.noting("where is_too_short is true, the values have not settled; run longer")
     if (means["count"] > CLEARLY_CORRELATED * means["effective"]).any():
-        caution = f"{rests_on_one_run(frame)} to analytics.percentiles"
+        caution = Note(
+            statement_of(rests_on_one_run(frame)), f"{next_step(frame)} with `lab.percentiles`"
+        )
         timed = replace(timed, about=replace(timed.about, cautions=(caution,)))
     return timed.summary(means, "time")
 

@@ -24,7 +24,13 @@ from foundation_lab.analytics.frames import (
     time_name,
     values_of,
 )
-from foundation_lab.analytics.outcomes import Outcome, is_large_change, rests_on_one_run, undecided
+from foundation_lab.analytics.outcomes import (
+    Outcome,
+    is_large_change,
+    next_step,
+    rests_on_one_run,
+    undecided,
+)
 from foundation_lab.analytics.quantiles import measured
 from foundation_lab.analytics.samples.intervals import (
     clustered_interval,
@@ -40,6 +46,7 @@ from foundation_lab.analytics.subjects import (
     warn_of_rows,
 )
 from foundation_lab.formatting import value_text
+from foundation_lab.presentation.prose import Note, statement_of
 
 _MIN_VALUES = 10  # a convention: fewer values say little about any quantile
 _NEGLIGIBLE = 1e-15  # weight of a value that is too far from the quantile to count
@@ -284,7 +291,8 @@ def weighed(
             f"of {len(signs):,} values, {(signs > 0).sum():,} rose and {(signs < 0).sum():,} fell"
         )
     # Only `what_changed` compares sweeps.
-    advice = [f"{caution} to analytics.what_changed" for caution in cautions]
+    step = f"{next_step(source)} with `analytics.what_changed`"
+    advice = [Note(statement_of(caution), step) for caution in cautions]
     return replace(about, cautions=(*about.cautions, *advice), notes=(*notes, *about.notes))
 
 

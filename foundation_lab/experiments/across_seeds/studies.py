@@ -59,7 +59,9 @@ def _rerun(results: Results, query: Query) -> Study[_Examined]:
     for index, by_seed in enumerate(repeats.by_setting):
         if runs := list(by_seed.values()):
             name = answers.label(repeats, index)
-            scope = replace(runs[0].scope, cautions=())  # the sweep has those of all its runs
+            omits = any(run.scope.omits_stuck_work for run in runs)
+            # The sweep has the cautions of all its runs.
+            scope = replace(runs[0].scope, cautions=(), omits_stuck_work=omits)
             is_same = results.runs[index].are_all_the_same
             variants.append(
                 Variant(index, name, name and f"with {code(name)}", scope, runs, is_same)

@@ -20,9 +20,9 @@ if TYPE_CHECKING:
     from foundation_lab.summary.description import Kind
 
 _KINDS: Final[dict[str, Kind]] = {
-    **dict.fromkeys(("stream", "period", "fault"), "text"),
+    **dict.fromkeys(("stream", "client", "period", "fault"), "text"),
     **dict.fromkeys(("from", "to"), "time"),
-    **dict.fromkeys(("count", "failed", "overdue", "in flight"), "count"),
+    **dict.fromkeys(("count", "finished", "failed", "overdue", "in flight"), "count"),
     **dict.fromkeys(("success", "error rate"), "share"),
     **dict.fromkeys(("per second", "throughput"), "number"),
     **dict.fromkeys(("mean", "p50", "p95", "p99"), "seconds"),
@@ -34,7 +34,7 @@ _IN_FRAME: Final = ("count", "failed", "overdue", "success", "per second", "mean
 
 _TITLE: Final = "Streams by period"
 _BY_START: Final = "Work counts in the period in which it started."
-SUCCESSES_ONLY: Final = "Throughput (per second) and latency exclude failures."
+SUCCESSES_ONLY: Final = "Throughput is successes per second. Latency excludes failures."
 
 
 def periods_for_frame(recording: Recording) -> Table:
@@ -45,7 +45,7 @@ def periods_for_frame(recording: Recording) -> Table:
     return _table("periods", _TITLE, (*_PERIOD, *_IN_FRAME), rows, note)
 
 
-def periods_table(recording: Recording) -> Table:
+def periods_table(recording: Recording, *extra_columns: str) -> Table:
     """Return the periods for display; there are no rows if nothing divides the run.
 
     They are those of `Recording.periods`. A run without faults is divided by its short workloads
@@ -58,7 +58,11 @@ def periods_table(recording: Recording) -> Table:
         parts = parts_by_workload(recording, summary.objectives)
     rows = [row for _, row in _measured(recording, parts)] if len(parts) > 1 else []
     table = _table(
-        "periods", _TITLE, (*_PERIOD, *_DISPLAYED), rows, f"{_BY_START} {SUCCESSES_ONLY}"
+        "periods",
+        _TITLE,
+        (*_PERIOD, *_DISPLAYED, *extra_columns),
+        rows,
+        f"{_BY_START} {SUCCESSES_ONLY}",
     )
     return table if summary.faults else table.without({"fault"})
 
@@ -75,7 +79,7 @@ def _measured(recording: Recording, parts: Sequence[Part]) -> Iterator[tuple[Par
         has_outcomes = work_named(recording, stream.kind.name).has_outcomes
         for part in parts:
             metrics = measure(stream.pieces, recording.horizon, part.start, part.end)
-            row = {"stream": stream.name, **_row(part, metrics)}
+            row = {"stream": stream.name, "client": stream.name, **_row(part, metrics)}
             if not has_outcomes:
                 row |= dict.fromkeys(("failed", "success", "error rate"))
             yield part, row
@@ -87,6 +91,7 @@ def _row(part: Part, metrics: Metrics) -> dict[str, Any]:
         "from": part.start,
         "to": part.end,
         "count": metrics.total,
+        "finished": metrics.total - metrics.stuck,
         "failed": metrics.failed - metrics.stuck,
         "overdue": metrics.stuck,
         "in flight": metrics.in_flight,

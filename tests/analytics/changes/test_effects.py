@@ -185,15 +185,15 @@ def test_ranking_puts_regressions_and_failures_first_and_load_last():
         (
             [pieces_of(np.where(WAITS == 1, slowest, WAITS / 2)) for slowest in (1, 9)],
             (
-                "`web` p50 latency fell from 550 ms to 275 ms, but its p99 latency rose from 1 s "
-                "to 5 s (not significant)."
+                "`web` p50 latency fell from 504 ms to 252 ms, but its p99 latency rose from 1 s "
+                "to 8.99 s (not significant)."
             ),
             ["to decide, run more seeds"],
         ),
         (
             [USUAL, LIFO],
             (
-                "The result is inconclusive: `web` p99 latency rose from 1 s to 2.5 s, which is "
+                "The result is inconclusive: `web` p99 latency rose from 1 s to 4 s, which is "
                 "not statistically significant."
             ),
             ["to decide, run more seeds"],

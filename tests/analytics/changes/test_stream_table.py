@@ -117,12 +117,12 @@ def swept(**settings):
     return analytics.what_changed(results)
 
 
-def test_the_plot_of_a_sweep_begins_with_the_metric_of_its_headline():
+def test_the_plot_of_a_sweep_shows_the_metric_of_its_headline():
     def model(seed, slowest):
         return {"time": list(range(120)), "duration": ([1.0] * 8 + [slowest + seed / 9] * 2) * 12}
 
     found = analytics.what_changed(lab.sweep(model, {"slowest": [2, 8]}, seeds=3, workers=0))
-    after = next(trace for trace in lab.plot(found).data if trace.name == "after, a regression")
+    *_, after = (trace for trace in lab.plot(found).data if trace.name == "after, a regression")
     assert moves(found) == [("duration", "p99", True)]
     assert list(after.y) == pytest.approx([8 + 1 / 9] * 12, rel=1e-3)
 

@@ -114,6 +114,8 @@ def test_stuck_work_counts_as_failed():
     assert result.frame["error_rate"].item() == pytest.approx(0.5, abs=0.02)
     assert any("Stuck work" in caution for caution in result.cautions)
     assert any("stuck" in caution for caution in lab.percentiles(run, by="outcome").cautions)
+    grouped = lab.anomalies(run, by="outcome")
+    assert (grouped.outcome, "stuck" in grouped.headline) == ("undecided", True)
     assert "not unfinished requests" in lab.percentiles(run.requests.sort("time")).footer
 
 
@@ -153,6 +155,7 @@ def test_each_numeric_column_of_a_wide_frame_is_a_series():
 def test_unknown_outcomes_and_times_give_no_rates():
     result = lab.percentiles(pl.DataFrame({"duration": [1.0, 3.0]}), q=0.5)
     assert result.frame.rows() == [("requests", 2, None, None, 2)]
+    assert "`outcome`" in result.cautions[0]
 
 
 def test_clock_times_select_dated_rows():

@@ -79,5 +79,5 @@ def test_large_difference_that_rests_on_one_incident_is_undecided():
     runs = [rows.with_columns(service=pl.lit("db")) for rows in (queue(1), second)]
     found = compare_samples(*runs, by="service", q=0.5)
     assert conclusion(found).outcome == "undecided"
-    assert "Undecided: the mean of db went from 3." in str(found)
-    assert "seeds=10) to analytics.what_changed" in str(found)
+    assert "Inconclusive: the mean of db went from 3." in str(found)
+    assert "with `analytics.what_changed`" in str(found)

@@ -99,4 +99,7 @@ def test_shorter_windows_and_a_given_start_begin_where_they_did():
 
 
 def test_caption_says_that_the_first_day_is_incomplete():
-    assert "only 39 % of the first window" in analytics.tumbling(calls(), "1d")._repr_html_()
+    assert (
+        "only 39 % of the first window"
+        in analytics.conclusion(analytics.tumbling(calls(), "1d")).caption
+    )

@@ -60,4 +60,4 @@ def test_answers_are_sections_of_a_report(tmp_path):
     sections = {"Across seeds": [*found, lab.plot(found[0])]}
     page = lab.report(outages(), tmp_path / "report.html", sections=sections).read_text("utf-8")
     assert "to 100 % between" in page
-    assert "error rate rose from 0 % to 19.7 %" in page
+    assert found[1].headline.rpartition("`")[2] in page

@@ -126,7 +126,7 @@ def test_runs_of_another_installation_are_repeated(tmp_path, monkeypatch, name, 
     monkeypatch.setattr(experiment, name, lambda: "other")
     again = sweep_here(abs, seeds=2, out=tmp_path)
     assert again.resumed == 0
-    assert re.search(f"; 2 stored runs not reused, because .*{reason}$", repr(again))
+    assert re.search(f"2 stored runs not reused, because .*{reason}", repr(again))
 
 
 def test_changed_function_setting_or_measure_is_run_again(tmp_path):

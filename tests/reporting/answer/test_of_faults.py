@@ -18,7 +18,7 @@ from foundation_lab.reporting.answer import answer, reasons
 from foundation_lab.reporting.palette import GREEN
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.evidence import Evidence
-from tests.reporting.documents.test_subjects_and_files import sheets
+from tests.reporting.pages import sheets
 
 RATE = 2
 WINDOW = {"start": 20, "duration": 10}

@@ -7,7 +7,7 @@ from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import Note, plain
 from foundation_lab.presentation.table import TextTable
 from foundation_lab.reporting.documents import patterns
-from tests.reporting.documents.test_subjects_and_files import sheets
+from tests.reporting.pages import sheets
 
 
 def page_of(subject, folder):

@@ -14,7 +14,6 @@ import pandas as pd
 import polars as pl
 import pytest
 from bs4 import BeautifulSoup
-from python_calamine import CalamineWorkbook
 from typer.testing import CliRunner
 
 from foundation_lab import Backend, Simulation, Workload, analytics, exponential, lab, poisson
@@ -22,6 +21,7 @@ from foundation_lab.cli import app
 from foundation_lab.output import browser
 from foundation_lab.output.pages import WrittenAsHtml
 from foundation_lab.reporting import views, write_report
+from tests.reporting.pages import sheets
 from tests.systems import needs
 
 PDF = b"%PDF-1.4\n<</CreationDate (D:20260102030405+00'00')>>\nstartxref\n9\n%%EOF\n"
@@ -50,11 +50,6 @@ def verdict(subject, folder, **options):
     page = BeautifulSoup(text, "html.parser")
     assert page.section["id"] == "answer"
     return page.section.p.text, page
-
-
-def sheets(path):
-    book = CalamineWorkbook.from_path(path)
-    return {name: book.get_sheet_by_name(name).to_python() for name in book.sheet_names}
 
 
 @pytest.fixture

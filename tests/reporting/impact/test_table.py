@@ -13,7 +13,7 @@ from foundation_lab.reporting.impact import wording
 from foundation_lab.reporting.impact.table import fault_card, fault_frame
 from foundation_lab.summary.faults import Finding
 from tests.analytics.replays.by_hand import UNTIL, as_ledger, fault
-from tests.analytics.replays.test_fault_table import OUTAGE, steady, with_rerun
+from tests.analytics.replays.fault_tables import OUTAGE, steady, with_rerun
 from tests.reporting.worlds import play
 
 DURING, USUAL = range(50, 100), steady()
