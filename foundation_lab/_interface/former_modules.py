@@ -30,6 +30,7 @@ MOVED: Final = {
     "experiments.fingerprint": "experiments.reuse.fingerprint",
     "experiments.forecasts.checked": "experiments.forecasts.validation",
     "experiments.forecasts.trust": "experiments.forecasts.reliability",
+    "experiments.intervals": "recording.aggregates.intervals",
     "experiments.own_code": "_user_code.own_code",
     "experiments.plot": "experiments.comparison.plot",
     "experiments.pool": "experiments.running.pool",

@@ -5,7 +5,7 @@ Start reading at `sweep.py`, then `experiment.py` and `results.py`.
 - `sweep`, `search` and `sensitivity` decide which `settings` and seeds to run; `lab` exports them.
 - An `experiment` takes each run from its folder (`reuse/`) or has it made (`running/`).
 - A run returns a small `outcome`. `results` turns outcomes into tables, with `metrics` and
-  `intervals`; `comparison/` draws them. The outcome includes the jobs of `consumers`
+  intervals; `comparison/` draws them. The outcome includes the jobs of `consumers`
   and the `load` of services, which the `layout` of a scenario names, and the `resources` of a
   SimPy model. `unfinished` says when work that never ended makes its figures misleading.
 - `across_seeds/` answers for `analytics.trend` and the other analyses, given results.

@@ -39,7 +39,7 @@ _FIGURES: Final[dict[str, _Figure]] = {
 _HEADINGS: Final[dict[_Figure, str]] = {
     "failed": "failed per second",
     "open": "begun and not ended",
-    "mean": "mean latency of the successful ones",
+    "mean": "mean latency excluding failures",
     "begun": "begun per second",
 }
 

@@ -148,9 +148,7 @@ def _panels(
     if stream.has_latency:
         successful = windows_of(rows.filter(outcome="ok"), timeline, width, "duration")
         if lines := percentile_lines(successful, timeline, _PERCENTILES):
-            measure = (
-                "latency" if (rows["outcome"] == "ok").all() else "latency of the successful ones"
-            )
+            measure = "latency" if (rows["outcome"] == "ok").all() else "latency excluding failures"
             whose = f"{stream.words}: " if is_named else ""
             panels.append((f"{whose}{measure} ({lines[0].unit})", lines))
     if stream.has_outcomes or not panels:

@@ -29,7 +29,7 @@ def test_latency_of_successes_stands_above_the_rate_of_each_outcome():
     drawn = chart("ok", "ok", "timeout", "unheard of")
     assert (drawn.title, list(drawn.notes)) == ("Messages over time", ["in windows of 1 s"])
     assert [(each.heading, each.y.from_zero) for each in drawn.panels] == [
-        ("latency of the successful ones (ms)", True),
+        ("latency excluding failures (ms)", True),
         ("messages per second", True),
     ]
     assert drawn.has_joint_tooltip
@@ -72,7 +72,7 @@ def test_each_harmed_stream_has_panels_and_the_others_do_not_lower_its_latency()
     run = food_delivery()
     drawn, headings = first_picture(run)
     assert headings == [
-        "requests of orders: latency of the successful ones (s)",
+        "requests of orders: latency excluding failures (s)",
         "requests of orders: started per second",
         "messages of dispatch_jobs: latency (s)",
         "tenders of contract_net: latency (s)",
