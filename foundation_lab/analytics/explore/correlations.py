@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import heapq
+import math
 from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -15,26 +16,35 @@ from foundation_lab.analytics.explore.source import SERIES, Source
 from foundation_lab.analytics.explore.study import Row
 from foundation_lab.analytics.metrics.definitions import measure_windows
 from foundation_lab.analytics.named_series import table
-from foundation_lab.analytics.named_series.grid import STREAM, Grid, Measured
+from foundation_lab.analytics.named_series.grid import METRIC, STREAM, Grid, Measured
 from foundation_lab.analytics.named_series.of_services import series_of_services
 from foundation_lab.analytics.named_series.of_work import RATE
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.relations import compared_series
 from foundation_lab.analytics.relations.correlation_matrix import compare_all
 from foundation_lab.analytics.relations.dependencies import direct_pairs
-from foundation_lab.analytics.relations.evidence import LATENCIES, Evidence
+from foundation_lab.analytics.relations.evidence import LATENCIES, Evidence, Series
 from foundation_lab.analytics.relations.origins import count_origins
 from foundation_lab.analytics.relations.pooling import pooled
 from foundation_lab.analytics.relations.ranking import Finding, findings_of
 from foundation_lab.analytics.relations.stream_pairs import compare_streams
+from foundation_lab.analytics.subjects import measures_of
 from foundation_lab.analytics.wording import correlations as wording
 from foundation_lab.analytics.wording.phrases import with_variant
 from foundation_lab.formatting import window_text
-from foundation_lab.presentation.values import COEFFICIENT, COUNT, PER_SECOND, SECONDS, SHARE, TEXT
+from foundation_lab.presentation.values import (
+    COEFFICIENT,
+    COUNT,
+    NUMBER,
+    PER_SECOND,
+    SECONDS,
+    SHARE,
+    TEXT,
+)
 from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
 
     from foundation_lab.analytics.explore.result import Analysis
     from foundation_lab.analytics.explore.study import Study, Variant
@@ -51,9 +61,12 @@ _OF_SERIES: Final = {"related": TEXT, "r": COEFFICIENT, "lag": SECONDS, "outcome
 
 _MOST_PLOTTED: Final = 4
 
+_MOST_SINGLE_ROWS: Final = 2_000
+"""Requests without times are compared one by one; more than these, in blocks."""
+
 
 class Examined(NamedTuple):
-    """One run: its evidence, its subjects by name, its windows, and its stuck work by subject."""
+    """One run: its evidence, its selected subjects by name, its windows, and its stuck work."""
 
     evidence: Evidence
     labels: dict[str, Label]
@@ -70,10 +83,9 @@ def examine(source: Source, *, with_metrics: bool = True) -> Examined:
     are_series = source.scope.keys == (SERIES,)
     query = replace(source.query, streams=(), column=None if are_series else source.query.column)
     whole = source if query == source.query else Source.of(source.data, query)
-    subjects = {subject.label.name: subject for subject in [*source.subjects, *whole.subjects]}
+    subjects = {subject.label.name: subject for subject in whole.subjects}
     if are_series:
-        return _of_series(source, subjects)
-    source.require_times()
+        return _of_series(source, {one.label.name: one for one in source.subjects} | subjects)
     return _of_streams(source, subjects, with_metrics=with_metrics)
 
 
@@ -84,6 +96,8 @@ def conclude(study: Study[Examined]) -> Analysis:
         (variant, finding)
         for variant, runs, pairs in zip(study.variants, settings, pooled(settings), strict=True)
         for finding in findings_of(runs, pairs)
+        if finding.target is None
+        or any(finding.target.subject in run.labels for run in variant.replicates)
     ]
     findings.sort(key=lambda found: found[1].rank)
     rows = [row for variant, finding in findings for row in _rows(variant, finding)]
@@ -114,42 +128,72 @@ def conclude(study: Study[Examined]) -> Analysis:
 
 
 def _of_streams(source: Source, subjects: dict[str, Subject], *, with_metrics: bool) -> Examined:
-    data, period, most = source.data, source.scope.period, table.MOST_FOR_PAIRS
+    data, most = source.data, table.MOST_FOR_PAIRS
     selected = {subject.label.name for subject in source.subjects}
     kept = heapq.nlargest(most, subjects, lambda name: (name in selected, len(subjects[name].work)))
-    length = table.window_for([subject.work for subject in source.subjects], *period, is_fine=True)
-    grid = Grid.over(*period, length)
-    series = [one for name in kept for one in _metrics(subjects[name], grid, period)]
+    kept = [name for name in subjects if name in kept]
+    grid = _grid(source, subjects.values())
+    series = [one for name in kept for one in _metrics(subjects[name], grid)]
+    columns = []
     if isinstance(data, Recording):
         series += series_of_services(data, grid, most, by_start=True).series
+    else:
+        columns = [one for name in kept for one in _columns(source, subjects[name], grid)]
+    if not columns:
+        source.require_times()
+    if not source.scope.has_times:
+        series = [one for one in series if one.measure in {"error_rate", "mean"}]
     rows = grid.rows(series)
     if isinstance(data, Recording) and with_metrics:
         rows = table.with_imported_metrics(rows, data, grid)
 
-    evidence = compare_streams(rows, length, selected=selected, most=most)
+    evidence = compare_streams(rows, grid.length, selected=selected, most=most, columns=columns)
     origins = {
         name: count_origins(data, one.load_rows(), one.work, is_service=one.label.noun == "call")
-        for name in selected.intersection(kept)
+        for name in kept
         if (one := subjects[name]).work.is_failed.any()
     }
     omitted = evidence.omitted + len(selected.difference(kept)) * len(LATENCIES)
     direct = direct_pairs(data, evidence, lambda name: subjects[name].label.key[0])
     return Examined(
         replace(evidence, origins=origins, direct=direct, omitted=omitted),
-        {name: subjects[name].label for name in kept},
+        {name: subjects[name].label for name in kept if name in selected},
         (grid.edges[:-1] + grid.edges[1:]) / 2,
-        length,
+        grid.length,
         Counter({one.label.name: int(one.work.is_overdue.sum()) for one in source.subjects}),
     )
 
 
-def _metrics(subject: Subject, grid: Grid, period: tuple[float, float]) -> Iterator[Measured]:
+def _grid(source: Source, subjects: Iterable[Subject]) -> Grid:
+    first, last = source.scope.period
+    if not source.scope.has_times:
+        return Grid.over(first, last + 1, math.ceil((last + 1) / _MOST_SINGLE_ROWS))
+    work = [subject.work for subject in subjects]
+    return Grid.over(first, last, table.window_for(work, first, last, is_fine=True))
+
+
+def _metrics(subject: Subject, grid: Grid) -> Iterator[Measured]:
+    period = grid.edges[0], grid.edges[-1]
     name, windows = subject.label.name, measure_windows(subject.work, period, grid.edges)
     counts = windows["total"].to_numpy()
     yield Measured(name, RATE, STREAM, PER_SECOND, *grid.rates(subject.work.start))
     yield Measured(name, "error_rate", STREAM, SHARE, windows["error_rate"].to_numpy(), counts)
     for metric in LATENCIES:
         yield Measured(name, metric, STREAM, subject.label.unit, windows[metric].to_numpy(), counts)
+
+
+def _columns(source: Source, subject: Subject, grid: Grid) -> Iterator[Series]:
+    """Yield the other numeric columns of a stream in a dataframe."""
+    query, rows, stream = source.query, subject.load_rows(), subject.label.name
+    used = {"start", "end", "duration", query.time, query.column, *query.groups}
+    for name in (name for name in measures_of(rows) if name not in used):
+        column, unit = rows[name], NUMBER
+        if column.dtype == pl.Duration:
+            column, unit = column.dt.total_nanoseconds() / 1e9, SECONDS
+        values = column.cast(pl.Float64).to_numpy()
+        is_known = np.isfinite(values)
+        means = grid.means(rows["start"].to_numpy()[is_known], values[is_known])
+        yield Series(f"{name} in {stream}", name, "value", METRIC, unit, *means, owner=stream)
 
 
 def _of_series(source: Source, subjects: dict[str, Subject]) -> Examined:

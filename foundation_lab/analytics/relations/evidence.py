@@ -40,7 +40,10 @@ _METRICS: Final = {
 
 
 class Series(NamedTuple):
-    """A `metric` of a `subject` in each window, with NaN for gaps. Pairs refer to its `name`."""
+    """A `metric` of a `subject` in each window, with NaN for gaps. Pairs refer to its `name`.
+
+    A column of a dataframe is measured for each stream, and can explain only that `owner`.
+    """
 
     name: str
     subject: str
@@ -49,6 +52,7 @@ class Series(NamedTuple):
     unit: str
     values: Numbers
     counts: Numbers
+    owner: str | None = None
 
     @classmethod
     def of(cls, rows: pl.DataFrame) -> Series:
@@ -72,6 +76,11 @@ class Series(NamedTuple):
     def varies(self) -> bool:
         """Whether it has two different values."""
         return bool(deviations(self.values).any())
+
+    @property
+    def spread(self) -> float:
+        """The standard deviation of a latency, which orders steady streams; 0 for other metrics."""
+        return float(self.known.std()) if self.metric in LATENCIES and self.varies else 0.0
 
     @property
     def is_comparable(self) -> bool:

@@ -10,7 +10,7 @@ import polars as pl
 from foundation_lab.analytics.calls.session_causes import absences
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.sessions.table import are_sessions, sessions_of
+from foundation_lab.recording.sessions.table import are_sessions, sessions_of, with_ids_of_requests
 from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_messages
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, kind_of_rows
 
@@ -48,6 +48,8 @@ def count_origins(
     failed = _with_roots(data, rows).filter(pl.col("outcome") != "ok")
     origins: Counter[str | None] = Counter()
     if "root_service" in failed.columns:
+        if isinstance(data, Recording) and not (data.facts.files or are_sessions(rows)):
+            failed = _through_sessions(data, failed)
         roots = failed["root_service"].cast(pl.String)
         if "service" in failed.columns and not (is_service or are_sessions(rows)):
             roots = roots.filter(roots.ne_missing(failed["service"].cast(pl.String)))
@@ -69,6 +71,27 @@ def _with_roots(data: object, rows: pl.DataFrame) -> pl.DataFrame:
     if {"parent", "kind"} <= set(rows.columns):
         return with_root_errors(data, rows.drop("root_service", "root_error", strict=False))
     return rows
+
+
+def _through_sessions(run: Recording, failed: pl.DataFrame) -> pl.DataFrame:
+    """Replace the leader of a failed session with that session's origin, or else its protocol."""
+    sessions = sessions_of(run).ended
+    if set(sessions["service"].unique()).isdisjoint(failed["root_service"].drop_nulls().unique()):
+        return failed
+    fatal = _with_roots_of_sessions(run, sessions).filter(pl.col("outcome") != "ok")
+    origins = with_ids_of_requests(run, fatal).select(
+        "correlation_id",
+        "time",
+        root_service="service",
+        session_origin=pl.coalesce("root_service", "protocol"),
+    )
+    traced = failed.sort("time").join_asof(
+        origins.sort("time"),
+        on="time",
+        by=["correlation_id", "root_service"],
+        check_sortedness=False,
+    )
+    return traced.with_columns(root_service=pl.coalesce("session_origin", "root_service"))
 
 
 def _with_roots_of_sessions(data: object, sessions: pl.DataFrame) -> pl.DataFrame:

@@ -16,7 +16,7 @@ import polars as pl
 
 from foundation_lab.analytics.named_series.grid import SERVICE
 from foundation_lab.analytics.outcomes import Outcome, is_large_correlation
-from foundation_lab.analytics.relations.stream_pairs import is_target
+from foundation_lab.analytics.relations.stream_pairs import SEVERE, is_sustained, is_target
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -38,9 +38,6 @@ _MODERATE: Final = 0.3
 
 _TIE: Final = 0.02
 """Correlations that differ by less than this do not say which service matters more."""
-
-_DEGRADED: Final = math.log(2)
-"""A metric that degraded this much leads a result, even if nothing explains it."""
 
 _MOST_PAIRS: Final = 20
 """The findings among all pairs, of which 500 series have 124,750."""
@@ -107,10 +104,11 @@ class Finding(NamedTuple):
     @property
     def rank(self) -> tuple[float, ...]:
         """A key that sorts the most important finding first."""
-        if self.degradation >= _DEGRADED:
+        if self.degradation >= SEVERE:
             return 0, -self.degradation
         strength = abs(self.links[0].r) if self.links and not self.links[0].is_repeat else 0
-        return 1, _ORDER.index(self.outcome), bool(self.obstacle), -self.degradation, -strength
+        size = (self.target.spread if self.target else 0) or strength
+        return 1, _ORDER.index(self.outcome), bool(self.obstacle), -self.degradation, -size
 
 
 def findings_of(runs: Sequence[Evidence], pairs: pl.DataFrame) -> list[Finding]:
@@ -161,14 +159,16 @@ def _among_all_pairs(
 
 def _preference(finding: Finding) -> tuple[float, ...]:
     """Of a stream's latency metrics, prefer the one that degraded most and is explained."""
-    return finding.degradation < _DEGRADED, _ORDER.index(finding.outcome), *finding.rank
+    size, outcome = finding.degradation, _ORDER.index(finding.outcome)
+    strength = abs(finding.links[0].r) if finding.links else 0
+    return size < SEVERE, outcome, bool(finding.obstacle), -size, -strength
 
 
 def _before_victims(
     finding: Finding, others: Sequence[Finding], pairs: pl.DataFrame, series: Mapping[str, Series]
 ) -> Finding:
     """Rank a stream that a slow service delays just before those that only queue behind it."""
-    if finding.degradation < _DEGRADED or not _is_led_by(finding, "self_time"):
+    if finding.degradation < SEVERE or not _is_led_by(finding, "self_time"):
         return finding
     incident = {one.name for one in [finding.target, *finding.related] if one}
     victims = [
@@ -208,12 +208,19 @@ def _candidates(target: Series, pairs: pl.DataFrame, series: Mapping[str, Series
         return other.metric != "p99"
 
     links = [link for link in _links_of(target, pairs, series) if is_plausible(link.related)]
-    if target.metric != "p99":
+    if target.metric not in {"p50", "p99"}:
+        return links
+    # Services have only means, so the stream's mean shows which of them measure the same calls.
+    mean = _links_of(by_metric[target.role, target.subject, "mean"], pairs, series)
+    repeats = {link.related.name for link in mean if link.is_repeat}
+    links = [
+        link._replace(is_repeat=link.is_repeat or link.related.name in repeats) for link in links
+    ]
+    if target.metric == "p50":
         return links
     # The p99 of a window grows with its sample size, and so with anything that follows the load.
     # The mean has no such bias, and a real change in the tail moves it too.
-    mean = by_metric[target.role, target.subject, "mean"]
-    of_mean = {link.related.name: link.r for link in _links_of(mean, pairs, series)}
+    of_mean = {link.related.name: link.r for link in mean}
     return [link for link in links if 2 * of_mean.get(link.related.name, 0) * link.r >= link.r**2]
 
 
@@ -229,10 +236,14 @@ def _explain(target: Series, candidates: list[Link], runs: Sequence[Evidence]) -
         else link
         for link in candidates
     ]
+    mirrors = []
+    if not _has_degraded(target, runs):  # series that are equal by construction always correlate
+        mirrors = [one._replace(outcome=Outcome.NOT_FOUND) for one in candidates if one.is_repeat]
     notable = [
         link
         for link in candidates
         if link.outcome != Outcome.NOT_FOUND and abs(link.r) >= _MODERATE
+        if not (mirrors and link.is_repeat)
         if any(_covers(run, link.related.name, target.name) for run in runs)
     ]
     if origins:  # only add what the counts cannot show, such as the queue behind a timeout
@@ -243,8 +254,10 @@ def _explain(target: Series, candidates: list[Link], runs: Sequence[Evidence]) -
             if link.related.metric not in _FAILURES or link.related.subject not in counts
         ]
     links = _likely_causes(target, notable)
+    if columns := [link for link in notable if link.related.owner is not None]:
+        links = sorted([*links, *columns], key=lambda link: -abs(link.r))
     if not links and not origins:
-        links = sorted(notable, key=lambda link: is_target(link.related))[:1]
+        links = sorted(mirrors or notable, key=lambda link: is_target(link.related))[:1]
     tied = [link for link in notable if links and _are_tied(link, links[0])]
     return Finding(
         target,
@@ -255,6 +268,12 @@ def _explain(target: Series, candidates: list[Link], runs: Sequence[Evidence]) -
         degradation=sum(run.degradations.get(target.name, 0) for run in runs) / len(runs),
         obstacle=None if candidates or origins else _obstacle(target),
     )
+
+
+def _has_degraded(target: Series, runs: Sequence[Evidence]) -> bool:
+    """Return whether a metric degraded for more than a moment in at least half of the runs."""
+    degraded = [run.series[target.name] for run in runs if run.degradations.get(target.name)]
+    return 2 * sum(map(is_sustained, degraded)) >= len(runs)
 
 
 def _origins(counts: Counter[str | None], candidates: Sequence[Link]) -> list[Origin]:

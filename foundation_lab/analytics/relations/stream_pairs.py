@@ -26,6 +26,9 @@ if TYPE_CHECKING:
 IS_OF_A_STREAM: Final = pl.col("second").str.contains(f"^({LATENCY}|{FAILURES}) of ")
 """Whether a row of `analytics.correlations` comes from this module."""
 
+SEVERE: Final = math.log(2)
+"""A metric that degraded this much leads a result, even if only briefly or without explanation."""
+
 _SECTIONS: Final = 10
 """A degradation compares the worst tenth of a series with its best."""
 
@@ -54,7 +57,8 @@ def compare_streams(
     *,
     most: int,
     steps: int = 0,
-    selected: Collection[str] | None = None,
+    selected: Collection[str] = (),
+    columns: Sequence[Series] = (),
 ) -> Evidence:
     """Return the correlations of the stream metrics that degraded most.
 
@@ -63,13 +67,16 @@ def compare_streams(
         window: The length of a window.
         most: The number of stream metrics to explain; each one makes the test stricter.
         steps: The largest lag to try, in windows.
-        selected: The streams to explain; by default all.
+        selected: The streams that are omitted last.
+        columns: More candidates on the same windows.
     """
     every = [Series.of(part) for part in rows.partition_by("series", maintain_order=True)]
-    wanted = [one for one in every if is_target(one) and (not selected or one.subject in selected)]
+    every += columns
+    wanted = [one for one in every if is_target(one)]
     wanted = [one for one in wanted if one.metric in LATENCIES or one.known.any()] or wanted
     sizes = {one.name: degradation(one) for one in wanted}
-    targets = sorted((one for one in wanted if one.is_comparable), key=lambda one: -sizes[one.name])
+    targets = [one for one in wanted if one.is_comparable]
+    targets.sort(key=lambda one: (-sizes[one.name], -one.spread))
     # Work in flight is the rate times the latency (Little's law), so it explains nothing.
     others = [
         one
@@ -78,10 +85,12 @@ def compare_streams(
     ]
     if len(others) > MOST_GROUPS:
         others = sorted(others, key=lambda series: -series.counts.sum())[:MOST_GROUPS]
-    for omitted in targets[most:]:
-        del sizes[omitted.name]
-    pairs = _pairs(targets[:most], others, steps, window)
-    return Evidence({one.name: one for one in every}, pairs, sizes, omitted=len(targets[most:]))
+    excess = sorted(targets, key=lambda one: one.subject not in selected)[most:]
+    for one in excess:
+        del sizes[one.name]
+    pairs = _pairs([one for one in targets if one.name in sizes], others, steps, window)
+    omitted = sum(not selected or one.subject in selected for one in excess)
+    return Evidence({one.name: one for one in every}, pairs, sizes, omitted=omitted)
 
 
 def degradation(series: Series) -> float:
@@ -98,11 +107,21 @@ def degradation(series: Series) -> float:
     noise = 2 * np.abs(np.diff(values)).mean() / math.sqrt(length)
     best, worst = means.min() + noise, means.max() - noise
     size = change_size(series.metric, best, worst) if worst > best else 0.0
+    if size < SEVERE and not is_sustained(series):
+        size = 0.0
     if series.metric == "error_rate":
         total = int(series.counts.sum())
         at_least = wilson(round(values.mean() * total), total, 0.95).low or 0.0
         return max(size, change_size("throughput", 1 - at_least, 1))
     return size
+
+
+def is_sustained(series: Series) -> bool:
+    """Return whether changes outlast a window: the autocorrelation exceeds 3 standard errors."""
+    if not series.varies:
+        return False
+    changes = series.known - series.known.mean()
+    return bool(changes[1:] @ changes[:-1] > 3 / math.sqrt(len(changes)) * (changes @ changes))
 
 
 def _pairs(targets: list[Series], others: list[Series], steps: int, window: float) -> pl.DataFrame:
@@ -118,7 +137,8 @@ def _pairs(targets: list[Series], others: list[Series], steps: int, window: floa
     streams = np.array([one.subject if is_target(one) else "" for one in series])
     is_own_arrival = np.array([_own_arrivals(one, series) for one in targets])
     is_apart = (streams[target] != streams[other]) & ~is_own_arrival[target, other]
-    found = found.take(is_apart & np.isfinite(found.correlation))
+    may_explain = np.array([[one.owner in {None, of.subject} for one in series] for of in targets])
+    found = found.take(is_apart & may_explain[target, other] & np.isfinite(found.correlation))
     if not len(found.correlation):
         return pl.DataFrame(schema=PAIRS)
     found, chances, is_lag_clear = _at_clear_lags(values, found, steps)

@@ -50,7 +50,8 @@ def caption(finding: Finding, *, in_model_time: bool) -> str:
 
 def series_name(series: Series, quantity: str = LATENCY) -> str:
     """Return a name such as "`db` queue length"."""
-    return _with_metric([series], quantity)
+    name = _with_metric([series], quantity)
+    return f"{name} in {code(series.owner)}" if series.owner else name
 
 
 def on_omitted(count: int) -> str:
@@ -73,9 +74,12 @@ def on_stuck_work(counts: Mapping[str, int]) -> str:
 def _correlated(finding: Finding, name: str, quantity: str, *, in_model_time: bool) -> str:
     link, related = finding.links[0], _related(finding, quantity)
     strength = f"r = {link.r:.2f}"
+    if link.outcome == Outcome.NOT_FOUND and link.is_repeat:
+        return f"no notable correlation: {name} only mirrors {related}"
     if link.outcome == Outcome.NOT_FOUND:
         return f"no significant correlation; the strongest is {name} with {related} ({strength})"
-    if link.is_repeat and link.related.metric == "self_time":
+    is_mean = finding.target is not None and finding.target.metric == "mean"
+    if link.is_repeat and is_mean and link.related.metric == "self_time":
         return f"{name} is spent in {code(link.related.subject)}, not in queues"
     if link.lag:
         lag = window_text(abs(link.lag), in_model_time=in_model_time)

@@ -134,6 +134,78 @@ def test_sessions_trace_back_to_the_agents_that_were_down():
     assert first(lab.correlations(lab.run(sim, until=30)), "related", "failures") == ("b, c", 5)
 
 
+@pytest.mark.parametrize(("ballots", "origin"), [("yyy", "b, c"), ("xyz", "majority_vote")])
+def test_work_that_failed_through_a_session_takes_its_origin(ballots, origin):
+    sim = Simulation(seed=1)
+    agents = AgentRegistry(sim, network=Network(sim, latency=0.01))
+    team, coordinator = [agents.register(name) for name in "abc"], Coordinator(sim, agents)
+    vote = MajorityVote("Go?", list("xyz"), ballot=lambda agent: ballots[team.index(agent)])
+
+    def decide(*_message):
+        yield from coordinator.coordinate(list("abc"), vote, timeout=0.2)
+
+    jobs = fl.Queue(sim, "jobs", max_deliveries=1)
+    fl.Consumer(sim, "worker", jobs, decide)
+    Workload(sim, "pub", fl.constant_rate(1), lambda: jobs.publish("x", delay=0.5))
+    Workload(sim, "web", fl.constant_rate(1), decide)
+    if ballots == "yyy":
+        inject(sim, team[1:], fl.Crash(), when=Window(start=10.7, duration=4))
+    votes = lab.run(sim, until=19.9)
+    traced = lab.correlations(votes, stream=["web", "jobs"]).frame.drop_nulls("failures")
+    assert traced.sort("stream").select("related", "failures").rows() == [
+        (origin, (votes.work(kind)["outcome"] != "ok").sum()) for kind in ("messages", "requests")
+    ]
+    assert set(votes.requests["root_service"]) <= {"coordinator", None}
+
+
+@pytest.mark.parametrize("stream", ["menus", "dispatch_jobs"])
+def test_a_stream_only_selects_rows(stream):
+    expected = lab.correlations(delivery()).frame.filter(stream=stream)
+    assert lab.correlations(delivery(), stream=stream).frame.equals(expected)
+
+
+def test_a_selected_stream_is_compared_however_many_others_degraded_more():
+    streams, dice = np.tile(np.arange(40), 60), np.random.default_rng(1)
+    times = np.arange(len(streams))
+    rows = requests(times, 1 + dice.random(len(times)) + streams * times, stream=streams)
+    result = lab.correlations(rows, stream="0")
+    assert (set(result.frame["stream"]), result.cautions) == ({"0"}, ())
+
+
+@pytest.mark.parametrize(("factor", "outcome"), [(1.001, "not found"), (1.5, "found")])
+def test_a_series_that_is_equal_by_construction_explains_only_a_degradation(factor, outcome):
+    sim = Simulation(seed=1)
+    db = Backend(sim, "db", concurrency=99, service_time=fl.lognormal(0.02, 0.4))
+    inject(sim, db, fl.SlowDown(factor=factor), when=Window(start=30, duration=20))
+    Workload(sim, "web", poisson(15), db.request)
+    alone = lab.run(sim, until=60)
+    result = lab.correlations(alone)
+    assert result.frame.select("related", "outcome").rows() == [("db", outcome)]
+    assert analytics.conclusion(analytics.correlations(alone)).outcome == outcome
+    assert result.headline.startswith("No notable") == (outcome == "not found")
+
+
+@pytest.mark.parametrize("time", ["time", "timestamp", None])
+def test_the_numeric_columns_of_requests_are_candidates(time):
+    cpu, free, other = np.random.default_rng(1).normal(9, 1, (3, 600))
+    durations = 3 * cpu - 2 * free + 9
+    rows = requests(range(600), durations, free=free, cpu=cpu, other=other, user_id=durations)
+    result = lab.correlations(rows.rename({"time": time}) if time else rows.drop("time"))
+    assert result.frame["related"].to_list() == ["cpu", "free"]
+    expected = np.corrcoef([durations, cpu, free])[0, 1:]
+    assert result.frame["r"].to_list() == pytest.approx(expected, abs=0.15 if time else 1e-9)
+
+
+def test_a_column_explains_only_its_own_stream():
+    size, other = np.random.default_rng(1).normal(9, 1, (2, 100))
+    rows = [
+        requests(range(100), size, stream="a", size=size),
+        requests(range(100), size, stream="b", size=other),
+    ]
+    found = lab.correlations(pl.concat(rows)).frame
+    assert found.filter(related="size")["stream"].to_list() == ["a"]
+
+
 def test_a_stream_depends_only_on_what_it_waits_for():
     awaited = _awaited(delivery())
     assert {("orders", "payments"), ("dispatch_jobs", "dispatcher")} <= awaited

@@ -116,7 +116,7 @@ def test_the_service_that_fails_is_named_and_not_those_that_pass_the_error_on():
     )
 
 
-def test_a_series_that_is_equal_by_construction_says_where_the_time_is_spent():
+def test_a_series_that_is_equal_by_construction_is_no_finding():
     sim = Simulation(seed=1)
     db = Backend(sim, "db", concurrency=99, service_time=exponential(0.05))
     Workload(sim, "web", poisson(20), db.request)
@@ -125,7 +125,9 @@ def test_a_series_that_is_equal_by_construction_says_where_the_time_is_spent():
     assert pairs.filter("is_repeat", second="latency of web")["first"].to_list() == [
         "own time of db"
     ]
-    assert analytics.conclusion(pairs).caption.startswith("`web` mean latency is spent in `db`")
+    assert analytics.conclusion(pairs).caption.startswith(
+        "No notable correlation: `web` mean latency only mirrors `db` self time."
+    )
     assert [panel.heading for panel in plot(pairs).panels] == ["latency of web"]
 
 
@@ -288,6 +290,8 @@ def test_caption_says_if_some_streams_are_not_compared(streams):
         ("latency", [1] * 20 + [40] * 20, np.log(39 / 2)),  # less a noise of 1 on either side
         ("latency", [1, 9] * 20, 0),
         ("latency", [3], 0),
+        ("latency", [10] * 20 + [30] + [10] * 19, 0),  # a single outlier
+        ("latency", [100] * 20 + [139] * 20, np.log(138 / 101)),
         ("failures", [0.5] * 40, -np.log(1 - 0.4512345)),  # the lower bound for 200 of 400
     ],
 )
@@ -301,6 +305,11 @@ def test_an_unexplained_stream_leads_only_if_it_degraded_much(factor, order):
     source = table(latency_of_web=web, latency_of_calm=noise(2), queue_of_db=noise(2))
     assert [finding.target.subject for finding in findings(source)] == order
     assert conclusion(source).outcome == ("found" if order[0] == "calm" else "not found")
+
+
+def test_of_steady_streams_the_one_that_varies_most_leads():
+    source = table(latency_of_a=noise(1), latency_of_b=9 * noise(2), queue_of_db=noise(3))
+    assert analytics.correlations(source)["second"].str.tail(1).to_list() == list("bba")
 
 
 def test_replicas_that_correlate_alike_are_named_together():

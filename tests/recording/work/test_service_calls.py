@@ -11,6 +11,7 @@ import foundation_lab as fl
 from foundation_lab import Backend, Simulation, Window, Workload, analytics, inject, lab, poisson
 from foundation_lab.errors import ServiceError
 from foundation_lab.recording.work.service_calls import service_calls
+from foundation_lab.services import async_operation
 from tests.services.wrappers import WRAPPERS
 
 GATES = ("pool", "resource manager")
@@ -118,10 +119,73 @@ def balancer(sim):
     return fl.LoadBalancer(sim, "it", hosts, algorithm="random").request
 
 
-@pytest.mark.parametrize("build", [server, balancer, lambda sim: backend(sim, "it").request])
-def test_servers_and_balancers(build):
+def queue(sim, overflow="reject"):
+    jobs = fl.Queue(sim, "it", capacity=2, overflow=overflow, max_deliveries=2)
+    db = backend(sim)
+    fl.Consumer(sim, "worker", jobs, lambda _message: db.request())
+    return partial(jobs.publish, "x")
+
+
+def operation(sim):
+    db = backend(sim, concurrency=2)
+
+    def call():
+        yield async_operation.start(sim, "it", db.request)
+
+    return call
+
+
+class Gateway(fl.CustomService):
+    def call(self, fn):
+        yield from self.work(0.2)
+        yield from fn()
+
+
+class Batcher(fl.CustomService):
+    def main(self):
+        while True:
+            batch = yield from self.wait_for_jobs()
+            yield from self.work(0.7)
+            for job in batch:
+                job.finish()
+
+
+SERVICES = {
+    "backend": lambda sim: backend(sim, "it").request,
+    "server": server,
+    "queue": queue,
+    "blocking queue": partial(queue, overflow="block"),
+    "event loop": lambda sim: (
+        fl.EventLoop(sim, "it", steps=[fl.Cpu(0.3), fl.Io(1)], max_in_flight=3).request
+    ),
+    "custom": lambda sim: partial(Gateway(sim, "it").call, backend(sim).request),
+    "custom loop": lambda sim: Batcher(sim, "it").request,
+}
+
+
+@pytest.mark.parametrize(
+    "build", [*SERVICES.values(), balancer, operation], ids=[*SERVICES, "balancer", "operation"]
+)
+def test_services(build):
     sim = Simulation(seed=1)
     assert_agrees(sim, stopwatch(sim, build(sim)))
+
+
+@pytest.mark.parametrize(
+    ("kind", "fault"),
+    [
+        *((kind, fl.Crash()) for kind in SERVICES),
+        ("event loop", fl.ErrorRate(rate=0.5)),
+        ("custom", fl.Latency(delay=0.3)),
+        ("custom", fl.LostResponse(probability=0.5)),
+        ("custom loop", fl.LostRequest(probability=0.5)),
+    ],
+)
+def test_services_with_faults_and_impatient_callers(kind, fault):
+    sim = Simulation(seed=1)
+    call, limit = SERVICES[kind](sim), fl.Timeout(sim, "limit", 1.55)
+    inject(sim, getattr(call, "func", call).__self__, fault, when=Window(start=10, duration=20))
+    assert_agrees(sim, stopwatch(sim, lambda: limit.call(call)))
 
 
 @pytest.mark.parametrize("source", ["value", "call"])
