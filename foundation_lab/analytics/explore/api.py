@@ -138,8 +138,8 @@ def correlations(
 
     Args:
         data: A run, a dict of runs, the results of `lab.sweep`, or a polars or pandas dataframe.
-            A dataframe with a `duration` column holds requests. In any other, each numeric column
-            is a series, and all pairs are compared.
+            A dataframe with a `duration` column holds requests, which its other numeric columns
+            may explain. In any other, each numeric column is a series, and all pairs are compared.
         stream: The streams or series to explain. They are still compared with all others.
         by: Columns that subdivide each stream, such as ``route``. ``service`` selects the calls
             that each service received instead.
@@ -155,7 +155,8 @@ def correlations(
         `outcome`. The result's own outcome is that of its first row.
 
     Raises:
-        ValueError: A name is unknown, the selection is empty, or requests have no times.
+        ValueError: A name is unknown, the selection is empty, or requests have neither times nor
+            other numeric columns.
 
     Examples:
         >>> from foundation_lab import lab

@@ -167,7 +167,9 @@ def test_a_stream_only_selects_rows(stream):
 def test_a_selected_stream_is_compared_however_many_others_degraded_more():
     streams, dice = np.tile(np.arange(40), 60), np.random.default_rng(1)
     times = np.arange(len(streams))
-    rows = requests(times, 1 + dice.random(len(times)) + streams * times, stream=streams)
+    rows = requests(
+        times, 1 + dice.random(len(times)) + streams * times, stream=streams, outcome="ok"
+    )
     result = lab.correlations(rows, stream="0")
     assert (set(result.frame["stream"]), result.cautions) == ({"0"}, ())
 

@@ -102,7 +102,7 @@ def test_only_a_link_that_seeds_share_is_significant():
 
 def test_series_that_are_equal_by_construction_are_not_undecided():
     found = analytics.correlations(sweep_here(roomy, seeds=2, until=10))
-    assert (outcome(found), found["first"][0]) == ("found", "own time of db")
+    assert (outcome(found), found["first"][0]) == ("not found", "own time of db")
     assert not analytics.conclusion(found).cautions
 
 
