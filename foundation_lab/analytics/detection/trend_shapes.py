@@ -13,11 +13,13 @@ from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import finite_rows
 from foundation_lab.analytics.metrics.definitions import LATENCY, started_in
 from foundation_lab.analytics.metrics.streams import streams_of
+from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.shapes.history import History, Topic, as_work, history_of
 from foundation_lab.analytics.usage.reading import period_of
 from foundation_lab.analytics.wording import trends as wording
 from foundation_lab.clock import Clock
 from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
+from foundation_lab.recording.dataframes import backdrop_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -47,6 +49,7 @@ def of_streams(run: Recording, about: About) -> list[History]:
             Topic(stream.name, LATENCY, SECONDS, write),
             started_in(stream.pieces, (run.horizon[0], last), first, math.inf),
             (first, last),
+            backdrop_of(run),
         )
         for stream in streams
     ]
@@ -72,14 +75,17 @@ def of_part(part: Part, timed: Timed[Any], about: About) -> History:
     write = Formatter(Clock.of(timed.origin or about.start, about.span), about.in_model_time)
     quantity = LATENCY if part.column == "duration" else part.column if is_work else ""
     unit = SECONDS if part.is_seconds else NUMBER
-    return history_of(Topic(part.name, quantity, unit, write), work, period)
+    backdrop = about.backdrop if timed.origin is None else None
+    return history_of(Topic(part.name, quantity, unit, write), work, period, backdrop)
 
 
 def concluded(about: About, trends: Trends, directions: Iterable[str | None]) -> About:
     """Add the headline, outcome and cautions of some shapes to a result with these directions."""
     supported = {None, "none", *(row.direction for row in trends.rows)}
     cautions = [*about.cautions, *wording.cautions(trends)]
+    headline, outcome = wording.headline(trends), trends.outcome
     if not supported.issuperset(directions):
         cautions.append(wording.STRAIGHT_LINE)
-    lead = (wording.headline(trends),)
-    return replace(about, lead=lead, outcome=trends.outcome, cautions=tuple(cautions))
+        if outcome is Outcome.NOT_FOUND:
+            headline, outcome = wording.UNCONFIRMED, Outcome.UNDECIDED
+    return replace(about, lead=(headline,), outcome=outcome, cautions=tuple(cautions))

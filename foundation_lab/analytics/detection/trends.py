@@ -19,6 +19,7 @@ from foundation_lab.analytics.named_series.parts import (
     parts_of,
     series_instead,
 )
+from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.series.slopes import (
@@ -92,7 +93,8 @@ def trend(
 
     The fields describe a straight line through all rows, including failures. The headline, the
     outcome (see `conclusion`) and the plot are those of `lab.trends`, which examines each stream
-    and tells gradual changes from steps and incidents.
+    and tells gradual changes from steps and incidents. If only `direction` shows a trend, the
+    outcome is undecided.
 
     Args:
         frame: Rows in any order; a frame of polars or pandas. Null, NaN and infinite values in
@@ -294,7 +296,8 @@ def _drawn(
 
 
 def _with_shapes(about: About, shapes: Trends, line: Trend, points: pl.DataFrame) -> About:
-    about = trend_shapes.concluded(about, shapes, [line.direction])
+    lines = [line, *about.parts.values()] if shapes.outcome is Outcome.NOT_FOUND else [line]
+    about = trend_shapes.concluded(about, shapes, [own.direction for own in lines])
     return AboutShapes(**vars(about), findings=shapes.rows, first_time=points["time"][0])
 
 

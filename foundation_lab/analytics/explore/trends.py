@@ -39,7 +39,9 @@ def examine(source: Source) -> dict[Label, History]:
     for subject in source.subjects:
         label = subject.label
         topic = Topic(label.name, label.quantity, label.unit, source.scope.write)
-        histories[label] = history_of(topic, subject.work, source.scope.period)
+        histories[label] = history_of(
+            topic, subject.work, source.scope.period, source.scope.backdrop
+        )
     return histories
 
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 import numpy as np
 
 from foundation_lab.analytics.floats import without_mean
+from foundation_lab.analytics.metrics.definitions import percentiles_of
 from foundation_lab.analytics.shapes.templates import SHORTEST, WINDOWS, Shape, spans_of
 
 if TYPE_CHECKING:
@@ -16,6 +17,9 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.shapes.fitting import Fit
 
 Span: TypeAlias = tuple[int, int]
+
+OUTLIER: Final = 3
+"""An outlier is this many times as high as the fitted shape, or as nine tenths of the windows."""
 
 
 class Windows(NamedTuple):
@@ -42,7 +46,7 @@ class Change(NamedTuple):
         value: The metric between `start` and `end`, or at the end of a gradual change.
         slope: The least-squares slope of the windows of a gradual change, per second.
         peaks: How often a temporary change occurred.
-        fit: The evidence; ``None`` for a flat metric.
+        fit: The evidence; ``None`` for a flat metric and for a `raised_ending`.
     """
 
     shape: Shape
@@ -58,6 +62,30 @@ class Change(NamedTuple):
     def p_value(self) -> float:
         """The p-value of its fit."""
         return self.fit.p_value if self.fit else 1.0
+
+
+def raised_ending(
+    windows: Windows, floors: Numbers, measure: Callable[[Span], float]
+) -> Change | None:
+    """Return an untested step to final windows that never come back down.
+
+    Either they are all outliers, or they cover half of the run and their `floors` have doubled.
+    """
+    known = np.flatnonzero(np.isfinite(windows.values))
+    values, floors = windows.values[known], floors[known]
+    for first in range(max(len(known) // 5, SHORTEST), len(known)):
+        if 2 * first <= len(known):
+            is_raised = floors[first:].min() > 2 * percentiles_of(abs(floors[:first]), [0.25])[0]
+        else:
+            is_raised = (
+                values[first:].min() > OUTLIER * percentiles_of(abs(values[:first]), [0.9])[0]
+            )
+        if is_raised:
+            span = known[first], known[-1] + 1
+            start, end = windows.edges[list(span)].tolist()
+            baseline, value = measure((0, span[0])), measure(span)
+            return Change(Shape.STEP, start, end, baseline, value) if value > baseline else None
+    return None
 
 
 def change_of(fit: Fit | None, windows: Windows, measure: Callable[[Span], float]) -> Change:

@@ -10,7 +10,7 @@ import numpy as np
 
 from foundation_lab.analytics.metrics.significance import TAIL_LEAD, change_size, mean_effect
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
-from foundation_lab.analytics.shapes.change import Change, Windows, change_of
+from foundation_lab.analytics.shapes.change import OUTLIER, Change, Windows, change_of
 from foundation_lab.analytics.shapes.fitting import CLEAR, FEWEST_WINDOWS, fit_shape, mean_of_seeds
 from foundation_lab.analytics.shapes.history import ERROR_RATE, History, Topic, pooled
 from foundation_lab.analytics.shapes.templates import Shape
@@ -28,9 +28,6 @@ _SUSPECT: Final = 0.4
 
 _FALSE_ALARMS: Final = 0.02
 """An upper bound on the fraction of healthy seeds that have a clear change on their own."""
-
-_OUTLIER: Final = 3
-"""An outlier is this many times as high as the fitted shape, or as nine tenths of the windows."""
 
 _FEWEST_FAILURES: Final = 10
 """Fewer failures in one window are no outlier."""
@@ -85,7 +82,22 @@ class Finding(NamedTuple):
     def fitted(self) -> Numbers | None:
         """The shape in each window, if one was found."""
         is_shown = self.outcome is Outcome.FOUND and not self.affected
-        return self.change.fit.levels if self.change.fit and is_shown else None
+        return self.levels if is_shown else None
+
+    @property
+    def levels(self) -> Numbers:
+        """The shape in each window, at the measured `baseline` and `value` unless it is gradual."""
+        change, times = self.change, self.windows.middles
+        if change.fit is None or (change.slope is None and change.peaks <= 1):
+            after = change.baseline if change.peaks else np.nan
+            during = np.where(times < change.end, change.value, after)
+            return np.where(times < change.start, change.baseline, during)
+        is_known = np.isfinite(change.fit.levels)
+        levels = change.fit.levels[is_known]
+        if change.peaks:
+            measured = sorted([change.baseline, change.value])
+            levels = np.interp(levels, [levels.min(), levels.max()], measured)
+        return np.asarray(np.interp(times, times[is_known], levels, np.nan, np.nan))
 
     @property
     def outlier(self) -> int | None:
@@ -98,7 +110,7 @@ class Finding(NamedTuple):
         count = sum(seed.tracks[self.metric].signal.counts[0, place] for seed in self.seeds)
         if self.metric == ERROR_RATE and values[place] * count < _FEWEST_FAILURES:
             return None
-        return place if values[place] > _OUTLIER * abs(usual) else None
+        return place if values[place] > OUTLIER * abs(usual) else None
 
     @property
     def lingers(self) -> bool:
@@ -156,7 +168,7 @@ def find_trends(groups: Sequence[Sequence[History]], confidence: float = 0.95) -
         judged = [_judged(found, tests, is_significant=bool(next(marks))) for found in own]
         errors = [found for found in judged if found.metric == ERROR_RATE]
         latency = _moved_most([found for found in judged if found.metric != ERROR_RATE])
-        rows += [latency, *(found for found in errors if found.change.fit)]
+        rows += [latency, *(found for found in errors if found.change.shape is not Shape.FLAT)]
         outliers += [found for found in (*errors, latency) if found.outlier is not None]
     outliers.sort(key=lambda found: found.metric != ERROR_RATE)
     return Trends(sorted(rows, key=_rank), outliers)
@@ -169,6 +181,7 @@ def _tested(group: int, seeds: Sequence[History], metric: str, confidence: float
         values=np.vstack([track.signal.values for track in tracks]),
         halves=np.vstack([track.signal.halves for track in tracks]),
         counts=np.vstack([track.signal.counts for track in tracks]),
+        faults=frozenset.intersection(*(track.signal.faults for track in tracks)),
     )
     found = partial(Finding, group, seeds, metric, windows)
     has_enough = np.isfinite(signal.values).sum(axis=1).max() >= FEWEST_WINDOWS
@@ -219,13 +232,35 @@ def _judged(found: Finding, tests: int, *, is_significant: bool) -> Finding:
     if found.p_value is None:
         return found
     change = found.change
+    if change.peaks == 1 and found.topic.quantity and found.metric != ERROR_RATE:
+        is_significant &= change.p_value * tests < CLEAR  # a busy queue has such peaks by chance
     is_suspect = change.shape is not Shape.TEMPORARY and change.p_value * tests < _SUSPECT
     is_large = is_suspect and _is_large(found.metric, change.baseline, change.value)
     outcome = Outcome.of(is_significant=is_significant, is_large=is_large)
-    if outcome is Outcome.NOT_FOUND:
-        flat = change_of(None, found.windows, partial(pooled, found.seeds, found.metric))
-        found = found._replace(change=flat, affected=0)
-    return found._replace(outcome=outcome)
+    return _by_ending(found) if outcome is Outcome.NOT_FOUND else found._replace(outcome=outcome)
+
+
+def _by_ending(found: Finding) -> Finding:
+    """Return a metric without a proven shape: flat, unless most seeds end degraded."""
+    seeds, metric = found.seeds, found.metric
+    endings = [ending for seed in seeds if (ending := _large_ending(seed, metric))]
+    if 2 * len(endings) > len(seeds):
+        typical = sorted(endings, key=lambda ending: ending.value)[len(endings) // 2]
+        affected = len(endings) if len(seeds) > 1 else 0
+        return found._replace(change=typical, affected=affected, outcome=Outcome.UNDECIDED)
+    flat = change_of(None, found.windows, partial(pooled, seeds, metric))
+    is_stalled = 2 * sum(seed.is_stalled for seed in seeds) > len(seeds)
+    outcome = Outcome.UNDECIDED if is_stalled else Outcome.NOT_FOUND
+    return found._replace(change=flat, affected=0, outcome=outcome)
+
+
+def _large_ending(seed: History, metric: str) -> Change | None:
+    track = seed.tracks[metric]
+    if (ending := track.ending) is None or metric != ERROR_RATE:
+        return ending
+    failures = ending.value * track.signal.counts[0, track.windows.middles > ending.start].sum()
+    is_large = failures >= _FEWEST_FAILURES and _is_large(metric, ending.baseline, ending.value)
+    return ending if is_large else None
 
 
 def _is_large(metric: str, before: float, after: float) -> bool:

@@ -27,7 +27,7 @@ CLEAR: Final = 0.001
 _CORRELATIONS: Final = np.array([0, 0.2, 0.4, 0.55, 0.7, 0.8, 0.9, 0.96])[:, None, None]
 """The correlations between neighbouring windows over which the likelihood is maximised."""
 
-_WANDERING: Final = 0.5
+_WANDERING: Final = {Shape.GRADUAL: 0.5, Shape.STEP: 0.5, Shape.TEMPORARY: 1.0}
 """That correlation raises a family's penalty by up to this fraction, because a busy queue's
 excursions are more pronounced than those of an autoregression."""
 
@@ -51,12 +51,14 @@ class Signal(NamedTuple):
         halves: The same for half of the samples. The difference shows the sampling noise.
         counts: The number of samples behind each value.
         is_rate: Whether it is a fraction of these, which has at least binomial noise.
+        faults: The start and end of each injected fault, in windows.
     """
 
     values: Numbers
     halves: Numbers
     counts: Numbers
     is_rate: bool = False
+    faults: frozenset[tuple[float, float]] = frozenset()
 
     def without(self, windows: Numbers) -> Signal:
         """Return the signal with the flagged windows unknown."""
@@ -88,7 +90,7 @@ class Fit(NamedTuple):
 
 def fit_shape(signal: Signal) -> Fit | None:
     """Return the best shape apart from spikes and a warm-up; ``None`` if nothing varies."""
-    signal = signal.without(np.array([_spikes(row) for row in signal.values]))
+    signal = signal._replace(values=np.array([_without_spikes(row) for row in signal.values]))
     fit = _best_fit(signal)
     if fit and _is_warm_up(fit):
         signal = signal.without(np.arange(WINDOWS) < _WARM_UP)
@@ -105,20 +107,23 @@ def mean_of_seeds(values: Numbers) -> Numbers:
     return np.where(is_known, np.nansum(values, axis=0) / known.clip(min=1), np.nan)
 
 
-def _spikes(values: Numbers) -> Numbers:
-    """Flag the two most isolated outliers. Any further ones count as noise."""
-    flags, known = np.zeros(WINDOWS, bool), np.flatnonzero(np.isfinite(values))
+def _without_spikes(values: Numbers) -> Numbers:
+    """Drop the two most isolated outliers, or cap them if they lie on the edge of a change."""
+    values, known = values.copy(), np.flatnonzero(np.isfinite(values))
     if len(known) < 2 * FEWEST_WINDOWS:
-        return flags
+        return values
     neighbours = sliding_window_view(np.pad(values[known], 2, "reflect"), 5)
     medians = np.median(neighbours, axis=1)
     excess, steps = values[known] - medians, np.diff(values[known])
     # A low start may precede a collapse, and a low end may be a recovery.
-    excess[:2], excess[-2:] = excess[:2].clip(min=0), (0, max(steps[-1], 0))
-    largest = np.argsort(np.abs(excess), kind="stable")[-2:]
-    step = np.median(np.abs(steps))
-    flags[known[largest]] = np.abs(excess[largest]) > max(_SPIKE * step, np.ptp(medians) / 2)
-    return flags
+    excess[:2] = excess[:2].clip(min=0)
+    excess[-2:] = max(min(excess[-2], -steps[-1]), 0), max(steps[-1], 0)
+    noise = _SPIKE * np.median(np.abs(steps))
+    for place in np.argsort(np.abs(excess), kind="stable")[-2:]:
+        if abs(excess[place]) > max(noise, np.ptp(medians) / 2):
+            rise = np.max(np.sign(excess[place]) * (medians[place] - neighbours[place]))
+            values[known[place]] = medians[place] if rise > noise else np.nan
+    return values
 
 
 def _is_warm_up(fit: Fit) -> bool:
@@ -159,7 +164,8 @@ def _best_fit(signal: Signal) -> Fit | None:
     if signal.is_rate:  # half a failure is added, so that a few in a row prove nothing
         variance = np.mean(known * (1 - known)) / typical + (0.5 / (typical + 1)) ** 2
         least_noise = variance / spread**2
-    flat, fits = _fits((values - low) / spread, weights, least_noise)
+    families = [*templates.families(), *templates.of_faults(signal.faults)]
+    flat, fits = _fits(families, (values - low) / spread, weights, least_noise)
     fits = [fit._replace(levels=low + spread * fit.levels) for fit in fits]
     if low >= 0 and not signal.is_rate:
         offset = 0 if low > _ROUNDING * spread else known.mean() / 4
@@ -167,7 +173,7 @@ def _best_fit(signal: Signal) -> Fit | None:
         factor = centre / spread  # makes the likelihoods of both scales comparable
         logs = np.log((values + offset) / centre) * factor
         differences = np.log((values + offset) / (halves + offset)) * factor
-        log_flat, log_fits = _fits(logs, weights, _sampling_noise(differences, weights))
+        log_flat, log_fits = _fits(families, logs, weights, _sampling_noise(differences, weights))
         flat = max(flat, log_flat)
         for fit in log_fits:
             fits.append(fit._replace(levels=centre * np.exp(fit.levels / factor) - offset))
@@ -180,15 +186,18 @@ def _sampling_noise(differences: Numbers, weights: Numbers) -> float:
     return max(float(np.nanmean((differences * weights) ** 2)) / 2, _ROUNDING**2)
 
 
-def _fits(values: Numbers, weights: Numbers, least_noise: float) -> tuple[float, list[Fit]]:
+def _fits(
+    families: list[Family], values: Numbers, weights: Numbers, least_noise: float
+) -> tuple[float, list[Fit]]:
     """Return twice the log likelihood of a flat line, and each family's best fit with its own."""
     mean = mean_of_seeds(values)
-    families = [*templates.families(), *templates.irregular_peaks(mean)]
+    families = [*families, *templates.irregular_peaks(mean)]
     closest = [(family, _closest(family, mean, weights.mean(axis=0))) for family in families]
     chosen = [(family, curve) for family, curve in closest if curve is not None]
     curves = np.array([np.zeros(WINDOWS), *(curve for _, curve in chosen)])
     penalties = np.array([0, *(family.penalty for family, _ in chosen)])
-    penalties = penalties * (1 + _WANDERING * _CORRELATIONS[:, 0] / len(values))
+    wandering = np.array([0, *(_WANDERING[family.shape] for family, _ in chosen)])
+    penalties = penalties * (1 + wandering * _CORRELATIONS[:, 0] / len(values))
     flat, *scores = (_likelihoods(values, weights, curves, least_noise) - penalties).max(axis=0)
     fits = []
     for (family, curve), score in zip(chosen, scores, strict=True):

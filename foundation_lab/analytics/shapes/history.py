@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 from functools import cache, partial
+from itertools import compress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
@@ -18,17 +19,26 @@ from foundation_lab.analytics.metrics.definitions import (
     started_in,
 )
 from foundation_lab.analytics.metrics.ledger import Pieces
-from foundation_lab.analytics.shapes.change import Change, Span, Windows, change_of
-from foundation_lab.analytics.shapes.fitting import Signal, fit_shape
-from foundation_lab.analytics.shapes.templates import WINDOWS
+from foundation_lab.analytics.replays.spans import fault_spans
+from foundation_lab.analytics.shapes.change import (
+    OUTLIER,
+    Change,
+    Span,
+    Windows,
+    change_of,
+    raised_ending,
+)
+from foundation_lab.analytics.shapes.fitting import CLEAR, Signal, fit_shape
+from foundation_lab.analytics.shapes.templates import WINDOWS, Shape
 from foundation_lab.presentation.values import SECONDS, Formatter
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.sketch import Sample
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.recording.dataframes import Backdrop
 
 ERROR_RATE: Final = "error_rate"
 VALUE: Final = "value"
@@ -37,6 +47,9 @@ VALUE: Final = "value"
 _QUANTILES: Final = {"p50": 0.5, "p95": 0.95, "p99": 0.99}
 _FEWEST_FOR_TAIL: Final = {"p95": 10, "p99": 40}
 """The successes that a window needs for a tail percentile to be tested."""
+
+_FLOOR: Final = 0.1
+"""The quantile that stands for the fastest work."""
 
 _GOLDEN_RATIO: Final = (1 + math.sqrt(5)) / 2
 
@@ -67,12 +80,13 @@ class Topic(NamedTuple):
 
 
 class Track(NamedTuple):
-    """One metric: its `windows`, the tested `signal`, its `change` and its `overall` value."""
+    """One metric: its `windows`, tested `signal`, `change`, `overall` value and `ending`."""
 
     windows: Windows
     signal: Signal
     change: Change
     overall: float
+    ending: Change | None
 
 
 class History(NamedTuple):
@@ -83,15 +97,19 @@ class History(NamedTuple):
         tracks: Its metrics by name, beginning with the typical value.
         sketches: The values of each window, in a form that can be pooled across seeds.
         unfinished: The number of windows that are unknown, as most of their work was cut off.
+        is_stalled: Whether the work in one of these is already far older than usual.
     """
 
     topic: Topic
     tracks: dict[str, Track]
     sketches: list[Sample]
     unfinished: int
+    is_stalled: bool
 
 
-def history_of(topic: Topic, work: Pieces, period: tuple[float, float]) -> History:
+def history_of(
+    topic: Topic, work: Pieces, period: tuple[float, float], backdrop: Backdrop | None = None
+) -> History:
     """Measure some work in equal windows of a period, and fit a shape to each metric."""
     if topic.unit == SECONDS:
         work = replace(work, wait=work.wait.round(DURATION_DIGITS))
@@ -101,7 +119,8 @@ def history_of(topic: Topic, work: Pieces, period: tuple[float, float]) -> Histo
     samples = [part.latencies for part in parts]
     times = np.array([part.start.mean() if len(part) else np.nan for part in parts])
     # Where the run's end cut off most of the work, only the fast and the rejected are left.
-    cut_off = np.array([1 - part.judged / len(part) if len(part) else 0 for part in parts])
+    cut_off = np.array([_cut_off(part) for part in parts])
+    lacks_outcomes = np.array([2 * part.judged < len(part) for part in parts])
     is_cut_off = cut_off > 0.5
     # The latency of an initial backlog reflects each item's place in the queue, not its time.
     is_backlog = (np.arange(WINDOWS) == 0) & (len(parts[0]) > 3 * max(map(len, parts[1:])))
@@ -113,22 +132,24 @@ def history_of(topic: Topic, work: Pieces, period: tuple[float, float]) -> Histo
     def measured(field: str, span: Span) -> float:
         return float(getattr(metrics_in(span), field))
 
-    tracks = {}
+    tracks, faults = {}, _faults(backdrop, period)
     for metric in topic.metrics:
         field = "mean" if metric == VALUE else metric
-        values = np.where(is_cut_off, np.nan, [getattr(window, field) for window in metrics])
+        is_unknown = lacks_outcomes if metric == ERROR_RATE else is_cut_off
+        values = np.where(is_unknown, np.nan, [getattr(window, field) for window in metrics])
         if metric == ERROR_RATE:
             counts = np.array([[window.total for window in metrics]])
             signal = Signal(values[None], values[None], counts, is_rate=True)
         else:
             is_biased = is_cut_off | _lacks_slow_work(cut_off, _QUANTILES.get(metric, 0.5))
             tested = _equally_many(samples, metric) if metric in _FEWEST_FOR_TAIL else samples
-            signal = _signal(tested, metric).without(is_biased | is_backlog)
-        windows = Windows(edges, times, values)
-        change = change_of(fit_shape(signal), windows, partial(measured, field))
-        tracks[metric] = Track(windows, signal, change, measured(field, (0, WINDOWS)))
+            signal = _signal(tested, _QUANTILES.get(metric)).without(is_biased | is_backlog)
+        windows, signal = Windows(edges, times, values), signal._replace(faults=faults)
+        tracks[metric] = _track(metric, windows, signal, samples, partial(measured, field))
     sketches = [Sample.of(values) for values in samples if topic.quantity]
-    return History(topic, tracks, sketches, int(is_cut_off.sum()))
+    ages = [np.median(part.wait) for part in compress(parts, is_cut_off)]
+    is_stalled = any(age > OUTLIER * measured("p95", (0, WINDOWS)) for age in ages)
+    return History(topic, tracks, sketches, len(ages), is_stalled)
 
 
 def as_work(times: Numbers, values: Numbers, is_ok: Numbers) -> Pieces:
@@ -161,17 +182,55 @@ def pooled(seeds: Sequence[History], metric: str, span: Span) -> float:
     return float(np.nansum(values * counts) / counts.sum()) if counts.any() else math.nan
 
 
+def _track(
+    metric: str,
+    windows: Windows,
+    signal: Signal,
+    samples: Sequence[Numbers],
+    measured: Callable[[Span], float],
+) -> Track:
+    change, ending = change_of(fit_shape(signal), windows, measured), None
+    if metric == "p50" and change.p_value >= CLEAR:
+        # Queueing can hide a step in the median, but hardly affects the fastest work.
+        floors = _signal(samples, _FLOOR)._replace(faults=signal.faults)
+        ending = raised_ending(windows, floors.values[0], measured)
+        fit = fit_shape(floors.without(np.isnan(signal.values))) if ending else None
+        if fit and fit.shape is Shape.STEP:
+            change = min(change, change_of(fit, windows, measured), key=lambda own: own.p_value)
+    elif metric not in _FEWEST_FOR_TAIL:
+        ending = raised_ending(windows, windows.values, measured)
+    return Track(windows, signal, change, measured((0, WINDOWS)), ending)
+
+
+def _faults(
+    backdrop: Backdrop | None, period: tuple[float, float]
+) -> frozenset[tuple[float, float]]:
+    """Return the start and end, in windows, of each fault that began within a period."""
+    if backdrop is None or not backdrop.injected:
+        return frozenset()
+    times = fault_spans(backdrop).select("start", "end").to_numpy()
+    spans = np.interp(times, period, (0, WINDOWS)).round(6).tolist()
+    return frozenset((start, end) for start, end in spans if 1 <= start < WINDOWS)
+
+
+def _cut_off(work: Pieces) -> float:
+    """Return the fraction of some work that has neither an outcome nor a latency."""
+    return float(np.mean(work.is_open & ~work.is_overdue & ~work.has_latency)) if len(work) else 0
+
+
 def _lacks_slow_work(cut_off: Numbers, quantile: float) -> Numbers:
     """Flag the final windows, from the first that lost a fifth of the work above a quantile."""
     is_late = np.arange(WINDOWS) >= WINDOWS / 2
     return np.logical_or.accumulate(is_late & (cut_off > (1 - quantile) / 5))
 
 
-def _signal(samples: Sequence[Numbers], metric: str) -> Signal:
+def _signal(samples: Sequence[Numbers], quantile: float | None) -> Signal:
+    """Return a quantile of each window, or else its mean."""
+
     def statistic(values: Numbers) -> float:
-        if metric == VALUE:
+        if quantile is None:
             return float(values.mean()) if len(values) else math.nan
-        return percentiles_of(values, [_QUANTILES[metric]])[0]
+        return percentiles_of(values, [quantile])[0]
 
     rows = [
         (statistic(values), statistic(_thinned(values, (len(values) + 1) // 2)), len(values))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import cache, cached_property
@@ -11,6 +12,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from foundation_lab.analytics.floats import Numbers
 
 WINDOWS: Final = 40
@@ -87,6 +90,26 @@ def families() -> tuple[Family, ...]:
         Family(Shape.TEMPORARY, 21, np.array(humps)),
         Family(Shape.TEMPORARY, 19, np.array(waves)),
     )
+
+
+def of_faults(faults: Collection[tuple[float, float]]) -> list[Family]:
+    """Return the changes that coincide with faults, given their starts and ends in windows.
+
+    Their times are not searched for, so the penalty is small.
+    """
+    curves: dict[Shape, list[Numbers]] = {shape: [] for shape in Shape}
+    for start, end in sorted(faults):
+        active = _ramp(start - 0.5, start + 0.5) - _ramp(end - 0.5, end + 0.5)
+        if end < WINDOWS:
+            curves[Shape.TEMPORARY].append(active.round())
+        else:
+            curves[Shape.STEP] += [active, active.round()]
+            curves[Shape.GRADUAL].append(_ramp(start, WINDOWS))
+    return [
+        Family(shape, 4 + 2 * math.log(len(faults)), np.array(own))
+        for shape, own in curves.items()
+        if own
+    ]
 
 
 def irregular_peaks(values: Numbers) -> list[Family]:

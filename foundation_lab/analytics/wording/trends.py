@@ -16,6 +16,8 @@ STRAIGHT_LINE: Final = Note(
     "see `lab.trends`",
 )
 
+UNCONFIRMED: Final = "a rank test finds a trend, but the metrics per window do not confirm it"
+
 
 def headline(trends: Trends) -> str:
     """Restate the first row, or say that nothing changed."""
@@ -44,6 +46,8 @@ def clause(found: Finding) -> str:
         return f"{name} has too few values over time to test for a trend"
     if found.outcome is Outcome.NOT_FOUND:
         return f"{name} shows no trend"
+    if change.shape == "flat":
+        return f"{name} may be rising: unfinished work is far older than usual"
     size = moved(change.baseline, change.value, found.unit, write)
     if found.outcome is Outcome.UNDECIDED:
         return f"{name} {size}, but this is not statistically significant"

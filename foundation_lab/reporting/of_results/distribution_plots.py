@@ -11,9 +11,8 @@ import polars as pl
 
 from foundation_lab.analytics.display import About, about_of
 from foundation_lab.analytics.frames import in_order
-from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.runs import RUN
-from foundation_lab.formatting import count_text, value_text
+from foundation_lab.formatting import value_text
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import (
@@ -224,13 +223,7 @@ def trends(rows: pl.DataFrame, about: About) -> Chart:
     x = ValueAxis(about, *rows.select(_ENDS), name=f"change per {about.period.name}")
     is_significant = [each and each != "none" for each in rows["direction"]]
     chart = _effects("Trends", rows, about.groups, x, is_significant)
-    found, tested = is_significant.count(True), len(rows) - is_significant.count(None)
-    if RUN in about.groups or not about.groups or about.outcome is Outcome.UNDECIDED or not tested:
-        return chart
-    verb = "has" if found <= 1 else "have"
-    return replace(
-        chart, finding=f"{found or 'None'} of {count_text(tested, 'group')} {verb} a steady trend"
-    )
+    return replace(chart, finding=about.headline.removesuffix(".")) if about.lead else chart
 
 
 def means(rows: pl.DataFrame, about: About) -> Chart:

@@ -430,7 +430,7 @@ def _findings(about: About, *, of_errors: bool) -> list[Finding]:
 def _is_straight(shape: Finding, line: Trend) -> bool:
     """Return whether the straight line through all rows is a fair picture of a shape."""
     if shape.change.fit is None:
-        return shape.p_value is None or line.direction == "none"
+        return shape.p_value is None or (line.direction, shape.change.shape) == ("none", "flat")
     is_typical = shape.metric == shape.topic.metrics[0]
     if not is_typical or shape.direction == "none" or shape.direction != line.direction:
         return False
@@ -446,8 +446,7 @@ def _add_shape(plot: _Plot, found: Finding, about: About, panel: int) -> None:
     if origin.dtype.is_temporal():
         origin = origin.cast(pl.Datetime) if origin.dtype == pl.Date else origin
         times = (times * 1e6).cast(pl.Int64).cast(pl.Duration("us"))
-    fit, values = found.change.fit, found.windows.values
-    levels = fit.levels if fit else np.full(len(times), found.change.value)
+    values, levels = found.windows.values, found.levels
     name = "median" if found.metric == "p50" else metric_name(found.metric, "")
     for label, own, colour, width in ((name, values, BLACK, 1), ("trend", levels, BLUE, 2)):
         is_known = np.isfinite(own)

@@ -1,5 +1,7 @@
 """`lab.trends` finds the shape of a change, and measures it by the common definitions."""
 
+from dataclasses import replace
+
 import numpy as np
 import polars as pl
 import pytest
@@ -9,6 +11,7 @@ from foundation_lab import analytics, lab
 from foundation_lab.analytics.shapes.findings import find_trends
 from foundation_lab.analytics.shapes.history import Topic, as_work, history_of, replicates
 from foundation_lab.analytics.wording import trends as wording
+from foundation_lab.recording.dataframes import Backdrop
 from foundation_lab.reporting.of_results.plots import plot
 
 T = np.arange(401.0)
@@ -81,7 +84,7 @@ def test_too_few_values_have_no_shape():
     assert of_series([1, 2, 3]).frame["shape", "outcome"].row(0) == (None, "undecided")
 
 
-@pytest.mark.parametrize("start", [0, 200, 390])
+@pytest.mark.parametrize("start", [0, 200, 380])
 def test_spike_is_only_a_caution(start):
     result = of_series(1 + 8 * (T.clip(max=399) // 10 == start // 10))
     assert result.outcome == "not found"
@@ -209,3 +212,75 @@ def test_step_is_drawn_as_a_step(analyse):
     fitted = plot(analyse(pl.DataFrame({"time": T, "x": 1.0 + (T >= 100)}))).marks[-1]
     assert list(fitted.x) == pytest.approx(range(5, 400, 10))
     assert list(fitted.y) == pytest.approx([1] * 10 + [2] * 30)
+
+
+def with_fault(fault, start, duration=999, seed=2, median=0.05, sigma=0.5, workers=4):
+    def model():
+        sim = fl.Simulation(seed)
+        db = fl.Backend(sim, "db", service_time=fl.lognormal(median, sigma), concurrency=workers)
+        fl.Workload(sim, "web", fl.poisson(10), db.request)
+        fl.inject(sim, db, fault, when=fl.Window(start=start, duration=duration))
+        return sim
+
+    return lab.run(model, until=180)
+
+
+@pytest.mark.parametrize(("start", "outcome"), [(168, "found"), (175.5, "undecided")])
+def test_run_that_ends_degraded(start, outcome):
+    run = with_fault(fl.SlowDown(factor=20), start)
+    row = lab.trends(run).frame.row(0, named=True)
+    assert row["outcome"] == analytics.conclusion(analytics.trend(run)).outcome == outcome
+    assert row["value"] == pytest.approx(lab.percentiles(run, start=row["start"]).frame["p50"][0])
+
+
+@pytest.mark.parametrize(("last", "outcome"), [(3, "not found"), (3.1, "undecided")])
+def test_high_last_window_may_be_a_step(last, outcome):
+    assert of_series(np.where(T >= 390, last, 1)).outcome == outcome
+
+
+@pytest.mark.parametrize(("usual", "outcome"), [(0.1, "undecided"), (30.0, "not found")])
+def test_unfinished_work_matters_if_it_is_unusually_old(usual, outcome):
+    is_open = STARTS >= 370
+    work = as_work(STARTS, np.where(is_open, 400 - STARTS, usual), STARTS >= 0)
+    history = history_of(Topic("web", "latency", "s"), replace(work, is_open=is_open), (0, 400))
+    trends = find_trends([[history]])
+    assert trends.outcome == outcome
+    assert ("older than usual" in wording.headline(trends)) == (outcome == "undecided")
+
+
+@pytest.mark.parametrize("worst", [10, 100])
+def test_worst_window_belongs_to_its_incident(worst):
+    values = 1 + 4 * INCIDENT + worst * (T // 10 == 10) + 90 * (T // 10 == 30)
+    result, mean = of_series(values), values[INCIDENT].mean()
+    assert result.frame["start", "end", "value"].row(0) == pytest.approx((100, 160, mean))
+    assert list(plot(result).marks[-1].y) == pytest.approx([1] * 10 + [mean] * 6 + [1] * 24)
+
+
+def test_fitted_line_bridges_a_spike():
+    fitted = plot(of_series(T + 1e6 * (T == 205))).marks[-1]
+    assert list(fitted.y) == pytest.approx(np.arange(4.5, 400, 10), abs=0.5)
+
+
+@pytest.mark.parametrize(("end", "shape"), [(400, "step"), (200, "temporary")])
+def test_change_during_a_fault_needs_less_evidence(end, shape):
+    window = T.clip(max=399) // 10
+    values = 100 + (-1) ** window + 1.6 * ((window >= 10) & (window < end / 10))
+    given = Topic("x", "", ""), as_work(T, values, T >= 0), (0, 400)
+    faults = Backdrop((0, 400), False, ((100.0, "db", 1, "Latency", "", ""),), ((end, "db", 1),))
+    known, unknown = (history_of(*given, own).tracks["value"].change for own in (faults, None))
+    assert known[:3] == (shape, 100, end)
+    assert known.p_value < unknown.p_value / 5
+
+
+def test_lasting_rise_in_a_noisy_queue_is_never_flat():
+    run = with_fault(fl.Latency(delay=0.5), 60, seed=28, median=0.069, sigma=1.3, workers=2)
+    assert lab.trends(run).outcome != "not found"
+    assert lab.trends(run.work("requests").select("time", "duration")).outcome != "not found"
+
+
+def test_significant_direction_is_at_least_undecided():
+    frame = pl.DataFrame({"time": T, "x": T / 1000 + 50 * np.isin(T, [35, 85, 175, 215, 295, 345])})
+    assert lab.trends(frame).outcome == "not found"
+    conclusion = analytics.conclusion(analytics.trend(frame))
+    assert conclusion.outcome == "undecided"
+    assert "rank test" in conclusion.caption
