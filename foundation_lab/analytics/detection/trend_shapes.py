@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 import polars as pl
@@ -22,10 +22,11 @@ from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording.dataframes import backdrop_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Collection, Sequence
 
     from foundation_lab.analytics.frames import Timed
     from foundation_lab.analytics.named_series.parts import Part
+    from foundation_lab.analytics.series.slopes import Trend
     from foundation_lab.analytics.shapes.findings import Finding, Trends
     from foundation_lab.recording.recording import Recording
 
@@ -79,13 +80,15 @@ def of_part(part: Part, timed: Timed[Any], about: About) -> History:
     return history_of(Topic(part.name, quantity, unit, write), work, period, backdrop)
 
 
-def concluded(about: About, trends: Trends, directions: Iterable[str | None]) -> About:
+def concluded(about: About, trends: Trends, directions: Collection[str | None]) -> About:
     """Add the headline, outcome and cautions of some shapes to a result with these directions."""
     supported = {None, "none", *(row.direction for row in trends.rows)}
     cautions = [*about.cautions, *wording.cautions(trends)]
     headline, outcome = wording.headline(trends), trends.outcome
     if not supported.issuperset(directions):
         cautions.append(wording.STRAIGHT_LINE)
-        if outcome is Outcome.NOT_FOUND:
-            headline, outcome = wording.UNCONFIRMED, Outcome.UNDECIDED
+    # Pooled rows can also drift because the mix of their parts changes.
+    tested = [cast("Trend", part).direction for part in about.parts.values()] or directions
+    if outcome is Outcome.NOT_FOUND and not supported.issuperset(tested):
+        headline, outcome = wording.UNCONFIRMED, Outcome.UNDECIDED
     return replace(about, lead=(headline,), outcome=outcome, cautions=tuple(cautions))

@@ -19,7 +19,6 @@ from foundation_lab.analytics.named_series.parts import (
     parts_of,
     series_instead,
 )
-from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.runs import Runs, Sweep, for_each_run
 from foundation_lab.analytics.selection import Selection, selects_rows
 from foundation_lab.analytics.series.slopes import (
@@ -296,8 +295,7 @@ def _drawn(
 
 
 def _with_shapes(about: About, shapes: Trends, line: Trend, points: pl.DataFrame) -> About:
-    lines = [line, *about.parts.values()] if shapes.outcome is Outcome.NOT_FOUND else [line]
-    about = trend_shapes.concluded(about, shapes, [own.direction for own in lines])
+    about = trend_shapes.concluded(about, shapes, [line.direction])
     return AboutShapes(**vars(about), findings=shapes.rows, first_time=points["time"][0])
 
 

@@ -214,12 +214,12 @@ def test_step_is_drawn_as_a_step(analyse):
     assert list(fitted.y) == pytest.approx([1] * 10 + [2] * 30)
 
 
-def with_fault(fault, start, duration=999, seed=2, median=0.05, sigma=0.5, workers=4):
+def with_fault(fault, start, *, seed=2, median=0.05, sigma=0.5, workers=4):
     def model():
         sim = fl.Simulation(seed)
         db = fl.Backend(sim, "db", service_time=fl.lognormal(median, sigma), concurrency=workers)
         fl.Workload(sim, "web", fl.poisson(10), db.request)
-        fl.inject(sim, db, fault, when=fl.Window(start=start, duration=duration))
+        fl.inject(sim, db, fault, when=fl.Window(start=start, duration=999))
         return sim
 
     return lab.run(model, until=180)
@@ -266,7 +266,8 @@ def test_change_during_a_fault_needs_less_evidence(end, shape):
     window = T.clip(max=399) // 10
     values = 100 + (-1) ** window + 1.6 * ((window >= 10) & (window < end / 10))
     given = Topic("x", "", ""), as_work(T, values, T >= 0), (0, 400)
-    faults = Backdrop((0, 400), False, ((100.0, "db", 1, "Latency", "", ""),), ((end, "db", 1),))
+    began, ended = (100.0, "db", "1", "Latency", "", ""), (end, "db", "1")
+    faults = Backdrop((0, 400), is_imported=False, injected=(began,), cleared=(ended,))
     known, unknown = (history_of(*given, own).tracks["value"].change for own in (faults, None))
     assert known[:3] == (shape, 100, end)
     assert known.p_value < unknown.p_value / 5
@@ -278,8 +279,22 @@ def test_lasting_rise_in_a_noisy_queue_is_never_flat():
     assert lab.trends(run.work("requests").select("time", "duration")).outcome != "not found"
 
 
+def test_fastest_work_shows_a_step_that_queueing_hides():
+    waits = np.random.default_rng(1).exponential(2, 41)[STARTS.astype(int) // 10]
+    durations = noise() + waits * (np.arange(len(STARTS)) % 4 > 0) + (STARTS >= 100) / 2
+    row = lab.trends(requests(durations)).frame["shape", "start", "value", "outcome"].row(0)
+    assert row == pytest.approx(("step", 100, np.median(durations[1000:]), "found"))
+
+
+def test_groups_are_drawn_under_their_headline():
+    result = analytics.trends(pl.DataFrame({"time": T, "value": T, "host": T % 2}), by="host")
+    assert "gradually rose" in plot(result).finding
+
+
 def test_significant_direction_is_at_least_undecided():
-    frame = pl.DataFrame({"time": T, "x": T / 1000 + 50 * np.isin(T, [35, 85, 175, 215, 295, 345])})
+    frame = pl.DataFrame(
+        {"time": T, "x": 10 + T / 1000 + 50 * np.isin(T, [35, 85, 175, 215, 295, 345])}
+    )
     assert lab.trends(frame).outcome == "not found"
     conclusion = analytics.conclusion(analytics.trend(frame))
     assert conclusion.outcome == "undecided"

@@ -55,7 +55,6 @@ RESULTS = {
 
 FINDINGS = {
     "Percentiles": "The p99 is 0.056 throughout",
-    "Trends": "None of 2 groups has a steady trend",
 }
 
 
