@@ -23,6 +23,9 @@ if TYPE_CHECKING:
 _LARGEST_FACTOR: Final = 8
 """A p99 that rises more than this is worth reporting, whatever its cause."""
 
+_EXPONENTIAL_TAIL: Final = math.log(100) / math.log(2)
+"""The ratio of p99 to p50 in an exponential distribution."""
+
 _BYPASS: Final = 0.01
 """Calls below this share of the usual p99 have bypassed the queue, as cache hits do."""
 
@@ -56,6 +59,12 @@ def is_random_backlog(calls: Calls, period: Numbers, is_usual: Numbers, subjects
         and _rank_score(service[inside], service[usual]) < _LEAST_SCORE
         and _expected_above(float(service[inside].max()), service[usual]) > _LEVEL / subjects
     )
+
+
+def has_heavy_tail(latencies: Numbers) -> bool:
+    """Return whether p99 is further above p50 than in an exponential distribution."""
+    median, tail = percentiles_of(latencies, [0.5, 0.99])
+    return tail > _EXPONENTIAL_TAIL * median
 
 
 def slow_ones(latencies: Numbers, share: float = _SLOW) -> Numbers:

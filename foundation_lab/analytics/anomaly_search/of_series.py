@@ -45,6 +45,11 @@ _LATENCY_OR_ERRORS: Final = re.compile(
 
 _MOST_WINDOWS: Final = 200
 
+_WARM_UP: Final = 0.05
+"""A high start of up to this share of a series is a warm-up, unless the series then collapses."""
+
+_COLLAPSE: Final = 10
+
 _FINE: Final = OF_LOGARITHMS._replace(least_rise=math.log(1.05))
 """A steady metric, such as an availability, matters long before it moves by a quarter."""
 
@@ -59,7 +64,8 @@ def find_shifts(
 ) -> list[Excursion]:
     """Return the lasting departures of finite values from their baseline; drops score below 0.
 
-    The baseline is the median, unless the first quarter of the series has another level.
+    The baseline is the median, unless the first quarter of the series has another level, or the
+    series drops from its first level for good.
     """
     if len(values) < FEWEST_VALUES:
         return []
@@ -73,6 +79,7 @@ def find_shifts(
         at_both_ends = len(shifts) > 1 and (shifts[0].begin, shifts[-1].end) == (0, len(values))
         if early >= quarter or at_both_ends:
             shifts = _both_ways(scaled, scale, float(np.median(scaled[: shifts[0].end]))) or shifts
+        shifts = _lasting_drop(values, shifts) or shifts
     # The beginning of a long shift may also have been found on its own.
     return [
         shift
@@ -146,6 +153,23 @@ def _both_ways(scaled: Numbers, scale: Scale, baseline: float) -> list[Excursion
             shifts.append(Excursion(begin, end, sign * score))
             deviations[begin:end] = 0
     return sorted(shifts)
+
+
+def _lasting_drop(values: Numbers, shifts: list[Excursion]) -> list[Excursion]:
+    """Return the rest of a series as a drop, if its only rise is a steady start and no warm-up."""
+    is_high = np.zeros(len(values), dtype=bool)
+    for begin, end, score in shifts:
+        is_high[begin:end] |= score > 0
+    if len(rises := _runs(is_high)) != 1 or is_high[-1]:
+        return []
+    begin, end = rises[0].start, rises[0].stop
+    first, second = (float(np.median(half)) for half in np.array_split(values[begin:end], 2))
+    rest, warm_up = float(np.median(values[end:])), _WARM_UP * len(values)
+    is_opening = begin <= min(warm_up, end / 10)  # it may have ramped up
+    is_steady = first - second < second - rest
+    if is_opening and is_steady and (end > warm_up or second >= _COLLAPSE * abs(rest)):
+        return [Excursion(end, len(values), -max(shift.score for shift in shifts))]
+    return []
 
 
 def _spikes(values: Numbers, subjects: int) -> Numbers:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.analytics.anomaly_search.backlogs import is_random_backlog
+from foundation_lab.analytics.anomaly_search.backlogs import has_heavy_tail, is_random_backlog
 from foundation_lab.analytics.anomaly_search.findings import (
     ERROR_RATE,
     RISE,
@@ -28,6 +28,7 @@ from foundation_lab.analytics.metrics.definitions import measure, percentiles_of
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
 from foundation_lab.analytics.metrics.significance import mean_effect
 from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.analytics.series.excursions import (
     FEWEST_AFFECTED,
     FEWEST_VALUES,
@@ -50,6 +51,7 @@ from foundation_lab.analytics.series.unusual_periods import (
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.recording.dataframes import Backdrop
 
 _FEWEST_BLOCKS: Final = 200
 """With these, a stream still shows a period of 1 % of its work."""
@@ -91,7 +93,7 @@ def calls_of(work: Pieces, route: int = 0, *, has_ends: bool = True) -> Calls:
     return Calls(
         work.start,
         work.end if has_ends else work.start,
-        np.where(is_timed, work.wait, np.nan),
+        np.where(is_timed, work.wait, np.nan if work.late is None else work.late),
         np.where(work.is_open & ~work.is_overdue, np.nan, ~work.is_ok),
         np.full(len(work), route),
     )
@@ -103,9 +105,14 @@ def blocks_for(subjects: int) -> int:
 
 
 def search_work(
-    calls: Calls, horizon: Interval, subjects: int = 1, blocks: int = MOST_BLOCKS
+    calls: Calls,
+    horizon: Interval,
+    subjects: int = 1,
+    blocks: int = MOST_BLOCKS,
+    *,
+    backdrop: Backdrop | None = None,
 ) -> Searched:
-    """Search the calls of one of several `subjects`."""
+    """Search the calls of one of several `subjects`, in a run with the faults of `backdrop`."""
     order = calls.order()
     has_outcome = ~np.isnan(calls.failed[order])
     order = np.append(order[has_outcome], order[~has_outcome])
@@ -121,11 +128,18 @@ def search_work(
     ):
         candidates.append(_Candidate(THROUGHPUT, blockage, Outcome.FOUND))
     candidates = candidates or _undecided(judged.failed, residuals, subjects)
-    candidates = _without_backlogs(candidates, calls, subjects)
+    is_chance = _are_backlogs(candidates, calls, subjects, is_sharp=bool(search.periods))
+    if is_chance and not any(_meets_fault(calls[own.calls], backdrop) for _, own, _ in candidates):
+        candidates = [each._replace(outcome=Outcome.NOT_FOUND) for each in candidates]
 
     work = _as_work(calls, horizon)
     starts = np.sort(judged.start, kind="stable")
     intervals = [_interval(calls[each.period.calls], starts, horizon) for each in candidates]
+    last_open = work.start[work.is_open].max(initial=-np.inf)
+    # If only unfinished work follows an anomaly, it has not ended.
+    intervals = [
+        (start, horizon[1] if starts[-1] < end <= last_open else end) for start, end in intervals
+    ]
     baseline = measure_outside(work, horizon, intervals)
     anomalies = [
         Anomaly(kind, *interval, [measure(work, horizon, *interval)], [baseline], outcome)
@@ -173,18 +187,19 @@ def _sustained_failures(failed: Numbers) -> list[Period]:
 
 
 def _as_rows(candidates: list[_Candidate], sharp: list[Period], count: int) -> list[Period]:
-    """Return the periods for `analytics.anomalies`, which keeps `sharp` ones apart at any dip."""
+    """Return the periods for `analytics.anomalies`, which lists every `sharp` one separately."""
     found = [each.period for each in candidates if each.outcome is Outcome.FOUND]
     is_new = outside(sharp, count)
     further = [each for each in found if is_new[each.calls].any()]
-    return merge_overlaps([*sharp, *further]) if found else []
+    return merge_overlaps([*sharp, *further])
 
 
 def _as_work(calls: Calls, horizon: Interval) -> Pieces:
     calls = calls[np.argsort(calls.start, kind="stable")]
     is_open, is_failed = _is_open(calls, horizon), calls.failed == 1
     work = as_pieces(calls.start, calls.duration, is_failed & ~is_open)
-    return replace(work, is_open=is_open, is_overdue=is_open & is_failed)
+    late = np.where(is_open, calls.duration, np.nan)
+    return replace(work, is_open=is_open, is_overdue=is_open & is_failed, late=late)
 
 
 def _is_open(calls: Calls, horizon: Interval) -> Numbers:
@@ -201,17 +216,28 @@ def _candidates(periods: list[Period]) -> list[_Candidate]:
     ]
 
 
-def _without_backlogs(
-    candidates: list[_Candidate], calls: Calls, subjects: int
-) -> list[_Candidate]:
-    """Mark the candidates as "not found" if ordinary queueing explains all of them."""
+def _are_backlogs(
+    candidates: list[_Candidate], calls: Calls, subjects: int, *, is_sharp: bool
+) -> bool:
+    """Return whether ordinary queueing explains all candidates.
+
+    The search for sharp periods already allows for queueing, except behind a heavy tail.
+    """
     if {each.kind for each in candidates} != {RISE}:
-        return candidates
+        return False
     periods = [each.period for each in candidates]
     is_usual = outside(periods, len(calls))
-    if all(is_random_backlog(calls, own.calls, is_usual, subjects) for own in periods):
-        return [each._replace(outcome=Outcome.NOT_FOUND) for each in candidates]
-    return candidates
+    if is_sharp and not has_heavy_tail(calls.duration[is_usual & calls.has_latency]):
+        return False
+    return all(is_random_backlog(calls, own.calls, is_usual, subjects) for own in periods)
+
+
+def _meets_fault(calls: Calls, backdrop: Backdrop | None) -> bool:
+    """Return whether a recorded fault was active while some calls were in flight."""
+    if backdrop is None:
+        return False
+    faults = fault_spans(backdrop)
+    return bool(((faults["start"] <= calls.end.max()) & (faults["end"] >= calls.start.min())).any())
 
 
 def _blockage(calls: Calls, horizon: Interval) -> Period | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
@@ -28,6 +29,7 @@ class Profile(NamedTuple):
         failures: The failures in each window.
         successes: The successes with a latency.
         latencies: Their latencies, or the `_KEPT` quantiles of many.
+        late: The successes that finished after the run, which count only for latency.
     """
 
     edges: Numbers
@@ -35,6 +37,7 @@ class Profile(NamedTuple):
     failures: Numbers
     successes: Numbers
     latencies: list[Numbers]
+    late: Numbers
 
     @classmethod
     def of(
@@ -50,13 +53,14 @@ class Profile(NamedTuple):
             means[name] = sums / np.where(counts, counts, np.nan)
         failed = work.start[work.is_failed | (work.is_open & work.is_overdue)]
         timed = work[work.has_latency]
-        latencies = np.split(timed.wait, timed.start.searchsorted(cuts))
+        latencies = np.split(timed.latencies, timed.start.searchsorted(cuts))
         return cls(
             edges,
             means,
             np.bincount(cuts.searchsorted(failed), minlength=WINDOWS),
             np.array([len(own) for own in latencies]),
             [_condensed(np.sort(own)) for own in latencies],
+            np.bincount(cuts.searchsorted(timed.start[timed.is_open]), minlength=WINDOWS),
         )
 
     def restored(self) -> Pieces:
@@ -69,7 +73,11 @@ class Profile(NamedTuple):
         starts = np.repeat(
             np.tile(middles(self.edges), 2), np.append(self.successes, self.failures)
         )
-        return as_pieces(starts, durations, np.isnan(durations))
+        work = as_pieces(starts, durations, np.isnan(durations))
+        # Each window begins with its successes, and any of them can stand for the late ones.
+        counts = zip(self.successes + self.failures, self.late, strict=True)
+        is_late = np.concatenate([np.arange(count) < late for count, late in counts])
+        return replace(work, is_open=is_late, late=np.where(is_late, work.wait, np.nan))
 
 
 def middles(edges: Numbers) -> Numbers:

@@ -46,7 +46,7 @@ def anomalies(
 
     **Periods.** For a recording, or its requests, calls or sessions, the result has a row for each
     period with a raised error rate, typical latency or tail latency. Stuck work in a recording
-    counts as failed. Single slow calls, queues that form by chance and gradual drifts are no
+    counts as failed. Single slow calls, most queues that form by chance and gradual drifts are no
     periods. A call is compared with those of its own operation, and nested calls count once. Each
     stream is also searched on its own. Of imported traces only the requests are; pass
     `recording.work("messages")` for consumers.

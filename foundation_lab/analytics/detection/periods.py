@@ -25,7 +25,7 @@ from foundation_lab.analytics.explore.source import Query, Scope
 from foundation_lab.analytics.explore.study import Study, Variant
 from foundation_lab.analytics.explore.subjects import Label
 from foundation_lab.analytics.frames import Frame, Rows, Timed
-from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.outcomes import Outcome, is_large_change
 from foundation_lab.analytics.series.excursions import MOST_BLOCKS
 from foundation_lab.analytics.series.unusual_periods import (
     COLUMNS,
@@ -65,6 +65,9 @@ _OF_STREAM: Final[dict[str, Any]] = {
     "stream_error_ratio": pl.Float64,
 }
 """The columns that say in which stream a period is clearest."""
+
+_IS_BACKLOG: Final = "__is_backlog"
+"""The key of a row that says whether ordinary queueing can explain its period."""
 
 _Row = dict[str, Any]
 
@@ -107,7 +110,7 @@ def find_unusual_periods(frame: Rows[Frame], by: str | Sequence[str], time: str)
     if found.is_empty() and kind is None and isinstance(frame, Recording):
         _warn_of_other_periods(frame, groups)
 
-    timed = _concluded(timed, frame, _verdict(subjects, pools, timed), len(rows))
+    timed = _concluded(timed, frame, _verdict(subjects, pools, timed), rows)
     series = timed.with_given_times(series.sort("time", maintain_order=True), "time")
     is_split = len(subjects) > 1 and not groups
     shown = (*groups, *_MAIN_COLUMNS, *(_OF_STREAM if is_split else ()))
@@ -142,7 +145,8 @@ def _of_groups(timed: Timed[Any], groups: Sequence[str]) -> _Found:
     positions = positions_by_group(timed.rows, groups, every.order())
     moved = np.full(len(every), "", dtype="U4")
     for key, members in positions.items():
-        subjects.append(own := _search(_label(timed, key), every[members], None, len(positions)))
+        own = _search(timed, _label(timed, key), every[members], None, len(positions))
+        subjects.append(own)
         names = dict(zip(groups, key, strict=True))
         rows += [names | row | {ROW: int(members[row[ROW]])} for row in own.periods]
         moved[members] = _moved(own)
@@ -160,7 +164,9 @@ def _of_streams(timed: Timed[Any], source: Any) -> _Found:
         whole = subjects[streams.index(main[0])]
     else:
         label = _label(timed, (wording.pool_name(kind.noun) if streams else kind.name,))
-        whole = _search(label, _calls(timed.rows, timed, main), horizon, max(len(streams), 1))
+        whole = _search(
+            timed, label, _calls(timed.rows, timed, main), horizon, max(len(streams), 1)
+        )
     rows = _combine(whole, subjects, len(timed.rows))
 
     drawn = [own for own in subjects if own.is_main or own.findings.anomalies]
@@ -187,7 +193,7 @@ def _search_streams(
         if stream.whole and not stream.is_main:
             label = label._replace(noun=stream.whole.noun)
         blocks = MOST_BLOCKS if len(stream.rows) == len(timed.rows) else blocks_for(len(streams))
-        own = _search(label, calls, horizon, len(streams), blocks)
+        own = _search(timed, label, calls, horizon, len(streams), blocks=blocks)
         searched.append(own._replace(is_main=stream.is_main))
     return searched
 
@@ -205,17 +211,25 @@ def _calls(rows: pl.DataFrame, timed: Timed[Any], streams: Sequence[StreamRows])
 
 
 def _search(
+    timed: Timed[Any],
     label: Label,
     calls: Calls,
     horizon: tuple[float, float] | None,
     subjects: int,
+    *,
     blocks: int = MOST_BLOCKS,
 ) -> _Searched:
     if horizon is None or np.isinf(horizon[1]):
         times = np.append(calls.start, calls.end[np.isfinite(calls.end)])
         horizon = (float(times.min()), float(times.max())) if len(calls) else (0.0, 0.0)
-    findings, periods, order = search_work(calls, horizon, subjects, blocks)
-    rows = [row | {ROW: int(order[row[ROW]])} for row in describe_periods(calls[order], periods)]
+    findings, periods, order = search_work(
+        calls, horizon, subjects, blocks, backdrop=timed.about.backdrop
+    )
+    is_backlog = any(each.outcome is Outcome.NOT_FOUND for each in findings.anomalies)
+    rows = [
+        row | {ROW: int(order[row[ROW]]), _IS_BACKLOG: is_backlog}
+        for row in describe_periods(calls[order], periods)
+    ]
     return _Searched(label, calls, findings, sorted(rows, key=lambda row: row["time"]))
 
 
@@ -237,7 +251,8 @@ def _combine(whole: _Searched, streams: list[_Searched], ended: int) -> list[_Ro
         rows.append(row if clearest is None else row | _figures_of_stream(*clearest))
     for own, period in sorted(of_streams, key=lambda pair: pair[1]["time"]):
         intervals = ({"time": each.start, "end": each.end} for each in own.findings.anomalies)
-        is_reported = any(_overlap(period, interval) for interval in intervals)
+        is_found = not period[_IS_BACKLOG] and any(_overlap(period, each) for each in intervals)
+        is_reported = is_found or is_large_change(period["baseline"] or 0, period["duration"] or 0)
         if is_reported and not any(_overlap(period, shared) for shared in whole.periods):
             rows.append(
                 period | _figures_of_stream(own, period) | {"episode": len(rows), ROW: None}
@@ -274,7 +289,9 @@ def _verdict(subjects: list[_Searched], pools: list[_Searched], timed: Timed[Any
     return judge(Study(Query(), [variant], pl.DataFrame()))
 
 
-def _concluded(timed: Timed[Frame], source: Any, verdict: Verdict, periods: int) -> Timed[Frame]:
+def _concluded(
+    timed: Timed[Frame], source: Any, verdict: Verdict, periods: list[_Row]
+) -> Timed[Frame]:
     """Return the calls with the headline, outcome, cautions and notes of their result."""
     overdue = note_on_overdue(unmixed(source, timed.about.groups, with_peers=True))
     has_stuck_work = (
@@ -282,8 +299,11 @@ def _concluded(timed: Timed[Frame], source: Any, verdict: Verdict, periods: int)
     )
     missing = [] if has_stuck_work else overdue
     headline, outcome = wording.headline(verdict), verdict.outcome
-    if periods and outcome is not Outcome.FOUND:  # one operation was slow, but not its stream
-        headline, outcome = count_text(periods, "unusual period"), Outcome.FOUND
+    if periods and outcome is not Outcome.FOUND:
+        # Either one operation was slow but not its stream, or a heavy tail built a backlog.
+        headline, outcome = count_text(len(periods), "unusual period"), Outcome.FOUND
+        if all(row[_IS_BACKLOG] for row in periods):
+            headline, outcome = wording.unproven(headline), Outcome.UNDECIDED
     elif missing and outcome is Outcome.NOT_FOUND:
         headline, outcome = wording.STUCK_WORK_IS_MISSING, Outcome.UNDECIDED
     notes = [note for note in timed.about.notes if note not in overdue]

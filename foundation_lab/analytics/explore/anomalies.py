@@ -154,7 +154,7 @@ class Verdict(NamedTuple):
 def examine(source: Source) -> Summary:
     """Search each subject of one run."""
     source.require_times()
-    horizon, count = source.scope.period, len(source.subjects)
+    horizon, backdrop, count = source.scope.period, source.scope.backdrop, len(source.subjects)
     found: dict[Label, Findings] = {}
     pools: dict[Label, list[Calls]] = {}
     for route, subject in enumerate(source.subjects):
@@ -167,11 +167,13 @@ def examine(source: Source) -> Summary:
             continue
         has_ends = label.unit == SECONDS or source.scope.write.in_model_time
         calls = calls_of(subject.work, route, has_ends=has_ends)
-        found[label] = search_work(calls, horizon, count, blocks_for(count)).findings
+        found[label] = search_work(
+            calls, horizon, count, blocks_for(count), backdrop=backdrop
+        ).findings
         if source.scope.keys == ("stream",):
             pools.setdefault(label._replace(key=(wording.pool_name(label.noun),)), []).append(calls)
     pooled = {
-        label: search_work(Calls.joined(parts), horizon, count).findings
+        label: search_work(Calls.joined(parts), horizon, count, backdrop=backdrop).findings
         for label, parts in pools.items()
         if sum(len(part) < _SMALL_STREAM for part in parts) > 1
     }

@@ -78,7 +78,7 @@ class Calls:
     Attributes:
         start: When it started.
         end: When it ended.
-        duration: Its latency, in any unit; NaN if that is unknown.
+        duration: Its latency, in any unit; NaN if that is unknown. It may be `Pieces.late`.
         failed: 1 for a failure, 0 for a success, and NaN if the end of the run cut it off.
         route: Calls with the same number share their usual duration.
     """

@@ -1,12 +1,26 @@
 """`lab.anomalies` on data whose anomalies are known."""
 
+from dataclasses import replace
 from functools import cache
 
 import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab import Backend, ClosedLoop, Simulation, Workload, analytics, constant_rate, lab
+from foundation_lab import (
+    Backend,
+    ClosedLoop,
+    Simulation,
+    SlowDown,
+    Window,
+    Workload,
+    analytics,
+    constant_rate,
+    inject,
+    lab,
+    lognormal,
+    poisson,
+)
 from foundation_lab.analytics.anomaly_search.findings import as_pieces
 from foundation_lab.analytics.anomaly_search.profiles import Profile
 from foundation_lab.analytics.metrics.definitions import measure
@@ -194,14 +208,57 @@ def test_backlogs_of_a_heavy_tailed_queue_are_only_a_caution():
     assert sum("ordinary queueing" in str(found.cautions) for found in results) >= 3
 
 
-def test_lower_level_dismisses_backlogs_in_calls_without_a_client():
-    for seed in range(3):
-        frame = queue(np.random.default_rng(seed).exponential(5, 1200), noise(seed + 50, 1.5))
-        said = analytics.conclusion(analytics.anomalies(frame.drop("client")))
-        assert said[:2] == (
-            lab.anomalies(frame).outcome,
-            lab.anomalies(frame.drop("client")).cautions,
-        )
+def heavy_tailed(seed, fault_at=None):
+    """With seed 8, a backlog forms by chance."""
+    sim = Simulation(seed)
+    db = Backend(sim, "db", service_time=lognormal(0.03, 1.5), concurrency=3)
+    Workload(sim, "web", poisson(14), db.request)
+    if fault_at is not None:
+        inject(sim, db, SlowDown(factor=1.001), when=Window(start=fault_at, duration=1))
+    return sim
+
+
+def test_lower_level_keeps_the_row_of_a_backlog_as_undecided():
+    run = lab.run(heavy_tailed, seed=8, until=120)
+    for source in (run, run.requests.drop("client")):
+        found = analytics.anomalies(source)
+        assert (len(found), analytics.conclusion(found).outcome) == (1, "undecided")
+
+
+@pytest.mark.parametrize(("fault_at", "is_found"), [(1, False), (18, True), (118, False)])
+def test_backlog_during_a_recorded_fault_is_found(fault_at, is_found):
+    run = lab.run(heavy_tailed, overrides={"fault_at": fault_at}, seed=8, until=120)
+    assert lab.anomalies(run).outcome == ("found" if is_found else "not found")
+    for by in ((), "client"):
+        outcome = analytics.conclusion(analytics.anomalies(run, by=by)).outcome
+        assert outcome == ("found" if is_found else "undecided")
+
+
+def slowed(seed, factor=4, start=60, duration=5):
+    sim = Simulation(seed)
+    db = Backend(sim, "db", service_time=lognormal(0.153, 0.3), concurrency=2)
+    Workload(sim, "web", poisson(10), db.request)
+    inject(sim, db, SlowDown(factor=factor), when=Window(start=start, duration=duration))
+    return sim
+
+
+def test_sharp_rise_without_a_heavy_tail_needs_no_recorded_fault():
+    log = lab.run(slowed, seed=89, until=180).requests.select("start", "time", "duration")
+    other = requests(starts=TIMES / 10, client="api")[*log.columns, "client"]
+    found = lab.anomalies(pl.concat([log.with_columns(client=pl.lit("web")), other]))
+    assert (found.outcome, found.frame["start"].item()) == ("found", pytest.approx(60, abs=2))
+
+
+def test_latency_includes_work_that_finished_after_the_run():
+    run = lab.run(slowed, overrides={"factor": 8, "start": 168, "duration": 30}, until=180)
+    ((metric, start, end, baseline, value, count),) = rows(run)
+    assert (end, value > run.requests["duration"].max()) == (180, True)
+    assert lab.percentiles(run, start=start).frame[metric, "count"].row(0) == (value, count)
+    assert lab.percentiles(run, end=start).frame[metric].item() == baseline
+    assert (
+        lab.anomalies(run).headline.rstrip(".")
+        in analytics.conclusion(analytics.anomalies(run)).caption
+    )
 
 
 @pytest.mark.parametrize(("peak", "count"), [(50, 0), (80, 1)])
@@ -224,10 +281,39 @@ def test_moderate_backlog_with_a_cause_is_found(cause):
 
 
 @pytest.mark.parametrize("level", [-50, 0, 20, 90, 300])
-@pytest.mark.parametrize(("start", "end"), [(600, 601), (0, 120), (600, 960), (450, 1170)])
+@pytest.mark.parametrize(("start", "end"), [(600, 601), (0, 60), (600, 960), (450, 1170)])
 def test_series_is_searched_in_both_directions(level, start, end):
     frame = series(speed=np.where(during(start, end), level, 100.0))
     assert rows(frame) == [("value", start, end, 100, level, end - start)]
+
+
+@pytest.mark.parametrize(("start", "level"), [(6, 0), (30, 9), (66, 50), (120, 0), (280, 0)])
+def test_early_drop_that_lasts_is_the_anomaly(start, level):
+    frame = series(speed=np.where(during(0, start), 100.0, level))
+    assert rows(frame) == [("value", start, 1199, 100, level, 1200 - start)]
+
+
+@pytest.mark.parametrize("knots", [(0, 10, 199, 200), (-1, 0, 140, 200)])
+def test_series_that_ramps_up_or_fades_before_it_dies(knots):
+    *_, (_, start, end, _, value, _) = sorted(
+        rows(series(speed=np.interp(TIMES, knots, [0, 100, 100, 0])))
+    )
+    assert (start, end, value) == (pytest.approx(200, abs=6), 1199, 0)
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        np.where(during(0, 30), 100, 11),
+        100 * ~during(0, 120),
+        1 + 100 * np.exp(-TIMES / 20),
+        100 * (during(0, 120) | during(600, 720)),
+    ],
+)
+def test_warm_up_or_first_burst_is_not_the_baseline(values):
+    found = lab.anomalies(series(speed=values)).frame
+    assert found["start"].min() == 0
+    assert found["count"].sum() <= 240
 
 
 @pytest.mark.parametrize("name", ["latency_ms", "errors", "db p99"])
@@ -311,6 +397,8 @@ def test_incidents_at_random_times_are_counted():
 
 def test_profile_restores_the_metrics_of_full_windows():
     work, horizon = as_pieces(TIMES, noise(sigma=1), TIMES % 7 == 0), (0, 18_000)
+    is_late = TIMES % 70 == 1
+    work = replace(work, is_open=is_late, late=np.where(is_late, 50, np.nan))
     restored = Profile.of(work, horizon, TIMES, {}).restored()
     exact, condensed = (measure(each, horizon, 300, 900) for each in (work, restored))
     assert condensed[:5] == exact[:5]
