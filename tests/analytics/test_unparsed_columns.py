@@ -34,3 +34,9 @@ def test_a_group_column_stays_text():
     frame = pl.DataFrame({"rollout": ["5%", "50%"], "duration": [2, 1], "outcome": "ok"})
     result = lab.percentiles(frame, by="rollout")
     assert (result.frame["rollout"].to_list(), result.cautions) == (["5%", "50%"], ())
+
+
+@pytest.mark.parametrize(("known", "names"), [(2, ["load"]), (3, ["cpu", "load"])])
+def test_most_values_of_a_column_must_be_percentages(known, names):
+    frame = pl.DataFrame({"cpu": ["5%"] * known + ["off"] * (4 - known), "load": range(4)})
+    assert lab.percentiles(frame).frame["series"].to_list() == names

@@ -1,5 +1,7 @@
 """The test over sections and seeds, its findings, and their ranking, on hand-made work."""
 
+from dataclasses import replace
+
 import numpy as np
 import pytest
 from scipy import stats
@@ -211,3 +213,34 @@ def test_table_marks_significant_cells_and_counts_only_successes_as_throughput()
     web, app = wording.table(overview(*streams)).rows
     assert app == ["app", "0 %", "550 ms", "550 ms", "1 s", "1/s"]
     assert [cell for cell in web if isinstance(cell, Strong)] == ["0 % → 20 %*", "1/s → 0.8/s*"]
+
+
+def test_the_band_of_a_latency_is_never_negative():
+    stream = contrast(pieces_of(0.2 * WAITS), pieces_of(3 * WAITS))
+    (effect,) = (one for one in effects(stream) if one.metric == "p50")
+    band = record(effect).blocks["low", "high"]
+    high = stats.ttest_1samp([0.11, 1.65], 0).confidence_interval().high
+    assert (*band.row(0), *band.row(-1)) == pytest.approx((0.55, 0.55, 0, high))
+
+
+@pytest.mark.parametrize("flag", [False, True])
+def test_a_record_keeps_its_labels(flag):
+    effect = significant(replace(contrast(LIFO), noun="job", setting="workers=2"))["p50"]
+    change = finding_of(effect, in_model_time=flag, is_tolerated=flag)
+    assert (change.in_model_time, change.is_tolerated) == (flag, flag)
+    assert (change.noun, change.setting) == ("job", "workers=2")
+    assert "low" not in change.blocks.columns
+
+
+def test_the_interval_of_an_error_rate_is_relative_to_its_baseline():
+    before, *afters = (pieces_of(WAITS, failed=range(count)) for count in (10, 30, 31, 32))
+    change = record(significant(contrast(*afters, before=before))["errors"]._replace(level=0.95))
+    ends = stats.ttest_1samp([3, 3.1, 3.2], 0).confidence_interval()
+    assert (change.ratio, change.low, change.high) == pytest.approx((3.1, *ends))
+    change = record(significant(contrast(*afters))["errors"])
+    assert (change.ratio, change.low, change.high) == (np.inf, 0, np.inf)
+
+
+def test_a_change_in_a_period_names_it():
+    move = Move(Row("web", "request", {"p50": (1, 2)}, period=(30, 60)), "p50")
+    assert wording.clause(move, Formatter()).endswith(Formatter().span(30, 60))

@@ -1,0 +1,43 @@
+"""The problems of runs whose requests stall or fail at known times."""
+
+import pytest
+
+from foundation_lab import Simulation, Workload, constant_rate, lab
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.answer.problems import problems_of
+from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.telemetry import events as e
+from tests.reporting.worlds import play
+
+
+def problems_in(run):
+    return problems_of(Evidence(run), summarise(run))
+
+
+@pytest.mark.parametrize(
+    ("stops", "group"),
+    [({"web": 20}, "web"), ({"web": 20, "app": 20}, None), ({"web": 999, "app": 20}, "app")],
+)
+def test_streams_that_all_stall_are_one_problem(stops, group):
+    sim = Simulation(1)
+    for name, stop in stops.items():
+
+        def request(stop=stop):
+            yield sim.timeout(0.25) if sim.now < stop else sim.event()
+
+        Workload(sim, name, constant_rate(1), request)
+    (stall,) = (one for one in problems_in(lab.run(sim, until=60)) if one.symptom == "stalled")
+    assert (stall.group, stall.seconds) == (group, pytest.approx(20, abs=1))
+
+
+@pytest.mark.parametrize(
+    ("failed", "total", "others", "is_reported"),
+    [(9, 18, 2000, False), (9, 17, 2000, True), (10, 50, 2000, True), (9, 18, 10, True)],
+)
+def test_a_few_failures_of_a_small_stream_are_no_problem(failed, total, others, is_reported):
+    ends = [e.request.Finished("app", "error", "Refused", 0.25)] * failed
+    ends += [e.request.Finished("app", "ok", None, 0.25)] * (total - failed)
+    ends += [e.request.Finished("web", "ok", None, 0.25)] * others
+    found = problems_in(play(list(enumerate(ends, 1)), until=len(ends) + 1))
+    rows = [(one.symptom, one.group, one.affected, one.total) for one in found]
+    assert rows == [("failed", "app", failed, total)] * is_reported
