@@ -186,7 +186,7 @@ def assert_is_drawn(result, kind, name, by):
     assert " " in chart.title
     assert "_" not in chart.title.replace("majority_vote", "")  # a finding names its stream
     if not chart.marks:
-        assert "No rows" in result._repr_html_() or kind in ELSEWHERE
+        assert kind in ELSEWHERE or not len(result)
         return
     texts = [
         text for panel in chart.panels for text in (panel.x.title, panel.y.title, panel.heading)

@@ -73,22 +73,22 @@ def check_real_telemetry(notebook: nbformat.NotebookNode) -> None:
 def check_tour(notebook: nbformat.NotebookNode) -> None:
     """Readers wait in a queue, which a larger database shortens; votes lose messages."""
     shown = str(displayed(notebook))
-    assert "Because of the errors of db from 120 s to 150 s" in shown
-    assert "301 of 2,974 requests of readers failed" in shown
-    assert "Duration has no steady trend" in shown
-    assert "majority_vote go with the losses of agent messages" in shown
-    assert "latency of readers goes with the queue of db in 5 of 5 seeds" in shown
+    assert "caused 301 `readers` requests to fail" in shown
+    assert "error rate temporarily rose" in shown
+    assert "`breaker` (293) or `db` (8)" in shown
+    assert "latency correlates with `db` queue length" in shown
     assert "in the queue of db" in views(notebook)[0]
     assert "Lost: vote" in shown
     assert {"text/plain": "True"} in displayed(notebook)
-    assert "median 49.8 ms instead of 169 ms" in shown
+    assert "from 169 ms to 49.8 ms" in shown
     assert "four requests at once" in Path("library.html").read_text(encoding="utf-8")
 
 
 def check_analyses_to_report(notebook: nbformat.NotebookNode) -> None:
     """The shop slows down, payments fail, and the alert escalates three minutes after it fired."""
     shown = str(displayed(notebook))
-    assert "Duration rises by" in shown
+    assert "latency gradually rose" in shown
+    assert "failures trace back to `payments`" in shown
     assert "The cause is probably payments" in shown
     assert " 0 s instead of 0 s" not in shown
     assert re.search(r"09:09:00 UTC +┆ on call +┆ firing", shown)
