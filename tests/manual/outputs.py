@@ -85,7 +85,8 @@ def with_results(session, names):
         with redirect_stdout(io.StringIO()) as printed:
             exec(compile(example.source, "docs", "single"), names)
         statement = "\n... ".join(example.source.splitlines())
-        text += f">>> {statement}\n{excerpts(example.want, printed.getvalue())}"
+        output = printed.getvalue().replace("\n\n", "\n")  # a blank line would end it
+        text += f">>> {statement}\n{excerpts(example.want, output)}"
     return text
 
 
@@ -115,6 +116,7 @@ def picture_line(report):
     """Return the Markdown of the picture, whose alternative text is the report's answer."""
     page = report.read_text(encoding="utf-8")
     answer = re.search(r'<section id="answer".*?<p>(.*?)</p>', page, re.DOTALL)[1]
+    answer = re.sub("</?code>", "", answer)
     return f"![A report that begins: {html.unescape(' '.join(answer.split()))}]({PICTURE})"
 
 

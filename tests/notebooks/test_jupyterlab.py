@@ -78,7 +78,9 @@ def run_notebook(page, address, name):
 
 def test_new_notebook_runs_follows_the_theme_and_is_readable_untrusted(address, page, tmp_path):
     run_notebook(page, address, "shop.ipynb")
-    answer = page.locator(".ready p", has_text="success in the last").last.inner_text()
+    better = page.locator(".ready tr", has=page.locator("td:nth-child(2)", has_text="(better)"))
+    better.first.wait_for()
+    answer = " ".join(better.all_inner_texts())
     assert "short_queue" in answer
     assert "longer_timeout" not in answer
     page.get_by_label("time", exact=True).press("Home")

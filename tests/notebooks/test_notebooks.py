@@ -98,8 +98,8 @@ def check_analyses_to_report(notebook: nbformat.NotebookNode) -> None:
 
 def check_what_if(notebook: nbformat.NotebookNode) -> None:
     (compared,) = views(notebook)
-    answer = re.search(r"success in the last 26 s: better with (.*?\))\.", compared)[1]
-    assert set(re.findall(r"[a-z_]{4,}", answer)) == {
+    better = re.findall(r">(\w+)</td><td[^>]*><b>[^<]*\(better\)", compared)
+    assert set(better) == {
         "no_retries",
         "budget_of_successes",
         "newest_first",
@@ -159,7 +159,7 @@ def check_experiments(notebook: nbformat.NotebookNode) -> None:
     figure, *_, found, precise = displayed(notebook)
     assert FIGURE in figure
     assert "baseline 4" in views(notebook)[0]
-    assert "concurrency=3 is the first value" in str(found["text/plain"])
+    assert "concurrency=3` is the first value" in str(found["text/plain"])
     assert [row[:2] for row in cells(precise)] == [["3", "143 ms"], ["5", "202 ms"]]
 
 
@@ -171,7 +171,7 @@ def check_simpy_clinic(notebook: nbformat.NotebookNode) -> None:
     assert FIGURE in figure
     rows = [row[2:] for row in cells(waits)]
     assert [float(low) < float(exact) < float(high) for low, high, exact in rows] == [True] * 3
-    assert "nurses=4 is the first value" in str(found["text/plain"])
+    assert "nurses=4` is the first value" in str(found["text/plain"])
 
 
 def check_stale_reads(notebook: nbformat.NotebookNode) -> None:

@@ -51,7 +51,7 @@ def test_page_shows_the_summary_of_a_recording_without_styles():
     data = {"text/plain": repr(recording), "text/html": recording._repr_html_()}
     cell = new_code_cell("recording", outputs=[new_output("display_data", data)])
     *_, shown = files("why", new_notebook(cells=[cell]))["why.md"].splitlines()
-    assert re.search(r"<div>100 % of (\d+) .*<div>\1 requests · 100 % succ", shown)
+    assert f"<td>shop</td><td>{len(recording.requests)}</td><td>0 %</td>" in shown
     assert "style" not in shown
 
 
