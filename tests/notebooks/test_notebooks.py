@@ -98,7 +98,7 @@ def check_analyses_to_report(notebook: nbformat.NotebookNode) -> None:
 
 def check_what_if(notebook: nbformat.NotebookNode) -> None:
     (compared,) = views(notebook)
-    better = re.findall(r">(\w+)</td><td[^>]*><b>[^<]*\(better\)", compared)
+    better = re.findall(r"(?:\d m?s|\))([a-z_]+)[\d.]+ % \(better\)", compared)
     assert set(better) == {
         "no_retries",
         "budget_of_successes",
