@@ -128,3 +128,17 @@ def test_search_without_an_answer_says_that_the_order_may_be_the_reason():
     assert str(found).count("`load=1` was not tried") == 1
     in_reverse = find(latency, "load", [3, 2, 1], "value", at_most=1.5)
     assert (in_reverse.value, in_reverse.remarks) == (1, [])
+
+
+def test_an_interrupted_search_has_a_caution():
+    tried = set()
+
+    def model(seed, n):
+        tried.add(n)
+        if len(tried) > 1:
+            raise KeyboardInterrupt
+        return noisy(seed, n)
+
+    found = find(model, "n", range(9), "value", at_most=5.2)
+    assert found.results.interrupted
+    assert "The search was interrupted." in found.cautions

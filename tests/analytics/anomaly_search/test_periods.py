@@ -1,6 +1,7 @@
 """Where the periods of one run begin and end."""
 
 import numpy as np
+import polars as pl
 import pytest
 
 from foundation_lab import analytics, lab
@@ -10,6 +11,9 @@ from foundation_lab.analytics.anomaly_search.of_series import search_series
 from foundation_lab.analytics.anomaly_search.of_work import calls_of, search_work
 from foundation_lab.analytics.anomaly_search.tails import find_slow_tails
 from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.named_series.grid import STREAM
+from foundation_lab.analytics.named_series.of_work import FAILURES, LATENCY
+from foundation_lab.presentation.values import SECONDS, SHARE
 from foundation_lab.telemetry import events as e
 from tests.analytics.anomaly_search.by_hand import RUN, TIMES, during
 from tests.reporting.worlds import play
@@ -110,3 +114,25 @@ def test_both_analyses_date_an_opening_outage_from_the_start_of_the_recording():
     found = lab.anomalies(run)
     assert found.frame["start", "end"].rows() == [(0, 49)]
     assert about_of(analytics.anomalies(run)).lead[0].endswith("between 0 s and 49 s")
+
+
+@pytest.mark.parametrize(("factor", "first"), [(4, "10 %"), (20, "200 ms")])
+def test_named_series_rank_an_error_rate_by_its_odds(factor, first):
+    incident = during(200, 300)
+    measures = [(FAILURES, SHARE, 0.1 * incident), (LATENCY, SECONDS, 0.01 * factor**incident)]
+    shared = {"time": TIMES, "subject": "web", "role": STREAM, "count": 100}
+    frame = pl.concat(
+        pl.DataFrame(
+            {"series": f"{name} of web", "measure": name, "unit": unit, "value": values} | shared
+        )
+        for name, unit, values in measures
+    )
+    assert first in about_of(analytics.anomalies(frame)).lead[0]
+
+
+def test_an_undecided_shift_lasts_until_the_end_of_its_last_window():
+    walk = np.exp(0.15 * np.random.default_rng(0).normal(size=200).cumsum())
+    about = about_of(analytics.anomalies(pl.DataFrame({"time": TIMES[:200], "a": walk, "b": 1.0})))
+    before, after = np.median(walk[:50]), np.median(walk[50:])
+    assert about.outcome == "undecided"
+    assert f"from {before:.3g} to {after:.3g} between 50 s and 200 s" in about.lead[0]

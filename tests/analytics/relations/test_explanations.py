@@ -106,3 +106,14 @@ def test_a_repeat_has_nearly_the_same_calls_and_values(offset, extra_calls, unit
     counts = 10 + (extra_calls > RAMP)
     other = series("db self_time", RAMP + offset)._replace(counts=counts, unit=unit)
     assert pairs_of(series("web mean"), other)["is_repeat"].item() is is_repeat
+
+
+def test_without_streams_the_strongest_significant_pair_is_first():
+    every = {name: series(f"{name} value") for name in "abcde"}
+    pairs = pl.DataFrame({"first": list("abcd"), "correlation": [0.5, -0.8, 0.9, 1]})
+    first = pl.col("first")
+    pairs = pairs.with_columns(
+        second=pl.lit("e"), lag=0.0, significant=first != "c", is_repeat=first == "d"
+    )
+    found = findings_of([Evidence(every, pairs)], pairs)
+    assert [one.links[0].r for one in found] == [-0.8, 0.5, 1, 0.9]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab import Simulation, Workload, constant_rate, lab
+from foundation_lab import Backend, Outage, Simulation, Window, Workload, constant_rate, inject, lab
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer.problems import problems_of
 from foundation_lab.reporting.views.evidence import Evidence
@@ -41,3 +41,33 @@ def test_a_few_failures_of_a_small_stream_are_no_problem(failed, total, others, 
     found = problems_in(play(list(enumerate(ends, 1)), until=len(ends) + 1))
     rows = [(one.symptom, one.group, one.affected, one.total) for one in found]
     assert rows == [("failed", "app", failed, total)] * is_reported
+
+
+def test_an_overload_without_the_faults_is_counted_in_the_rerun():
+    def model(seed, *, has_fault=True):
+        sim = Simulation(seed)
+        db = Backend(sim, "db", service_time=0.75, concurrency=1)
+        Workload(sim, "web", constant_rate(2), db.request)
+        if has_fault:
+            inject(sim, db, Outage(), when=Window(start=20, duration=5))
+        return sim
+
+    run, usual = lab.run(model, until=60), lab.run(model(1, has_fault=False), until=60)
+    (backlog,) = (one for one in problems_in(run) if one.symptom == "backlog")
+    assert (backlog.scope, backlog.total - backlog.affected) == ("rerun", len(usual.requests))
+
+
+@pytest.mark.parametrize("count", [9, 10])
+@pytest.mark.parametrize(("duration", "symptom"), [(70, "late"), (1000, "too long")])
+def test_ten_requests_that_outlast_the_run_are_a_problem(count, duration, symptom):
+    def model(seed):
+        sim = Simulation(seed)
+
+        def request():
+            yield sim.timeout(duration if 10 <= sim.now < 10 + count else 0.25)
+
+        Workload(sim, "web", constant_rate(1), request)
+        return sim
+
+    found = [(one.symptom, one.affected) for one in problems_in(lab.run(model, until=60))]
+    assert found == [(symptom, 10)] * (count == 10)
