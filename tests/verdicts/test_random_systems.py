@@ -31,6 +31,7 @@ ONCE_MISJUDGED = (
     358,  # the harmed requests wait for a token before they reach their endpoint
     434,  # the timeouts of a pool hide the requests that were lost
     643,  # a fallback serves all requests, with the usual mean latency but a higher median
+    737,  # the first heartbeats take no time, and are part of the baseline
     756,  # one request is lost just before one of two hosts hangs for a while
     5495,  # two thirds of the heartbeats stay away, which is just within the noise at the end
     6011,  # late bids end a failed tender again

@@ -172,5 +172,8 @@ def _worse_measures(whole: Pair, usual: Pieces, later: Pieces) -> tuple[Measure,
     is_slower = is_much_slower(later, usual) and rose("wait")
     if not is_slower and min(usual.is_ok.sum(), later.is_ok.sum()) >= FEW:
         has_p99 = usual.is_ok.sum() >= 1 / TAIL
-        is_slower = rose("latency", by=np.log1p(TOLERANCE)) or (has_p99 and rose("tail", by=TAIL))
+        # A few instant successes in a short baseline lower its mean logarithm, but not its median.
+        before, after = (np.median(work.latencies) for work in pair.runs)
+        is_slower = after > (1 + TOLERANCE) * before and rose("latency", by=np.log1p(TOLERANCE))
+        is_slower = is_slower or (has_p99 and rose("tail", by=TAIL))
     return (*losses, "wait") if is_slower else losses

@@ -10,6 +10,7 @@ import numpy as np
 
 from foundation_lab.analytics.metrics.significance import TAIL_LEAD, change_size, mean_effect
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
+from foundation_lab.analytics.series.excursions import OF_LOGARITHMS
 from foundation_lab.analytics.shapes.change import OUTLIER, Change, Windows, change_of
 from foundation_lab.analytics.shapes.fitting import CLEAR, FEWEST_WINDOWS, fit_shape, mean_of_seeds
 from foundation_lab.analytics.shapes.history import ERROR_RATE, History, Topic, pooled
@@ -232,7 +233,8 @@ def _judged(found: Finding, tests: int, *, is_significant: bool) -> Finding:
     if found.p_value is None:
         return found
     change = found.change
-    if change.peaks == 1 and found.topic.quantity and found.metric != ERROR_RATE:
+    is_latency_peak = change.peaks == 1 and found.topic.quantity and found.metric != ERROR_RATE
+    if is_latency_peak and found.size < OF_LOGARITHMS.huge_rise:
         is_significant &= change.p_value * tests < CLEAR  # a busy queue has such peaks by chance
     is_suspect = change.shape is not Shape.TEMPORARY and change.p_value * tests < _SUSPECT
     is_large = is_suspect and _is_large(found.metric, change.baseline, change.value)
