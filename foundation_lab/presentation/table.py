@@ -102,7 +102,7 @@ class TextTable:
         for heading, text in zip(self.headings, texts, strict=True):
             side = "right;white-space:nowrap" if heading in self.numeric else "left"
             if self.is_grouped and not cells:
-                side += ";min-width:12em"
+                side += ";min-width:7em"
             content = f"<b>{escaped(text)}</b>" if isinstance(text, Strong) else escaped(text)
             # The padding is Jupyter's; other front ends, such as marimo, add none.
             cells.append(f'<{tag} style="padding:.5em;text-align:{side}">{content}</{tag}>')

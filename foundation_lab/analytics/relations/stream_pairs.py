@@ -105,6 +105,8 @@ def degradation(series: Series) -> float:
     means = np.convolve(values, np.ones(length) / length, "valid")
     # About two standard errors. Unlike the variance, differences hardly grow with an incident.
     noise = 2 * np.abs(np.diff(values)).mean() / math.sqrt(length)
+    if series.metric == "error_rate":  # two failures in one stretch of a sparse stream are luck
+        noise = max(noise, _SECTIONS / max(series.counts.sum(), 1))
     best, worst = means.min() + noise, means.max() - noise
     size = change_size(series.metric, best, worst) if worst > best else 0.0
     if size < SEVERE and not is_sustained(series):

@@ -332,3 +332,8 @@ def test_errors_that_a_service_passes_on_explain_nothing():
     errors = {"errors_of_api": noise(1), "own_errors_of_api": noise(3)}
     source = table(failures_of_web=noise(1) / 9, errors_of_db=noise(1) + noise(2) / 2, **errors)
     assert leading(source)[0] == "errors of db"
+
+
+def test_two_failures_in_a_sparse_stream_are_no_degradation():
+    rows = table(failures_of_web=[0] * 50 + [1, 1] + [0] * 48).with_columns(count=1)
+    assert degradation(Series.of(rows)) < 0.01
