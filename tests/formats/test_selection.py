@@ -5,6 +5,7 @@ from datetime import UTC, datetime
 
 import polars as pl
 import pytest
+from IPython.core.formatters import DisplayFormatter
 
 from foundation_lab import alerting, analytics, formats
 from foundation_lab.errors import InvalidFile
@@ -142,7 +143,8 @@ def test_analyses_that_count_the_calls_of_a_sample_say_so(files):
     for calls in sample, sample.calls, sample.to_pandas("calls"):
         with pytest.warns(UserWarning, match="1 trace in 2; divide their counts"):
             pairs = analytics.service_map(calls)
-        assert "of a sample of 1 trace in 2" in pairs._repr_html_()
+        shown, _ = DisplayFormatter().format(pairs)
+        assert "a sample of 1 trace in 2" in shown["text/html"]
     for function in analytics.red_metrics, analytics.littles_law:
         with pytest.warns(UserWarning, match="1 trace in 2"):
             function(analytics.requests(sample.calls))

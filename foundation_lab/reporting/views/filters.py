@@ -183,12 +183,9 @@ def _of_callees(
     sums = np.zeros((weights.width, len(rows) + 1), np.int64)
     for total, column in zip(sums, weights, strict=True):
         np.add.at(total, firsts, column.to_numpy())
-    totals = [
-        (value, *sums.take(own["row"].unique().to_numpy(), axis=1).sum(axis=1))
-        for (value,), own in pairs.drop_nulls().partition_by("value", as_dict=True).items()
-    ]
-    schema = {"value": pl.String(), **weights.schema}
-    ranked = _ranked(pl.DataFrame(totals, schema, orient="row"), weights)
+    pairs = pairs.drop_nulls().unique()
+    totals = pl.DataFrame(sums[:, pairs["row"].to_numpy()], weights.schema, orient="col")
+    ranked = _ranked(totals.with_columns(pairs["value"]), weights)
     entries = set(rows["service"].unique())
     return [_Candidate(None, value) for value in ranked["value"] if value not in entries]
 

@@ -377,4 +377,4 @@ def test_find_counts_the_items_that_were_never_taken():
 
 def test_limit_on_idle_workers_names_the_metric_of_the_items():
     found = lab.find(office, "clerks", [1, 3], "it.mean_wait", at_most=5, workers=0)
-    assert "For its items, use it.mean_item_wait" in str(found)
+    assert "for its items, use it.mean_item_wait" in str(found)
