@@ -184,7 +184,7 @@ def _of_callees(
     for total, column in zip(sums, weights, strict=True):
         np.add.at(total, firsts, column.to_numpy())
     pairs = pairs.drop_nulls().unique()
-    totals = pl.DataFrame(sums[:, pairs["row"].to_numpy()], weights.schema, orient="col")
+    totals = pl.DataFrame(dict(zip(weights.columns, sums, strict=True)))[pairs["row"]]
     ranked = _ranked(totals.with_columns(pairs["value"]), weights)
     entries = set(rows["service"].unique())
     return [_Candidate(None, value) for value in ranked["value"] if value not in entries]
