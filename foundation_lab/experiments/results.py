@@ -429,7 +429,7 @@ class Results:
     ) -> View:
         """Return the settings as a view that needs no kernel; `save` writes it as a page.
 
-        It begins with a headline and a table, and goes on with `plot`, unless the settings are
+        It begins with a headline and a table, followed by `plot`, unless the settings are
         variants or a grid of more than 12. Failed runs are mentioned first.
 
         If the settings combine their values in every way, each varied name gets a slider. They

@@ -486,7 +486,7 @@ class Recording:
 
         It lasts from `start` to `end`. It has the requests, queue messages and sessions that
         started in that time, with all their events and with the outcomes that they had in the whole
-        run, and the other events of the period. The requests of an import are followed for five
+        run, and the other events of the period. Imported requests are followed for five
         minutes after `end`. Times stay as they are, and events get new numbers.
 
         Args:

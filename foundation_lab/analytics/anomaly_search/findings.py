@@ -77,7 +77,7 @@ class Anomaly(NamedTuple):
 
     @property
     def is_large(self) -> bool:
-        """Whether it matters even if it may be chance."""
+        """Whether it is large enough to report without being statistically significant."""
         is_large = is_large_change_of_share if self.kind == ERROR_RATE else is_large_change
         return is_large(*self.levels)
 

@@ -161,7 +161,7 @@ def _pairs(targets: list[Series], others: list[Series], steps: int, window: floa
 def _own_arrivals(target: Series, series: Sequence[Series]) -> list[bool]:
     """Return for each series whether it counts only the work of a target whose work is sparse.
 
-    If most values rest on one piece of work, such a rate only says whether that piece began in the
+    If most windows hold a single work item, such a rate only says whether that item began in the
     window in which it ended. It would go against everything that takes long, such as a timeout.
     """
     is_sparse = np.median(target.counts[np.isfinite(target.values)]) <= 1

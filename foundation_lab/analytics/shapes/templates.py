@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
 
 WINDOWS: Final = 40
-"""The windows of a run. With more, each would hold too few requests of a short run."""
+"""The number of windows. With more, a short run would have too few requests per window."""
 
 SHORTEST: Final = 3
 """The windows of the shortest temporary change. Anything shorter is a spike."""

@@ -4,7 +4,7 @@ An event belongs to the period in which its work started, so adjacent periods sh
 lose none. The first of these rules that applies gives that start:
 
 1. The event names its work: a request, a message, a session, a span or the use of a resource.
-2. It stems from the delivery of a message, and goes with that message.
+2. It stems from the delivery of a message, and belongs to that message.
 3. It has the correlation id of a request or a session.
 4. It stands alone, and started its `duration` before its time.
 
