@@ -43,6 +43,15 @@ class Started(Event, frozen=True):
     agents: Labels
 
 
+class Waited(Event, frozen=True):
+    """A session has waited `duration` seconds for its busy agents, and got them or gave up."""
+
+    event_name: ClassVar[str] = "foundation.mabeam.coordination.waited"
+
+    session_id: Label
+    duration: Seconds
+
+
 class MessageSent(MessageFields, Event, frozen=True):
     """A message was sent; `body` is the beginning of its content, and `size` is its full size."""
 
