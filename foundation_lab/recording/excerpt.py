@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.traces.trees import Numbers
 
 _REPLICA: Final = "foundation.replica.started"
 _REQUEST: Final = "foundation.request.finished"
@@ -48,6 +49,16 @@ def excerpt(
         if sequences is not None:
             wanted |= pl.col("sequence").is_in(sequences.implode())
         spine = recording.lazy().filter(wanted).collect(engine="streaming").rechunk()
+    return type(recording)([_Excerpt(recording, spine)], _of_a_part(recording.facts))
+
+
+def of_events(recording: Recording, sequences: Numbers) -> Recording:
+    """Return some events as `excerpt` does, given their numbers in ascending order."""
+    if (rows := recording._in_memory) is not None:
+        spine = rows.spine(rows=sequences)
+    else:
+        is_wanted = pl.col("sequence").is_in(pl.Series(sequences).implode())
+        spine = recording.lazy().filter(is_wanted).collect(engine="streaming").rechunk()
     return type(recording)([_Excerpt(recording, spine)], _of_a_part(recording.facts))
 
 

@@ -208,6 +208,7 @@ class Facts(msgspec.Struct, frozen=True):
         later_work: What became of open work that seemed to hang, if the simulation could go on.
         has_looked_ahead: Whether the simulation was continued to judge such work.
         estimates: The streams with such work that no look-ahead has settled.
+        busy_ids: The correlation ids of the background processes that had not ended.
         resources: The capacities of services, and the use of their slots that no event states.
         requesters: For each request to a SimPy resource, the number of the process on whose behalf
             it was made, or 0; packed as integers of four bytes.
@@ -247,6 +248,7 @@ class Facts(msgspec.Struct, frozen=True):
     has_looked_ahead: bool = False
     estimates: tuple[Estimate, ...] = ()
     whole_run: WholeRun | None = None
+    busy_ids: tuple[str, ...] = ()
 
     @property
     def parameters(self) -> dict[str, Any]:
@@ -272,7 +274,9 @@ class Facts(msgspec.Struct, frozen=True):
         """Return the facts without those on single requests, which grow with the run."""
         replace = msgspec.structs.replace
         resources = tuple(replace(each, spans=b"", capacities=b"") for each in self.resources)
-        return replace(self, resources=resources, requesters=b"", stores=(), handovers=b"")
+        return replace(
+            self, resources=resources, requesters=b"", stores=(), handovers=b"", busy_ids=()
+        )
 
     @property
     def events_revision(self) -> int:

@@ -4,6 +4,8 @@ Analyses, sweeps and reports ask this module, so that they all describe the same
 is the first that a recording has, in the order of `KINDS`; own events come before the work at
 SimPy's stores, and before the messages of agents. There is one exception: requests that do nothing
 but publish a message take no time, and then the messages are the main work.
+
+The `DERIVED` kinds, such as journeys, regroup that work. They are found only by name.
 """
 
 from __future__ import annotations
@@ -20,6 +22,8 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.dataframes import with_facts_of
+from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.journeys import rows as journey_rows, verdicts
 from foundation_lab.recording.sessions.table import (
     are_sessions,
     sessions_of,
@@ -57,7 +61,7 @@ class Kind(NamedTuple):
     @property
     def plural(self) -> str:
         """The word for several pieces of the work."""
-        return f"{self.noun}s"
+        return f"{self.noun}es" if self.noun.endswith("s") else f"{self.noun}s"
 
     def counted(self, count: int) -> str:
         """Return a number with the noun, such as ``1,200 messages``."""
@@ -80,6 +84,10 @@ AGENT_MESSAGES: Final = Kind(
     "agent_messages", "agent message", "from sending to the end of handling", "to", "receiver"
 )
 
+JOURNEYS: Final = Kind(
+    "journeys", "journey", "from start until all work is done", "client", "client"
+)
+
 OF_SIMPY_MODELS: Final = (RESOURCE_USES, QUEUED_ITEMS)
 """The kinds whose figures are those of each resource; models withdraw such work by design."""
 
@@ -88,6 +96,9 @@ KINDS: Final = {
     for kind in (REQUESTS, SESSIONS, MODEL_CALLS, MESSAGES, *OF_SIMPY_MODELS, AGENT_MESSAGES)
 }
 """The kinds of this package by name; every other name is that of an own event."""
+
+DERIVED: Final = {kind.name: kind for kind in (JOURNEYS,)}
+"""The kinds that `work_of` does not list. An own event or a stream with such a name comes first."""
 
 _ROWS: Final = {
     MESSAGES.name: rows.messages,
@@ -113,7 +124,7 @@ class Work:
             return self.recording.calls if are_sessions(calls) else calls
         if self.kind.name == SESSIONS.name:
             return self.recording.sessions
-        return _rows_of(self.recording, self.kind.name).ended
+        return _rows_of(self.recording, self.kind).ended
 
     @property
     def unfinished(self) -> pl.DataFrame:
@@ -125,7 +136,7 @@ class Work:
             return rows.unfinished_requests(self.recording)
         if self.kind.name == SESSIONS.name:
             return rows.with_core(unfinished_sessions(self.recording))
-        return _rows_of(self.recording, self.kind.name).unfinished
+        return _rows_of(self.recording, self.kind).unfinished
 
     @property
     def overdue(self) -> pl.DataFrame:
@@ -194,9 +205,10 @@ class Work:
     @property
     def _account(self) -> _Account:
         found = _ACCOUNTS.setdefault(self.recording, {})
-        if self.kind.name not in found:
-            found[self.kind.name] = _account_of(self)
-        return found[self.kind.name]
+        if self.kind not in found:
+            is_of_parts = self.kind == JOURNEYS and "origin" in self.unfinished.columns
+            found[self.kind] = _account_of_journeys(self) if is_of_parts else _account_of(self)
+        return found[self.kind]
 
     @property
     def in_seconds(self) -> bool:
@@ -206,7 +218,7 @@ class Work:
     @property
     def has_outcomes(self) -> bool:
         """Whether the events state outcomes. If they do not, all the work counts as ``ok``."""
-        if self.kind.name in KINDS:
+        if self.kind.name in KINDS or self.kind in DERIVED.values():
             return not self.recording.facts.unknown_outcomes
         events = own_events.own_work_of(self.recording)[self.kind.name]
         return own_events.states_outcomes(self.recording, events)
@@ -251,6 +263,8 @@ def work_named(recording: Recording, name: str) -> Work:
         return found[name]
     if name in KINDS:
         return Work(KINDS[name], recording)
+    if name in DERIVED:
+        return Work(DERIVED[name], recording)
     for work in found.values():
         if name == work.kind.plural:
             return work
@@ -282,8 +296,8 @@ def stream_named(recording: Recording, name: str) -> tuple[Work, str | None]:
     if found:
         return found[0]
     is_event = name in recording.counts or f"{NAMESPACE}.{name}" in recording.counts
-    if is_event or not every:
-        return work_named(recording, name), None  # it raises, with the remedy
+    if is_event or name in DERIVED or not every:
+        return work_named(recording, name), None  # unless derived, it raises with the remedy
     groups = [group for work, group in streams if work.kind != AGENT_MESSAGES]
     known = dict.fromkeys([*(work.kind.name for work in every), *groups])
     raise UnknownName.among("kind of work", name, list(known))
@@ -318,12 +332,26 @@ def kind_of_rows(frame: pl.DataFrame) -> Kind | None:
     if frame.schema.get("work") != pl.String or "sequence" not in frame.columns:
         return None
     names = frame["work"].unique().drop_nulls()
-    return kind_named(names[0]) if len(names) == 1 else None
+    if len(names) != 1:
+        return None
+    is_derived = names[0] in DERIVED and DERIVED[names[0]].group in frame.columns
+    return DERIVED[names[0]] if is_derived else kind_named(names[0])
 
 
 def has_clients(recording: Recording) -> bool:
     """Return whether clients sent the requests; otherwise these are the outermost calls."""
     return bool(recording.counts.keys() & {request.Started.event_name, request.Finished.event_name})
+
+
+def obstacle_to_derived_work(recording: Recording) -> str | None:
+    """Return why a recording cannot have the `DERIVED` kinds of work, and the remedy."""
+    if recording.facts.files:
+        return "they need a simulated run; for imported traces, use analytics.journeys"
+    if whole_run(recording).facts.whole_run is not None:
+        return "this saved period lacks their later parts; load the whole run, and call between()"
+    if not recording.facts.exact_parents:
+        return "an early version made this recording; run the model again"
+    return None
 
 
 def has_spans(recording: Recording, name: str) -> bool:
@@ -376,8 +404,8 @@ class _Account(NamedTuple):
 
 # A `Work` refers to its recording, so keeping one here would keep the recording alive.
 _KINDS_FOUND: Final[WeakKeyDictionary[Recording, list[Kind]]] = WeakKeyDictionary()
-_ROWS_FOUND: Final[WeakKeyDictionary[Recording, dict[str, _Rows]]] = WeakKeyDictionary()
-_ACCOUNTS: Final[WeakKeyDictionary[Recording, dict[str, _Account]]] = WeakKeyDictionary()
+_ROWS_FOUND: Final[WeakKeyDictionary[Recording, dict[Kind, _Rows]]] = WeakKeyDictionary()
+_ACCOUNTS: Final[WeakKeyDictionary[Recording, dict[Kind, _Account]]] = WeakKeyDictionary()
 
 
 def _names_of_stream(kind: Kind, group: str) -> set[str]:
@@ -427,12 +455,29 @@ def _account_of(work: Work) -> _Account:
     return _Account(groups, overdue, later_ends(found.late), too_long)
 
 
+def _account_of_journeys(work: Work) -> _Account:
+    """Judge unfinished journeys by their parts, which may lie outside of a period."""
+    if work.unfinished.is_empty():
+        return _account_of(work)
+    judged = verdicts.judged(work.unfinished, work_of(whole_run(work.recording)))
+    judged = judged.with_columns(work.groups_of(judged), duration=pl.col("end") - pl.col("start"))
+    age = work.recording.horizon[1] - pl.col("start")
+    totals = judged.group_by("group", maintain_order=True).agg(pl.sum("is_overdue"), age.sum())
+    later_ends = judged.select("group", "start", "duration")
+    return _Account(
+        {name: OpenWork(overdue, total_age=ages) for name, overdue, ages in totals.iter_rows()},
+        work.unfinished.filter(judged["is_overdue"]),
+        later_ends.drop_nulls("duration"),
+        later_ends.filter(judged["is_too_long"]),
+    )
+
+
 def _kinds_in(recording: Recording) -> Iterator[Kind]:
     counts = recording.counts
     is_of_model = simpy.ResourceChanged.event_name in counts
 
     def has_rows(kind: Kind) -> bool:
-        return any(map(len, _rows_of(recording, kind.name)))
+        return any(map(len, _rows_of(recording, kind)))
 
     if _has_requests(recording):
         yield REQUESTS
@@ -456,7 +501,7 @@ def _kinds_in(recording: Recording) -> Iterator[Kind]:
 
 def _is_only_at_stores(kind: Kind, recording: Recording) -> bool:
     names = [store.name for store in recording.facts.stores]
-    parts = _rows_of(recording, kind.name)
+    parts = _rows_of(recording, kind)
     return bool(names) and all(part["resource"].is_in(names).all() for part in parts)
 
 
@@ -487,11 +532,13 @@ def _sessions_of(protocols: Iterable[str]) -> Kind:
     return SESSIONS._replace(noun=noun_for(protocols))
 
 
-def _rows_of(recording: Recording, name: str) -> _Rows:
+def _rows_of(recording: Recording, kind: Kind) -> _Rows:
     """Return the rows of a kind other than requests and sessions; they are computed only once."""
-    found = _ROWS_FOUND.setdefault(recording, {})
-    if name not in found:
-        if name == MESSAGES.name and imported_calls(recording):
+    found, name = _ROWS_FOUND.setdefault(recording, {}), kind.name
+    if kind not in found:
+        if kind in DERIVED.values():
+            every = _derived_rows(recording, kind)
+        elif name == MESSAGES.name and imported_calls(recording):
             every = traced_messages.messages(recording)
         elif name in _ROWS:
             every = _ROWS[name](recording)
@@ -504,5 +551,18 @@ def _rows_of(recording: Recording, name: str) -> _Rows:
         has_ended = pl.col("outcome").is_not_null()
         ended = every.filter(has_ended).sort("sequence")
         unfinished = every.filter(~has_ended).sort("start", maintain_order=True)
-        found[name] = _Rows(with_facts_of(recording, ended), with_facts_of(recording, unfinished))
-    return found[name]
+        found[kind] = _Rows(with_facts_of(recording, ended), with_facts_of(recording, unfinished))
+    return found[kind]
+
+
+def _derived_rows(recording: Recording, kind: Kind) -> pl.DataFrame:
+    """Return the rows of a derived kind. Those of a period may have parts in later periods."""
+    if obstacle := obstacle_to_derived_work(recording):
+        raise ValueError(f"{kind.plural} are unknown: {obstacle}")
+    whole = whole_run(recording)
+    if whole is recording:
+        return journey_rows.journeys(recording)
+    every = pl.concat(_rows_of(whole, kind))
+    start, end = recording.facts.since - rows.ROUNDING, recording.facts.until - rows.ROUNDING
+    is_last = end + 2 * rows.ROUNDING >= whole.horizon[1]
+    return every.filter(pl.col("start") >= start, (pl.col("start") < end) | is_last)

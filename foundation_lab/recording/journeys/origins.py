@@ -1,0 +1,149 @@
+"""Traces each event back to the first event of its journey, which is called its *origin*.
+
+Events with the same correlation id have the same origin. Two kinds of work need causes instead: a
+session, whose coordinator gives it an id of its own, and messages that were published without an
+id. Both belong to the request or the delivery during which they began, if there is one.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import TYPE_CHECKING, Final
+from weakref import WeakKeyDictionary, ref
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.recording.calls import first_with_same_id
+from foundation_lab.telemetry.events import coordination, queue, request
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.traces.trees import Numbers
+    from foundation_lab.telemetry.pattern import EventName
+
+NO_EVENT: Final = -1
+
+_AFTER_PUBLICATION: Final = (
+    queue.Delivered,
+    queue.Acknowledged,
+    queue.Rejected,
+    queue.Late,
+    queue.DeadLettered,
+    queue.Dropped,
+    queue.Redriven,
+)
+
+_FOUND: Final[WeakKeyDictionary[Recording, Origins]] = WeakKeyDictionary()
+
+
+def origins_of(recording: Recording) -> Origins:
+    """Return the origins of a recording's events, which are computed only once."""
+    if recording not in _FOUND:
+        _FOUND[recording] = Origins(recording)
+    return _FOUND[recording]
+
+
+def sequences(recording: Recording, *events: EventName) -> Numbers:
+    """Return the sequence numbers of the events with some names."""
+    columns = (recording.frame(event, ["sequence"])["sequence"].to_numpy() for event in events)
+    return np.concatenate([np.empty(0, np.int64), *columns])
+
+
+class Origins:
+    """Arrays that are indexed by `sequence`. Their last entry is that of `NO_EVENT`.
+
+    Attributes:
+        of_events: The origin of each event; `NO_EVENT` if it has no id and belongs to no message.
+    """
+
+    def __init__(self, recording: Recording) -> None:
+        self._recording = ref(recording)  # a strong reference would keep it in `_FOUND` forever
+        self.of_events = np.append(_first_of_each_id(recording), NO_EVENT)
+        links = np.append(np.arange(len(recording)), NO_EVENT)
+        unidentified = self._add_messages_without_ids(recording)
+        links[unidentified] = self._outer_or_own(unidentified, self.anchors_before(unidentified))
+        sessions = self._first_events_of_sessions(recording)
+        links[sessions] = self._outer_or_own(sessions, self._initiators(sessions))
+        if len(unidentified) or len(sessions):
+            self.of_events = _followed(links)[self.of_events]
+
+    @cached_property
+    def causes(self) -> Numbers:
+        """The cause of each event."""
+        has_cause = pl.col("cause").is_between(0, "sequence", closed="left")
+        cause = pl.when(has_cause).then("cause").otherwise(NO_EVENT)
+        batches = self._run.batches(columns=["sequence", "cause"])
+        columns = [batch.select(cause).to_series().to_numpy() for batch in batches]
+        return np.concatenate([*columns, [NO_EVENT]])
+
+    def anchors_before(self, events: Numbers) -> Numbers:
+        """Return the work that some events stem from.
+
+        That is the nearest of their causes which starts a request, or concerns a published message.
+        """
+        return self._anchors[self.causes[events]] if len(events) else events
+
+    @property
+    def _run(self) -> Recording:
+        run = self._recording()
+        assert run is not None  # noqa: S101  (only its recording leads to this object)
+        return run
+
+    @cached_property
+    def _anchors(self) -> Numbers:
+        anchors = sequences(self._run, request.Started, *_AFTER_PUBLICATION)
+        links = self.causes.copy()
+        links[anchors] = anchors
+        return _followed(links)
+
+    def _add_messages_without_ids(self, recording: Recording) -> Numbers:
+        """Make such a message the origin of its events and their effects; return the messages."""
+        messages = sequences(recording, queue.Published)
+        messages = messages[self.of_events[messages] == NO_EVENT]
+        if not len(messages):
+            return messages
+        columns = ["sequence", "message_id"]
+        later = pl.concat(recording.frame(event, columns) for event in _AFTER_PUBLICATION)
+        pairs = later.join(recording.frame(queue.Published, columns), on="message_id")
+        publications = np.full(len(self.of_events), NO_EVENT)
+        publications[pairs["sequence"].to_numpy()] = pairs["sequence_right"].to_numpy()
+        inherited = publications[self._anchors]
+        inherited[messages] = messages
+        self.of_events = np.where(self.of_events == NO_EVENT, inherited, self.of_events)
+        return messages
+
+    def _first_events_of_sessions(self, recording: Recording) -> Numbers:
+        """Return the first event with the id of each session, such as an agent becoming busy."""
+        openings = sequences(recording, coordination.Started, coordination.Waited)
+        return np.unique(self.of_events[openings])
+
+    def _initiators(self, sessions: Numbers) -> Numbers:
+        """Return an event of the work that began each session; that is never an earlier session."""
+        if not len(sessions):
+            return sessions
+        causes = self.causes[sessions]
+        follows_session = np.isin(self.of_events[causes], sessions)
+        return np.where(follows_session, self.anchors_before(sessions), causes)
+
+    def _outer_or_own(self, events: Numbers, outer_events: Numbers) -> Numbers:
+        """Return the origins of `outer_events`, or `events` where they have none."""
+        outer = self.of_events[outer_events]
+        return np.where(outer == NO_EVENT, events, outer)
+
+
+def _first_of_each_id(recording: Recording) -> Numbers:
+    """Return for each event the first one with its correlation id, or `NO_EVENT` if it has none."""
+    if recording._in_memory is None:
+        events = recording.lazy().select("sequence", "correlation_id").collect()
+    else:  # the recorder's columns identify ids without decoding them
+        events = pl.DataFrame({"sequence": np.arange(len(recording))})
+    firsts = first_with_same_id(recording, events, events)
+    return firsts.cast(pl.Int64).fill_null(NO_EVENT).to_numpy()
+
+
+def _followed(links: Numbers) -> Numbers:
+    """Return the end of each chain of links, by pointer jumping."""
+    while not np.array_equal(further := links[links], links):
+        links = further
+    return links

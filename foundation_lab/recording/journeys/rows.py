@@ -1,0 +1,157 @@
+"""A row for each journey of a simulation with services or agents.
+
+A journey starts with its first part, usually a request, and ends when all parts have ended. It has
+failed if that first part has, if a queue gave up one of its messages, or if a session or a message
+to an agent failed and nothing reacted to that. The failure of a background call is ignored.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.recording.journeys import parts
+from foundation_lab.recording.journeys.background import background_calls
+from foundation_lab.recording.journeys.origins import origins_of
+from foundation_lab.telemetry.events import queue, request
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+
+def journeys(recording: Recording) -> pl.DataFrame:
+    """Return the journeys in the order of their starts; those in flight have no `outcome`."""
+    requests, messages = parts.requests(recording), parts.messages(recording)
+    main = pl.concat([requests, messages.drop("message_id")])
+    sessions = parts.sessions(recording)
+    firsts = pl.concat([main, sessions]).sort("opened").unique("origin", keep="first")
+    others = pl.concat([sessions, parts.agent_messages(recording)])
+    others = others.join(firsts, on="origin", how="semi", maintain_order="left")
+    stated = pl.concat([main, others])
+    every = pl.concat([stated, background_calls(recording, stated)])
+
+    failures = [
+        _failed(firsts),
+        _failed(messages.drop("message_id")).sort("sequence"),
+        _unhandled(recording, _failed(others), stated).sort("sequence"),
+    ]
+    first_failures = pl.concat(failures).unique("origin", keep="first")
+    rows = (
+        firsts.sort("opened")
+        .select("origin", "start", client="name", answered="sequence", response_time="duration")
+        .join(_last_parts(recording, every), on="origin", how="left", maintain_order="left")
+        .join(
+            first_failures.select("origin", "outcome", "error", failed_in="name"),
+            on="origin",
+            how="left",
+            maintain_order="left",
+        )
+    )
+    return _with_columns_of_work(recording, rows)
+
+
+def untraced_workers(recording: Recording) -> list[str]:
+    """Return the processes that acknowledge messages of requests, and publish without their id.
+
+    They call `Queue.receive` without `Delivery.context`, so journeys end too early.
+    """
+    if request.Started.event_name not in recording.counts:
+        return []
+    columns, has_id = ["process", "correlation_id"], pl.col("correlation_id").is_not_null()
+    published = recording.frame(queue.Published, columns)
+    if not published["correlation_id"].has_nulls():
+        return []
+    acknowledged = recording.frame(queue.Acknowledged, columns).filter(has_id)
+    untraced = published.filter(~has_id).join(acknowledged, on="process", how="semi")
+    return sorted(untraced["process"].unique())
+
+
+def _failed(rows: pl.DataFrame) -> pl.DataFrame:
+    return rows.filter(pl.col("outcome") != "ok")
+
+
+def _unhandled(recording: Recording, failed: pl.DataFrame, every: pl.DataFrame) -> pl.DataFrame:
+    """Return the failed parts to which nothing reacted.
+
+    A failure is handled if the request or delivery that began the part outlasted it, and so states
+    the outcome itself. It is also handled if that work began another part afterwards, as a retry.
+    """
+    if failed.is_empty():
+        return failed
+    origins = origins_of(recording)
+
+    def with_anchors(rows: pl.DataFrame) -> pl.DataFrame:
+        return rows.with_columns(anchor=origins.anchors_before(rows["opened"].to_numpy()))
+
+    related = with_anchors(every.join(failed, on="origin", how="semi"))
+    answers = pl.concat(
+        recording.frame(event, ["sequence", "cause"])
+        for event in (queue.Acknowledged, queue.Rejected)
+    )
+    reactions = pl.concat(
+        [
+            related.select("origin", "anchor", reaction="opened"),
+            related.select("origin", anchor="opened", reaction="sequence"),
+            parts.with_origins(recording, answers, "sequence").select(
+                "origin", anchor="cause", reaction="sequence"
+            ),
+        ]
+    )
+    keys = ["origin", "anchor"]
+    last = reactions.group_by(keys).agg(pl.max("reaction"))
+    return (
+        with_anchors(failed)
+        .join(last, on=keys, how="left", maintain_order="left")
+        .filter(pl.col("reaction") <= pl.col("sequence"))
+        .select(*parts.SCHEMA)
+    )
+
+
+def _last_parts(recording: Recording, every: pl.DataFrame) -> pl.DataFrame:
+    """Return the `sequence` and `time` of the end of each journey that has no unfinished part."""
+    never = len(recording)
+    origins, ends = every["origin"].to_numpy(), every["sequence"].fill_null(never).to_numpy()
+    last_events = np.zeros(never, np.int64)
+    np.maximum.at(last_events, origins, ends)
+    last_events[_origins_at_work(recording)] = never
+    is_last = (ends == last_events[origins]) & (ends < never)
+    return every.filter(is_last).select("origin", "sequence", "time").unique("origin")
+
+
+def _origins_at_work(recording: Recording) -> np.ndarray:
+    """Return the origins of the journeys for which a process was still running at the end."""
+    if not recording.facts.busy_ids:
+        return np.empty(0, np.int64)
+    is_busy = pl.col("correlation_id").is_in(recording.facts.busy_ids)
+    events = recording.lazy().filter(is_busy).select("sequence").collect().to_series()
+    return np.asarray(origins_of(recording).of_events[events.to_numpy()])
+
+
+def _with_columns_of_work(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
+    has_ended = pl.col("sequence").is_not_null()
+    # Without later parts, the duration is exactly that of the request, and not a difference.
+    is_plain = pl.col("sequence") == pl.col("answered")
+    return rows.select(
+        "sequence",
+        "start",
+        "time",
+        duration=pl.when(is_plain)
+        .then("response_time")
+        .otherwise(pl.col("time") - pl.col("start")),
+        outcome=pl.when(has_ended).then(pl.col("outcome").fill_null("ok")),
+        error=pl.when(has_ended).then("error"),
+        service="client",
+        correlation_id=_ids_of(recording, rows["origin"]),
+        client="client",
+        response_time="response_time",
+        failed_in="failed_in",
+        origin="origin",
+    )
+
+
+def _ids_of(recording: Recording, events: pl.Series) -> pl.Series:
+    if (in_memory := recording._in_memory) is not None:
+        return in_memory.spine(["correlation_id"], events.to_numpy()).to_series()
+    return recording.lazy().select("correlation_id").collect().to_series().gather(events)
