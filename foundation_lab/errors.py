@@ -341,6 +341,10 @@ class EstimatedSuccess(UserWarning):
     """A warning that a success rate is estimated, because work was still in flight."""
 
 
+class AgentsBusy(UserWarning):
+    """A warning that a session failed because it did not wait for its busy agents."""
+
+
 class RunInterrupted(UserWarning):
     """A warning that Ctrl-C ended a run early, so that its figures describe only a part of it."""
 

@@ -14,6 +14,7 @@ from foundation_lab._core import accelerated
 from foundation_lab.agents.alarm import Alarm
 from foundation_lab.agents.life_cycle import (
     ALIVE,
+    AVAILABLE,
     HELD,
     REACHABLE,
     WORKING,
@@ -24,6 +25,7 @@ from foundation_lab.agents.network.faults import OF_AGENTS
 from foundation_lab.agents.network.participant import Participant
 from foundation_lab.agents.network.requests import Request
 from foundation_lab.agents.peer_session import ProtocolSession
+from foundation_lab.agents.turns import wake_turns
 from foundation_lab.distributions.distribution import Constant, as_distribution
 from foundation_lab.quantities import PositiveSeconds, Seconds, converts_arguments
 from foundation_lab.services.service import Health
@@ -35,6 +37,7 @@ from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import Context
 
 if TYPE_CHECKING:
+    from collections import OrderedDict
     from collections.abc import Callable, Generator
 
     from foundation_lab.agents.network.message import Message
@@ -42,6 +45,7 @@ if TYPE_CHECKING:
     from foundation_lab.agents.network.participant import Incarnation
     from foundation_lab.agents.peer_session import PeerSession
     from foundation_lab.agents.session import Session
+    from foundation_lab.agents.turns import Turn
     from foundation_lab.distributions.distribution import Distribution
     from foundation_lab.faults import Fault
     from foundation_lab.simulation.engine import Simulation
@@ -96,6 +100,7 @@ class Agent(Participant):
     Attributes:
         kind, name, up, restart_count, impairments, supervisor: See `Participant`.
         session: The current session, if any.
+        turns: The queue of the sessions that wait for the agent; ``None`` until one does.
         memory: Data of the current session; empty at its start and after its end.
         works_alone: Whether the agent is handling a message outside of sessions, which takes time.
         disk, ram, incarnation: See `Participant`.
@@ -150,6 +155,7 @@ class Agent(Participant):
             a_function("main", main, "give a function of the agent")
         self.think_time = as_distribution(think_time, "think_time")
         self.session: Session | None = None
+        self.turns: OrderedDict[Turn, None] | None = None
         self.works_alone = False
         self._has_ignored = False
         self._mailbox: deque[Message] = deque()
@@ -414,17 +420,18 @@ class Agent(Participant):
     # -- Sessions ------------------------------------------------------------------------------
 
     def engage(self, session: Session) -> None:
-        """Assign an idle agent to a session; it becomes busy.
+        """Assign the agent to a session; it becomes busy, and first finishes its own messages.
 
         Raises:
-            ValueError: The agent is not idle.
+            ValueError: The agent is in a session, or is neither idle nor busy.
         """
-        if self.state is not _IDLE:
+        if self.session is not None or self.state not in AVAILABLE:
             message = f"agent {self.agent_id!r} is {self.state.value}; only an idle one is free"
             raise ValueError(message)
         self.session = session
         self.memory = {}
-        self._go(_BUSY, session.session_id)
+        if self.state is _IDLE:
+            self._go(_BUSY, session.session_id)
 
     def release(self, session: Session) -> None:
         """Release the agent from a session, and end what it still does for the session."""
@@ -432,6 +439,8 @@ class Agent(Participant):
             return
         self.session = None
         self.memory = {}
+        if self.turns:
+            wake_turns(self)
         message = self._handling
         is_interrupted = (
             message is not None
@@ -532,18 +541,22 @@ class Agent(Participant):
 
     def _refuse_wait_in_handler(self, awaited: str) -> None:
         """Raise `RuntimeError` if the running code keeps the agent from handling its messages."""
-        process: Any = self._process
-        if process is None:
-            return
-        running = self.sim.active_process
-        # A coroutine's handler is a task, which waits through a process of its own.
-        task = getattr(getattr(process._target, "future", None), "emitter", None)
-        if running is process or (task is not None and getattr(running, "caller", None) is task):
+        if self._is_handler_running():
             raise RuntimeError(
                 f"agent {self.agent_id!r} waits for {awaited} in its behaviour or on_start, and so "
                 "cannot handle the answers; wait beside its handlers, in a function that you give "
                 "to agent.after(0, ...) or as main="
             )
+
+    def _is_handler_running(self) -> bool:
+        """Return whether the running code is the agent's handler of a message, or `on_start`."""
+        process: Any = self._process
+        if process is None:
+            return False
+        running = self.sim.active_process
+        # A coroutine's handler is a task, which waits through a process of its own.
+        task = getattr(getattr(process._target, "future", None), "emitter", None)
+        return running is process or (task is not None and getattr(running, "caller", None) is task)
 
     def _is_running(self) -> bool:
         return self.state in ALIVE
@@ -671,6 +684,8 @@ class Agent(Participant):
         check_transition(self.agent_id, before, to)
         self.state = to
         self.history.append((before, to))
+        if self.turns:
+            wake_turns(self)
         fields, telemetry = (self.agent_id, before._value_, to._value_, reason), self.sim.telemetry
         if self.node or telemetry._attached:  # only then does the context matter
             return self._emit(self.StateChange(*fields))

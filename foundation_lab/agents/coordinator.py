@@ -25,13 +25,21 @@ class Coordinator:
     """Runs coordination sessions; sessions without common agents can run concurrently.
 
     Agents are busy during a session. When the session ends, their unfinished work for it is
-    interrupted.
+    interrupted. By default, a session counts a busy agent as lost, so overlapping votes fail; the
+    first such failure of a run gives an `AgentsBusy` warning.
+
+    With ``wait_for_agents=True``, a session queues for the agents that are in other sessions, first
+    come, first served, and then takes all its agents at once. The wait counts towards its timeout
+    and its duration. It does not wait for agents that are down, paused or unregistered: those are
+    lost if they are in that state at its start or when its turn comes. An agent that is busy with a
+    message of its own joins without a wait, and answers after that message.
 
     Args:
         sim: The simulation.
         registry: The agents; they must be on a network.
         name: The coordinator's name, which is also its network address.
         node: The simulated node on which the coordinator runs.
+        wait_for_agents: Whether sessions wait for busy agents, unless a session overrides it.
 
     Raises:
         ValueError: The registry has no network.
@@ -58,6 +66,7 @@ class Coordinator:
         name: str = "coordinator",
         *,
         node: str | None = None,
+        wait_for_agents: bool = False,
     ) -> None:
         if registry.network is None:
             raise ValueError(f"registry {registry.name!r} has no network; make it with network=...")
@@ -66,6 +75,7 @@ class Coordinator:
         self.network = registry.network
         self.name = name
         self.node = node
+        self.wait_for_agents = wait_for_agents
         self.sessions: dict[str, Session] = {}
         self._numbers = count(1)
         self._first_made: str | None = None
@@ -83,6 +93,7 @@ class Coordinator:
         *,
         timeout: PositiveSeconds,
         session_id: str | None = None,
+        wait_for_agents: bool | None = None,
     ) -> Session:
         """Return a new session, to be run with ``yield from session.run()`` or ``session.start()``.
 
@@ -92,6 +103,8 @@ class Coordinator:
             timeout: Seconds after which the session fails. Events at the same instant as the
                 timeout but after it are too late.
             session_id: The session's id; by default the coordinator, the protocol and a number.
+            wait_for_agents: Whether to wait for busy agents instead of counting them as lost; by
+                default, as set for the coordinator.
 
         Raises:
             UnknownName: An agent never existed.
@@ -99,7 +112,16 @@ class Coordinator:
         """
         if session_id is None:
             session_id = f"{self.name}-{protocol.name}-{next(self._numbers)}"
-        session = Session(self, session_id, participants, protocol, timeout=timeout)
+        if wait_for_agents is None:
+            wait_for_agents = self.wait_for_agents
+        session = Session(
+            self,
+            session_id,
+            participants,
+            protocol,
+            timeout=timeout,
+            wait_for_agents=wait_for_agents,
+        )
         self._first_made = self._first_made or session_id
         return session
 
@@ -111,21 +133,35 @@ class Coordinator:
         *,
         timeout: PositiveSeconds,
         session_id: str | None = None,
+        wait_for_agents: bool | None = None,
     ) -> Session:
         """Start a session in its own process and return it; arguments as for `session`."""
-        session = self.session(participants, protocol, timeout=timeout, session_id=session_id)
+        session = self.session(
+            participants,
+            protocol,
+            timeout=timeout,
+            session_id=session_id,
+            wait_for_agents=wait_for_agents,
+        )
         session.start()
         return session
 
     @converts_arguments
     def coordinate_agents(
-        self, agents: Iterable[str], task: str, *, timeout: PositiveSeconds = 5.0
+        self,
+        agents: Iterable[str],
+        task: str,
+        *,
+        timeout: PositiveSeconds = 5.0,
+        wait_for_agents: bool | None = None,
     ) -> Session:
         """Start a session in which every agent does its part of a task; return the session.
 
         The result is ``success`` if all agents report completion. Errors are those of `session`.
         """
-        return self.coordinate(agents, Assignment(task), timeout=timeout)
+        return self.coordinate(
+            agents, Assignment(task), timeout=timeout, wait_for_agents=wait_for_agents
+        )
 
     @converts_arguments
     def repeat(
@@ -136,6 +172,7 @@ class Coordinator:
         interval: PositiveSeconds,
         timeout: PositiveSeconds,
         times: int | None = None,
+        wait_for_agents: bool | None = None,
     ) -> Process:
         """Start a process that runs a session every `interval` seconds, beginning now.
 
@@ -148,12 +185,15 @@ class Coordinator:
             interval: Seconds between the starts of two sessions.
             timeout: Seconds after which a session fails.
             times: The number of sessions; ``None`` repeats without end.
+            wait_for_agents: As for `session`.
 
         Returns:
             The process; its value is the number of completed sessions.
         """
         whole_or_none("times", times)
-        first = self.session(participants, protocol, timeout=timeout)
+        first = self.session(
+            participants, protocol, timeout=timeout, wait_for_agents=wait_for_agents
+        )
         return self.sim.process(
             self._repeat(first, interval, times), name=f"{self.name}.repeat", daemon=times is None
         )
@@ -239,5 +279,10 @@ class Coordinator:
             if reached(began + rounds * interval, self.sim.now):
                 began, rounds = self.sim.now, 0
             yield self.sim.at(began + rounds * interval)  # adding up intervals would drift
-            session = self.session(first.participants, first.protocol, timeout=first.timeout)
+            session = self.session(
+                first.participants,
+                first.protocol,
+                timeout=first.timeout,
+                wait_for_agents=first.wait_for_agents,
+            )
         return completed

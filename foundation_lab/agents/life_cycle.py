@@ -49,6 +49,8 @@ REACHABLE = ALIVE - {_S.SUSPENDED}
 WORKING = frozenset({_S.IDLE, _S.BUSY, _S.STOPPING})
 """The states in which an agent handles messages."""
 
+AVAILABLE = frozenset({_S.IDLE, _S.BUSY})
+"""The states in which an agent can join a session, now or after its current one."""
 
 HELD = frozenset({_S.PAUSED, _S.SUSPENDED})
 """The states in which a running agent does nothing."""

@@ -1,7 +1,8 @@
 """A coordination session of several agents, with a protocol and a timeout.
 
-Agents are busy while their session runs. At its end, the status changes first; after a timeout,
-`timeout` is emitted; then the agents are released, and `completed` or `failed` is emitted.
+Agents are busy while their session runs. A session that waits for its agents emits `started` before
+the wait and `waited` after it. At its end, the status changes first; after a timeout, `timeout` is
+emitted; then the agents are released, and `completed` or `failed` is emitted.
 """
 
 from __future__ import annotations
@@ -14,16 +15,24 @@ import msgspec
 import simpy
 
 from foundation_lab.agents.awaited import Awaited, session_failure
-from foundation_lab.agents.life_cycle import AgentState
+from foundation_lab.agents.life_cycle import AVAILABLE, AgentState
 from foundation_lab.agents.network.message import Message
-from foundation_lab.errors import DeadlinePassed, SessionFailed, SessionTimedOut
+from foundation_lab.agents.protocols.majority_vote import NoMajority
+from foundation_lab.agents.turns import Turn, is_taken
+from foundation_lab.errors import (
+    AgentsBusy,
+    CoordinationError,
+    DeadlinePassed,
+    SessionFailed,
+    SessionTimedOut,
+)
 from foundation_lab.quantities import positive
 from foundation_lab.simulation.invocation import error_name, ignore_failure
 from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable
+    from collections.abc import Generator, Iterable, Iterator
 
     from foundation_lab.agents.agent import Agent
     from foundation_lab.agents.coordinator import Coordinator
@@ -59,7 +68,7 @@ class Session(Awaited):
     """A session; created by `Coordinator.session`, which describes the arguments.
 
     Agents that are not idle at the start do not take part and count as lost, like agents that fail
-    or stop during the session.
+    or stop during the session. With ``wait_for_agents=True``, busy agents are not lost.
 
     ``yield from session`` and ``await session`` return its result, and start it if it is new; see
     `wait`. If the protocol raises a simulated failure, waiters get that.
@@ -70,11 +79,12 @@ class Session(Awaited):
         status: The status.
         result: The result of a completed session, as text.
         error: The reason of a failed session.
-        duration: Seconds from start to end, after the end.
+        duration: Seconds from start to end, including any wait for agents; set at the end.
         correlation_id: The correlation id of all events of the session.
     """
 
     Started = events.coordination.Started
+    Waited = events.coordination.Waited
     Completed = events.coordination.Completed
     Timeout = events.coordination.Timeout
     Failed = events.coordination.Failed
@@ -87,6 +97,7 @@ class Session(Awaited):
         protocol: CoordinationProtocol,
         *,
         timeout: float,
+        wait_for_agents: bool = False,
     ) -> None:
         self.coordinator = coordinator
         self.sim = coordinator.sim
@@ -101,6 +112,7 @@ class Session(Awaited):
             coordinator.registry.find(agent_id)
         self.protocol = protocol
         self.timeout = positive("timeout", timeout)
+        self.wait_for_agents = wait_for_agents
         self.correlation_id = coordinator.sim.telemetry.new_id()
         self.lost: dict[str, str] = {}
         self.status = SessionStatus.NEW
@@ -110,6 +122,7 @@ class Session(Awaited):
         self.process: Process | None = None
         self._engaged: dict[str, Agent] = {}
         self._inbox: deque[Message | Departure] = deque()
+        self._answered: set[str] = set()
         self._arrival: Wait | None = None
         self._started = 0.0
         self._given_result: object = None
@@ -123,12 +136,13 @@ class Session(Awaited):
         Raises:
             SessionTimedOut: The timeout expired.
             CoordinationError: The agents reached no result.
-            RuntimeError: The session was run before.
+            RuntimeError: The session was run before, or would wait for the agent that runs it.
             ValueError: A session with the same id is running.
         """
         if self.status is not SessionStatus.NEW:
             message = f"session {self.session_id!r} is {self.status.value}; make a new one"
             raise RuntimeError(message)
+        self._refuse_wait_of_participant()
         self.coordinator.open(self)
         self.status = SessionStatus.RUNNING
         self._started = self.sim.now
@@ -136,7 +150,7 @@ class Session(Awaited):
         with self.sim.telemetry.context(correlation_id=self.correlation_id):
             try:
                 with self.sim.deadline(self.timeout, limit):
-                    self._begin()
+                    yield from self._begin()
                     result = yield from self.protocol.run(self)
             except BaseException as error:
                 self._fail(error)
@@ -229,6 +243,7 @@ class Session(Awaited):
     def receive(self, message: Message) -> None:
         """Receive a message for the coordinator."""
         self._inbox.append(message)
+        self._answered.add(message.sender)
         trigger(self._arrival)
 
     def lose(self, agent: Agent, reason: str) -> None:
@@ -252,8 +267,23 @@ class Session(Awaited):
     # -- Private -------------------------------------------------------------------------------
 
     def _prepare_wait(self) -> None:
+        self._refuse_wait_of_participant()
         if self.status is SessionStatus.NEW and self.process is None:
             self.start()
+
+    def _refuse_wait_of_participant(self) -> None:
+        """Raise `RuntimeError` if the session needs the agent whose handler is about to wait."""
+        if not self.wait_for_agents or self._has_ended():
+            return
+        for agent_id in self.present:
+            agent = self.coordinator.registry.find(agent_id)
+            if agent is not None and agent.state in AVAILABLE and agent._is_handler_running():
+                raise RuntimeError(
+                    f"agent {agent_id!r} waits for session {self.session_id!r} while it handles a "
+                    "message, but that session waits for the agent. Leave it out of the "
+                    "participants, or wait in a function that you pass to agent.after(0, ...) or "
+                    "as main="
+                )
 
     def _awaited(self) -> str:
         return f"the end of session {self.session_id!r}"
@@ -268,19 +298,45 @@ class Session(Awaited):
             raise self._failure
         raise session_failure(self.session_id, self.error, None)
 
-    def _begin(self) -> None:
-        for agent_id in self.participants:
+    def _begin(self) -> Generator[Any, Any, None]:
+        """Engage the agents, after a wait if the session asks for that and some are taken."""
+        started = self.Started(self.session_id, self.protocol.name, self.participants)
+        if not (self.wait_for_agents and any(map(is_taken, self._available()))):
+            for agent in self._available():
+                is_free = self.wait_for_agents or agent.state is AgentState.IDLE
+                if is_free and not is_taken(agent):
+                    self._engage(agent)
+                else:
+                    self.lost[agent.agent_id] = AgentState.BUSY.value
+            self.sim.telemetry.emit(started)
+            return
+        turn = Turn(self.sim, self.session_id, list(self._available()))
+        try:
+            self.sim.telemetry.emit(started)
+            yield from turn.wait()
+            for agent in self._available():
+                if agent.session is None:
+                    self._engage(agent)
+                else:  # it has replaced an agent of the same name, and joined another session
+                    self.lost[agent.agent_id] = AgentState.BUSY.value
+        finally:
+            turn.leave()
+            self.sim.telemetry.emit(self.Waited(self.session_id, self.sim.now - self._started))
+
+    def _available(self) -> Iterator[Agent]:
+        """Yield the present agents that are idle or busy, and count the others as lost."""
+        for agent_id in self.present:
             agent = self.coordinator.registry.find(agent_id)
             if agent is None:
                 self.lost[agent_id] = AgentState.UNREGISTERED.value
-            elif agent.state is not AgentState.IDLE:
-                self.lost[agent_id] = agent.state.value
+            elif agent.state in AVAILABLE:
+                yield agent
             else:
-                self._engaged[agent_id] = agent
-                agent.engage(self)
-        self.sim.telemetry.emit(
-            events.coordination.Started(self.session_id, self.protocol.name, self.participants)
-        )
+                self.lost[agent_id] = agent.state.value
+
+    def _engage(self, agent: Agent) -> None:
+        self._engaged[agent.agent_id] = agent
+        agent.engage(self)
 
     def _complete(self, result: str) -> None:
         self.result = result
@@ -298,6 +354,25 @@ class Session(Awaited):
             self.sim.telemetry.emit(events.coordination.Timeout(self.session_id, self.timeout))
         self._release()
         self.sim.telemetry.emit(events.coordination.Failed(self.session_id, self.error, duration))
+        if not self.wait_for_agents and self._has_lacked_busy_agents(error):
+            self.sim._ending.advise(
+                f"{self.protocol.name} sessions of {self.coordinator.name!r} fail because their "
+                "agents are busy, and a busy agent counts as lost. To wait for them, pass "
+                "wait_for_agents=True to the Coordinator",
+                AgentsBusy,
+            )
+
+    def _has_lacked_busy_agents(self, error: BaseException) -> bool:
+        """Return whether the session might have avoided a failure if its busy agents had joined."""
+        busy = sum(reason == AgentState.BUSY for reason in self.lost.values())
+        if not busy or not isinstance(error, CoordinationError):
+            return False
+        if isinstance(error, NoMajority) and error.shortfall is not None:
+            return error.shortfall <= busy
+        has_lacked_answers = not self._answered.issuperset(self.present)
+        if isinstance(error, SessionTimedOut) and has_lacked_answers:
+            return False
+        return busy == len(self.lost)
 
     def _close(self, status: SessionStatus) -> float:
         self.coordinator.close(self)

@@ -35,6 +35,7 @@ def test_every_agent_and_signal_event_is_emitted() -> None:
     coordinator = Coordinator(sim, registry)
     vote = MajorityVote("q", ["yes"])
     coordinator.repeat(["a", "b", "c"], vote, interval=10.0, timeout=5.0, times=2)
+    coordinator.coordinate(["a", "b"], vote, timeout=5.0, wait_for_agents=True)
     sim.call_at(9.0, lambda: network.partition([["coordinator"], ["a", "b", "c"]]))
     for agent in registry:
         sim.call_at(30.0, partial(registry.unregister, agent.agent_id))

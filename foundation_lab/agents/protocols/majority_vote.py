@@ -37,6 +37,8 @@ class NoMajority(SessionFailed):
     """No choice can reach the quorum, because of a tie, a split, or lost agents."""
 
     reason: ClassVar[str] = NO_MAJORITY
+    shortfall: int | None = None
+    """The number of further voters with which the leading choice could still have won."""
 
 
 class Decision(msgspec.Struct, frozen=True):
@@ -192,10 +194,12 @@ class MajorityVote:
             events.coordination.Decision(session.session_id, choice, decision.votes, electorate)
         )
         if decision.choice is None:
-            raise NoMajority(
+            failure = NoMajority(
                 f"no answer to {self.question!r} can reach {quorum} of {electorate} votes; "
                 f"the leading one has {decision.votes}"
             )
+            failure.shortfall = quorum - decision.votes - len(poll.outstanding)
+            raise failure
         return decision.choice
 
     def answer(

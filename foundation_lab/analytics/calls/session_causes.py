@@ -59,7 +59,8 @@ class Explanation(NamedTuple):
     """A session, its messages, how it ended as a sentence, and what stood in its way.
 
     An open session has the `time` and the `sequence` of the end of the recording. `other_losses`
-    counts the messages of its agents that were lost meanwhile, and belong to no session.
+    counts the messages of its agents that were lost meanwhile, and belong to no session. `waited`
+    is the time for which the session queued for its agents, if it did.
     """
 
     session: Row
@@ -67,6 +68,7 @@ class Explanation(NamedTuple):
     outcome: str
     obstacles: list[Obstacle]
     other_losses: int = 0
+    waited: float | None = None
 
     @property
     def text(self) -> str:
@@ -75,6 +77,10 @@ class Explanation(NamedTuple):
         for kind, heading in _HEADINGS.items():
             if texts := [each.text for each in self.obstacles if each.kind == kind]:
                 sentences.append(f"{heading}: {listed(texts)}.")
+        if self.waited is not None:
+            sentences.append(f"It waited {duration_text(self.waited)} for its agents.")
+        elif self._has_failed_without_busy_agents():
+            sentences.append("To wait for busy agents, pass wait_for_agents=True.")
         if self.other_losses:
             lost = count_text(self.other_losses, "message")
             sentences.append(f"Meanwhile, its agents lost {lost} outside of any session.")
@@ -83,6 +89,10 @@ class Explanation(NamedTuple):
         if not self.obstacles and self.session["error"] == NO_RESULT:
             sentences.append("Its deadline is not recorded, so answers may have missed it.")
         return " ".join(sentences)
+
+    def _has_failed_without_busy_agents(self) -> bool:
+        has_failed = self.session["has_coordinator"] and self.session["error"] is not None
+        return has_failed and any(each.text == f"{each.agent} (busy)" for each in self.obstacles)
 
 
 def session_named(recording: Recording, name: str, column: str = "session_id") -> Row | None:
@@ -127,7 +137,8 @@ def explain(recording: Recording, session: Row) -> Explanation:
     count = f"{len(answered):,} of {len(invited):,}" if invited and expects_answers else ""
     outcome = _outcome(recording, session, count) + _contradictions(recording, session)
     other_losses = _other_losses(every, session, [*invited, leader])
-    return Explanation(session, messages, without_secrets(outcome), obstacles, other_losses)
+    waited = _waited(recording, session)
+    return Explanation(session, messages, without_secrets(outcome), obstacles, other_losses, waited)
 
 
 def absences(recording: Recording) -> pl.DataFrame:
@@ -208,6 +219,14 @@ def _outcome(recording: Recording, session: Row, answered: str) -> str:
     )
     tally = [f"{count:,} for {choice}" for choice, count in Counter(votes["choice"]).most_common()]
     return f"{text} ({listed(tally)})." if tally else f"{text}."
+
+
+def _waited(recording: Recording, session: Row) -> float | None:
+    waits = recording.frame(events.coordination.Waited).filter(
+        pl.col("sequence").is_between(session["opened"], session["sequence"]),
+        session_id=session["session_id"],
+    )
+    return None if waits.is_empty() else float(waits["duration"][0])
 
 
 def _expects_answers(every: Sessions, session: Row) -> bool:

@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final, NamedTuple
 
+from foundation_lab.errors import AgentsBusy, warn_without_failing
+
 MOST: Final = 20
 """The number of different warnings that are passed on; a model may give one for each request."""
 
@@ -28,7 +30,10 @@ class Forwarded(NamedTuple):
         """Give the warning in this process, whose filters decide what becomes of it."""
         known = (getattr(sys.modules.get(module), name, None) for module, name in self.classes)
         category = next(c for c in known if isinstance(c, type) and issubclass(c, Warning))
-        warnings.warn_explicit(self.text, category, self.file, self.line)
+        if category is AgentsBusy:
+            warn_without_failing(self.text, category)
+        else:
+            warnings.warn_explicit(self.text, category, self.file, self.line)
 
 
 @contextmanager

@@ -56,6 +56,7 @@ class Ending:
         self._dead: dict[Defect, list[Any]] = {}
         self._calls: CallWatch | None = None if call is None else call.calls
         self._has_searched_code = False
+        self._advised: set[type[Warning]] = set()
 
     @property
     def may_notify(self) -> bool:
@@ -79,6 +80,12 @@ class Ending:
         if (call := current_call()) is not None:
             call.defects = [defect for defect in call.defects if defect not in withdrawn]
         return withdrawn
+
+    def advise(self, message: str, category: type[Warning]) -> None:
+        """Warn of a likely oversight in the model, once per category, and not again in a replay."""
+        if category not in self._advised and self.purpose in {"run", "experiment"}:
+            self._advised.add(category)
+            warn_without_failing(message, category)
 
     def watch_calls(self) -> None:
         """Watch for unstarted calls in later runs, as the simulation of a model function does."""

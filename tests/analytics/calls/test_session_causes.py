@@ -65,7 +65,8 @@ def test_each_obstacle_of_a_failed_vote_is_named():
         "The vote 'v' timed out at 3 s, after 2 s; 1 of 6 agents had answered (1 for yes). "
         "Lost: vote_request to bela (partition). Too late: vote from chen (by 1.04 s). "
         "Down: ada (crashed at 0.5 s). Not available: dora (busy). "
-        "Reached, but sent no answer in time: fatma."
+        "Reached, but sent no answer in time: fatma. "
+        "To wait for busy agents, pass wait_for_agents=True."
     )
     events = dict(found.select("detail", "event").iter_rows())
     assert events["Down: ada (crashed at 0.5 s)"].endswith("agent.state_change")

@@ -268,6 +268,13 @@ def unavailable_agents(scene, busy):
         require(states.get(item["name"]) == item["state"], f"the states were {states}")
 
 
+@reads("To wait for busy agents, pass wait_for_agents=True")
+def option_to_wait(scene):
+    require(not scene.session.ok, "the session has completed")
+    states = _last_states(scene, before=scene.session.first["sequence"])
+    require("busy" in states.values(), f"the states were {states}")
+
+
 @reads("Reached, but sent no answer in time: {names}")
 def silent_agents(scene, names):
     reached = {row["to"] for row in _rows_of(scene, scene.session, RECEIVED)}
