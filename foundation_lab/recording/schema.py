@@ -11,6 +11,7 @@ from typing import Any, Final
 import msgspec
 
 from foundation_lab.telemetry.call_parts import CallPart
+from foundation_lab.telemetry.entity_facts import EntityFacts
 from foundation_lab.telemetry.resource_facts import ResourceFacts
 from foundation_lab.telemetry.store_facts import StoreFacts
 
@@ -216,6 +217,8 @@ class Facts(msgspec.Struct, frozen=True):
         handovers: For each hold that another process than its requester ended, pairs of the number
             of its request and of a step that carried it on; packed likewise. A step is the number
             of a process, or the negative number of the put of an item.
+        entities: How the processes and items of a SimPy model are related; ``None`` in recordings
+            of version 0.6.0 and earlier.
     """
 
     name: str = "simulation"
@@ -248,6 +251,7 @@ class Facts(msgspec.Struct, frozen=True):
     has_looked_ahead: bool = False
     estimates: tuple[Estimate, ...] = ()
     whole_run: WholeRun | None = None
+    entities: EntityFacts | None = None
     busy_ids: tuple[str, ...] = ()
 
     @property
@@ -275,7 +279,13 @@ class Facts(msgspec.Struct, frozen=True):
         replace = msgspec.structs.replace
         resources = tuple(replace(each, spans=b"", capacities=b"") for each in self.resources)
         return replace(
-            self, resources=resources, requesters=b"", stores=(), handovers=b"", busy_ids=()
+            self,
+            resources=resources,
+            requesters=b"",
+            stores=(),
+            handovers=b"",
+            entities=None,
+            busy_ids=(),
         )
 
     @property

@@ -40,8 +40,11 @@ class StoreFacts(msgspec.Struct, frozen=True):
         name: The name of the store in its events.
         role: One of `ROLES`.
         stays: The `STAY_FIELDS` of each stay, as packed doubles.
+        added: The numbers of the items that came without a put, as packed integers of four bytes;
+            see `foundation_lab.telemetry.entity_facts`.
     """
 
     name: str
     role: str
     stays: bytes = b""
+    added: bytes = b""

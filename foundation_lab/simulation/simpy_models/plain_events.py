@@ -39,6 +39,11 @@ class Waiters(list[Any]):
         self._run_of = run_of
         self._waits: dict[int, tuple[Any, float]] = {}
 
+    @property
+    def starts(self) -> list[float]:
+        """The times at which the current waits began."""
+        return [float(began) for _, began in self._waits.values()]
+
     def append(self, callback: Any) -> None:
         """Add a callback; the running process waits from now on."""
         super().append(callback)

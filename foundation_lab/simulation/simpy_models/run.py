@@ -18,6 +18,7 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.assigned_items import AssignedItems
 from foundation_lab.simulation.simpy_models.lineage import Lineage
 from foundation_lab.simulation.simpy_models.plain_events import Waiters
+from foundation_lab.simulation.simpy_models.relations import Relations
 from foundation_lab.simulation.simpy_models.stores import Ledger
 from foundation_lab.simulation.watching.names import Names, Origin
 from foundation_lab.simulation.watching.watch import (
@@ -70,8 +71,9 @@ class Run:
         sim: The simulation that records: the environment itself, if it is one.
         request_numbers: The numbers of further requests.
         requesters: See `Facts.requesters`.
-        living: The name, number and start of each process that has not ended.
+        living: The name, number, start and callbacks of each process that has not ended.
         lineage: How work has passed to these processes.
+        relations: See `Facts.entities`.
     """
 
     def __init__(self, env: Any, name: str, seed: int, warm_up: float | None) -> None:
@@ -86,6 +88,7 @@ class Run:
         self.sim._facts_of_simpy_model = self._facts
         self.requesters = array("I")
         self.lineage = Lineage()
+        self.relations = Relations()
         self._process_numbers = count(1)
         self._ends = array("d", [math.inf])  # by the number of the process
         self._handovers = array("i")
@@ -97,7 +100,7 @@ class Run:
         self._first_states: dict[Watch, tuple[float, float]] = {}
         self._assigned = AssignedItems(env, self.name_resources)
         self._lost: set[tuple[Watch, str]] = set()
-        self.living: dict[Any, tuple[str, int, float]] = {}
+        self.living: dict[Any, tuple[str, int, float, list[Any]]] = {}
         self._emit_process: Callable[..., object] = self.sim.telemetry.emitting(ProcessChanged)
         self._emit_wait: Callable[..., object] = self.sim.telemetry.emitting(ProcessWaited)
         self._emit_priority: Callable[..., object] = self.sim.telemetry.emitting(PriorityGiven)
@@ -196,16 +199,37 @@ class Run:
         if self._held_back and now != self._start:
             self.name_resources()
         number = next(self._process_numbers)
-        self.living[process] = name, number, now
-        self.lineage.started(process, number, self.env._active_proc)
+        starter, relations, callbacks = self.env._active_proc, self.relations, process.callbacks
+        self.living[process] = name, number, now, callbacks
+        self.lineage.started(process, number, starter)
+        started_by = self.living[starter][1] if starter in self.living else 0
+        relations.starters.append(started_by)
+        if relations.hands or relations.inherited:
+            relations.inherit(number, started_by, self.number_of(starter))
         self._ends.append(math.inf)
         self.sim._now = now
         self._emit_process(name, "started", number, 0.0)
-        process.callbacks.append(self._ended)
+        callbacks.append(self._ended)
+
+    def own_number(self, process: Any) -> int:
+        """Return the number of a process; 0 if it is not recorded."""
+        return self.living[process][1] if process in self.living else 0
 
     def number_of(self, process: Any) -> int:
         """Return the number of the process on whose behalf one acts; 0 if it is not recorded."""
-        return self.principal_of(process) if process in self.living else 0
+        if process not in self.living:
+            return 0
+        _, number, _, callbacks = self.living[process]
+        return self.principal_of(process) if len(callbacks) > 1 else number
+
+    def requested_by_awaited(self, request: int, process: Any) -> int:
+        """Note a request of a process that something waits for, and return its principal."""
+        _, number, _, callbacks = self.living[process]
+        if self._is_awaited(number, callbacks):
+            self.relations.awaited.append(number)
+        if (principal := self.principal_of(process)) != number:
+            self.relations.askers.extend((request, number))
+        return principal
 
     def end_of(self, number: int) -> float:
         """Return the time at which a process ended; infinite if it has not."""
@@ -230,6 +254,26 @@ class Run:
                 return self._waiter_of(waiter)
         return None
 
+    def _is_awaited(self, number: int, callbacks: list[Any] | None) -> bool:
+        """Return whether the starter of a process is behind some callbacks, or their conditions."""
+        for callback in callbacks or ():
+            waiter = getattr(callback, "__self__", None)
+            if isinstance(waiter, simpy.Process):
+                if self.own_number(waiter) == self.relations.starters[number - 1] != 0:
+                    return True
+            elif isinstance(waiter, Condition) and waiter.callbacks is not callbacks:  # noqa: SIM102
+                if self._is_awaited(number, waiter.callbacks):
+                    return True
+        return False
+
+    def wait_ended(self, number: int, request: Any) -> None:
+        """Note a request that is granted or withdrawn, if no process waits for it."""
+        if _is_part_of(request, getattr(request.proc, "_target", None)):
+            return
+        waiters = (getattr(callback, "__self__", None) for callback in request.callbacks or ())
+        if not any(isinstance(waiter, simpy.Event) for waiter in waiters):
+            self.relations.unattended.append(number)
+
     def process_waited(self, process: Any, began: float) -> None:
         """Record that a plain event has ended a wait; simultaneous waits count once."""
         now = self.env._now
@@ -238,13 +282,20 @@ class Run:
             if self._held_back:
                 self.name_resources()
             self._woken[process] = self.sim._now = now
+            self.relations.sleeps.extend((self.living[process][1], began, now))
             self._emit_wait(self.living[process][0], now - began)
 
     def _process_ended(self, process: Any) -> None:
         self._woken.pop(process, None)
         if self._held_back:
             self.name_resources()
-        name, number, began = self.living.pop(process)
+        name, number, began, callbacks = self.living.pop(process)
+        relations = self.relations
+        if len(callbacks) > 1 and self._is_awaited(number, callbacks):
+            relations.joined.append(number)
+        if relations.hands or relations.inherited:
+            relations.hands.pop(number, None)
+            relations.inherited.pop(number, None)
         now = self._ends[number] = self.sim._now = self.env._now
         self.lineage.ended(process)
         self._emit_process(name, "ended" if process._ok else "failed", number, now - began)
@@ -323,6 +374,11 @@ class Run:
             "requesters": self.requesters.tobytes(),
             "stores": tuple(ledger.facts(name, at_work) for name, ledger in stores),
             "handovers": self._handovers.tobytes(),
+            "entities": self.relations.facts(
+                number
+                for _, number, _, callbacks in self.living.values()
+                if self._is_awaited(number, callbacks)
+            ),
         }
 
     def _end_open_waits(self) -> None:
@@ -334,8 +390,13 @@ class Run:
             return
         for process in self.living:
             waiters = getattr(process._target, "callbacks", None)
-            if isinstance(waiters, Waiters) and other_references(vars(process), "_target"):
+            if not isinstance(waiters, Waiters):
+                continue
+            if other_references(vars(process), "_target"):
                 waiters.end_waits(self)
+            else:
+                for began in waiters.starts:
+                    self.relations.sleeps.extend((self.own_number(process), began, math.inf))
 
     def _losses(self) -> list[tuple[list[Watch], str, str]]:
         """Return the resources whose changes were missed, what was missed, and why."""
@@ -351,6 +412,13 @@ class Run:
         """Return the time; that of the last event, if the model ran to an infinite timeout."""
         now: float = self.env._now
         return now if math.isfinite(now) else self.sim._now
+
+
+def _is_part_of(event: Any, target: Any) -> bool:
+    """Return whether an event is the one that a process waits for, or in its condition."""
+    return event is target or (
+        isinstance(target, Condition) and any(_is_part_of(event, each) for each in target._events)
+    )
 
 
 def _ignore(*_fields: object) -> None:

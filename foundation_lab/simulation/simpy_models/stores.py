@@ -8,7 +8,6 @@ goods, which customers take away. A model can state the role as the attribute `r
 from __future__ import annotations
 
 import math
-import weakref
 from array import array
 from collections import Counter, defaultdict, deque
 from typing import TYPE_CHECKING, Any, Final
@@ -16,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from foundation_lab.simulation.simpy_models.lineage import Path
+from foundation_lab.simulation.simpy_models.relations import is_remembered, remembered
 from foundation_lab.telemetry.store_facts import POOL, QUEUE, ROLES, STOCK, StoreFacts
 
 if TYPE_CHECKING:
@@ -29,26 +29,11 @@ _TOKENS: Final = (str, bytes, int, float, tuple, type(None))
 """Values of these types are often constants, so that one object stands for many items."""
 
 
-class _Reference(weakref.ref[Any]):
-    """A weak reference of the ledger; an item may be one of the model's own."""
-
-    __slots__ = ()
-
-
-def _remembered(item: Any) -> Any:
-    """Return what recognises an item later. If possible, it does not keep the item alive."""
-    return _Reference(item) if type(item).__weakrefoffset__ else item
-
-
-def _is(remembered: Any, item: Any) -> bool:
-    """Return whether an item is the remembered one, and not a new one with the same id."""
-    return (remembered() if type(remembered) is _Reference else remembered) is item
-
-
 class _Stay(msgspec.Struct, eq=False, gc=False):
     """One stay of an item in the store; see `STAY_FIELDS`.
 
     Attributes:
+        number: The number of the item in `EntityFacts`.
         path: How a new item came here, while it is in the store.
         key: The id of the item that its taker got, until another item has it.
         kind_of_taker: The name of the process that took it.
@@ -58,6 +43,7 @@ class _Stay(msgspec.Struct, eq=False, gc=False):
 
     entered: float
     put: int
+    number: int
     path: Path = ()
     left: float = math.inf
     key: int | None = None
@@ -80,7 +66,8 @@ class Ledger:
 
     def __init__(self, run: Run, store: Any) -> None:
         self._run, self._store, self._env = run, store, run.env
-        self._created = run.env._now
+        self._created, self._relations = run.env._now, run.relations
+        self._added = array("i")
         self._stays: list[_Stay] = []
         self._inside: dict[int, deque[_Stay]] = defaultdict(deque)  # by the id of the item
         self._level = 0
@@ -99,6 +86,12 @@ class Ledger:
     def asked(self, get: int) -> None:
         """Note a request for an item."""
         self._resume(self._run.requesters[get - 1])
+
+    def offered(self, item: Any, number: int, process: Any, putter: int) -> None:
+        """Note that a process wants to put an item; the store may still be full."""
+        relations = self._relations
+        if relations.inherited or putter in relations.hands:
+            relations.offered(number, item, self, self._run.own_number(process), putter)
 
     def granted(self, request: Any, number: int, action: str) -> None:
         """Note a put or a get that has changed the items."""
@@ -168,7 +161,10 @@ class Ledger:
 
     def _enter(self, item: Any, put: int, process: Any, putter: int) -> None:
         now, key = self._env._now, id(item)
-        stay = _Stay(now, put)
+        stay = _Stay(now, put, put or self._relations.added(self._run.own_number(process)))
+        if not put:
+            self._added.append(stay.number)
+            self.offered(item, stay.number, process, putter)
         if key in self._inside:  # the same object twice is a token, which identifies no item
             self._founders.pop(key, None)
         if borrowed := self._returned_stay(item, process, putter):
@@ -178,7 +174,7 @@ class Ledger:
         elif now == self._created and (process is None or not isinstance(item, _TOKENS)):
             self._first_items += 1
             if key not in self._inside:
-                self._founders[key] = _remembered(item)
+                self._founders[key] = remembered(item)
         else:
             self._newcomers += 1
             stay.path = self._run.lineage.path_of_item(process, put) if put else ()
@@ -192,11 +188,15 @@ class Ledger:
             return None
         key = id(item)
         same_item = self._stays_outside(item) if key in self._outside_by_item else []
-        if same_item and key in self._founders and _is(self._founders[key], item):
+        if same_item and key in self._founders and is_remembered(self._founders[key], item):
             return same_item[0]  # any process can return one of the first items
         for taker in (putter, *self._run.lineage.ancestors(process)):
             if held := self._outside_by_taker.get(taker):
-                own = [stay for stay in held if _is(self._outside[stay], item)] if same_item else []
+                own = (
+                    [stay for stay in held if is_remembered(self._outside[stay], item)]
+                    if same_item
+                    else []
+                )
                 # A pool that is filled at the start may get a new token for the one that it lent.
                 # In a store that begins empty, another item is rather an answer or a further job.
                 if own or self._first_items:
@@ -210,7 +210,9 @@ class Ledger:
     def _stays_outside(self, item: Any) -> list[_Stay]:
         """Return the stays after which this very item was taken, the oldest first."""
         stays = self._outside_by_item.get(id(item), [])
-        while stays and not _is(self._outside[stays[0]], item):  # a freed item had the same id
+        while stays and not is_remembered(
+            self._outside[stays[0]], item
+        ):  # a freed item had the same id
             _unlist(self._outside_by_item, id(item), freed := stays[0])
             freed.key = None
         return stays
@@ -233,7 +235,9 @@ class Ledger:
         self._last_take[taker] = stay
         self._run.lineage.took(process, stay.path)
         stay.path = ()
-        stay.key, self._outside[stay] = id(item), _remembered(item)
+        stay.key, self._outside[stay] = id(item), (memory := remembered(item))
+        if taker:
+            self._relations.took(taker, self, stay.number, item, memory)
         self._outside_by_item.setdefault(id(item), []).append(stay)
         self._outside_by_taker.setdefault(taker, []).append(stay)
         if len(self._outside) > self._first_items + _MOST_REMEMBERED:
@@ -279,7 +283,7 @@ class Ledger:
                 done = math.inf if may_return and stay.taker in at_work else stay.left
             rows.extend((stay.entered, stay.left, done, stay.put, stay.get, stay.put_back))
             rows.append(stay.taker)
-        return StoreFacts(name, role, rows.tobytes())
+        return StoreFacts(name, role, rows.tobytes(), self._added.tobytes())
 
     def _role(self, taken: list[_Stay], at_work: set[int]) -> str:
         kept = [stay for stay in taken if stay.returned == math.inf]

@@ -115,6 +115,9 @@ class _ResourceLog:
     def released(self, request: int, process: object) -> None:
         """Ignore which process ends a hold; the events of its request identify it."""
 
+    def wait_ended(self, number: int, request: object) -> None:
+        """Ignore whether a process still waited; only `lab.record` follows processes."""
+
     def priority_given(self, request: int, priority: object) -> None:
         """Ignore a priority; only `lab.record` gives figures for each."""
 

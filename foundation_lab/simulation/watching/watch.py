@@ -130,6 +130,8 @@ class Watch:
             elif request in waiting:
                 number, began, owner, action = waiting.pop(request)
                 now = sim._now = env._now
+                if now != began and getattr(request.proc, "_target", None) is not request:
+                    self._run.wait_ended(number, request)
                 self.emit(
                     self.name, "granted", action, owner, number, now - began,
                     level(), len(waiting), sized._capacity,
@@ -179,9 +181,9 @@ class Watch:
             number, process = next(numbers), request.proc
             owner: str | None
             if process in living:
-                owner, requester, _ = living[process]
-                if len(process.callbacks) > 1:  # beside the recorder's
-                    requester = self._run.principal_of(process)
+                owner, requester, _, callbacks = living[process]
+                if len(callbacks) > 1:  # beside the recorder's
+                    requester = self._run.requested_by_awaited(number, process)
             else:
                 owner, requester = getattr(process, "name", None), 0
             requesters.append(requester)
@@ -242,6 +244,7 @@ class Watch:
         is_own = process is not None and (
             process is self._env._active_proc or process.target is request
         )
+        self._run.wait_ended(since[0], request)
         key = (process, since[3]) if is_own else request
         self._withdrawn.setdefault(key, {})[request] = since
         self._changed(change, since)
@@ -326,10 +329,16 @@ class StoreWatch(Watch):
         queue = self._replace_queue(name, action)
         plain_pop, watched_append = partial(type(queue).pop, queue), queue.append
         env, sim, store, waiting = self._env, self._sim, self.resource, self._waiting
+        requesters = self._run.requesters
 
         def append(request: Any) -> None:
             watched_append(request)
-            self.ledger.asked(waiting[request][0])
+            number = waiting[request][0]
+            if action == "get":
+                self.ledger.asked(number)
+            else:
+                item = getattr(request, "item", None)
+                self.ledger.offered(item, number, request.proc, requesters[number - 1])
 
         def pop(index: int = -1) -> Any:
             request = plain_pop(index)
@@ -338,6 +347,8 @@ class StoreWatch(Watch):
             elif request in waiting:
                 number, began, owner, _ = waiting.pop(request)
                 now = sim._now = env._now
+                if now != began and getattr(request.proc, "_target", None) is not request:
+                    self._run.wait_ended(number, request)
                 self.emit(
                     self.name, "granted", action, owner, number, now - began,
                     self.level(), len(waiting), store._capacity,
@@ -345,9 +356,7 @@ class StoreWatch(Watch):
                 self.ledger.granted(request, number, action)
             return request
 
-        queue.pop = pop
-        if action == "get":
-            queue.append = append
+        queue.append, queue.pop = append, pop
 
     def _replace_lists(self) -> None:
         super()._replace_lists()
@@ -408,6 +417,8 @@ class SlotWatch(Watch):
 
     def _grant(self, request: Any) -> None:
         since = self._waiting.pop(request)
+        if since[1] != self._env._now:
+            self._run.wait_ended(since[0], request)
         self._holding[request] = since[0], self._env._now, *since[2:], since[1]
         self._changed("granted", since)
 
@@ -442,6 +453,8 @@ class SlotWatch(Watch):
             number, began, owner, action = waiting.pop(request)
             now = sim._now = env._now
             holding[request] = number, now, owner, action, began
+            if now != began and getattr(request.proc, "_target", None) is not request:
+                self._run.wait_ended(number, request)
             self.emit(
                 self.name, "granted", action, owner, number, now - began,
                 len(users), len(waiting), sized._capacity,

@@ -1,0 +1,165 @@
+"""Notes the `EntityFacts` of a run: who started whom, who waited, and which items were passed on.
+
+Only observations are noted here. `foundation_lab.recording.entities` decides what they mean.
+"""
+
+from __future__ import annotations
+
+import weakref
+from array import array
+from typing import TYPE_CHECKING, Any, Final
+
+from simpy import PriorityItem
+
+from foundation_lab.telemetry.entity_facts import EntityFacts
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+_LARGEST_HAND: Final = 10_000
+"""The most items that are remembered for a process that takes them, and passes none on."""
+
+_MOST_INHERITED: Final = 8
+"""The hands that a process inherits; they would pile up if each process starts the next one."""
+
+_BUNDLES: Final = (tuple, list)
+"""An item of these types passes on the objects in it."""
+
+_CONSTANTS: Final = (int, bool, type(None))
+"""Two tuples that share a value of these types, such as a priority, may still be unrelated."""
+
+_Objects = dict[int, tuple[int, Any, bool]]
+"""By the id of an object: the number of its item, what recognises the object, and whether it is
+the item itself rather than one of its parts. The number is 0 if several items have this part."""
+
+
+class _Reference(weakref.ref[Any]):
+    """A weak reference of the recorder; an item may be one of the model's own."""
+
+    __slots__ = ()
+
+
+def remembered(item: Any) -> Any:
+    """Return what recognises an item later. If possible, it does not keep the item alive."""
+    return _Reference(item) if type(item).__weakrefoffset__ else item
+
+
+def is_remembered(memory: Any, item: Any) -> bool:
+    """Return whether an item is the remembered one, and not a new one with the same id."""
+    return (memory() if type(memory) is _Reference else memory) is item
+
+
+class _Hand:
+    """The items that a process has taken from one store since it last put something."""
+
+    __slots__ = ("has_put", "latest", "objects")
+
+    def __init__(self) -> None:
+        self.objects: _Objects = {}
+        self.latest = 0
+        self.has_put = False
+
+
+_NO_HANDS: Final[dict[object, _Hand]] = {}
+
+
+class Relations:
+    """The relations between the processes and items of one environment.
+
+    Attributes:
+        starters, awaited, joined, askers, unattended, sleeps: See `EntityFacts`.
+        hands: By process and store, the items that it has taken; the store of the last take last.
+        inherited: By process, the items that its starter had when it started it.
+    """
+
+    def __init__(self) -> None:
+        self.starters, self.awaited, self.joined = array("i"), array("i"), array("i")
+        self.askers, self.unattended, self.sleeps = array("i"), array("i"), array("d")
+        self.hands: dict[int, dict[object, _Hand]] = {}
+        self.inherited: dict[int, list[_Objects]] = {}
+        self._adders, self._started_for, self._passed_on = array("i"), array("i"), array("i")
+
+    def inherit(self, process: int, starter: int, principal: int) -> None:
+        """Note the items with which a process is started.
+
+        Args:
+            process: The new process.
+            starter: The process that starts it.
+            principal: The process on whose behalf the starter acts.
+        """
+        known = self.inherited.get(starter, [])[:_MOST_INHERITED]
+        for hand in self.hands.get(principal, _NO_HANDS).values():
+            self._started_for.extend((process, hand.latest))
+            known.insert(0, hand.objects)
+        if known:
+            self.inherited[process] = known
+
+    def took(self, taker: int, store: object, number: int, item: Any, memory: Any) -> None:
+        """Note that a process has taken an item, which `memory` recognises."""
+        hands = self.hands.get(taker)
+        if hands is None:
+            hands = self.hands[taker] = {}
+        if type(item) is PriorityItem:
+            memory = remembered(item := item.item)
+        hand = hands[store] = hands.pop(store, None) or _Hand()
+        objects, key = hand.objects, id(item)
+        # The processes that were started with the earlier items keep the earlier dictionary.
+        if (
+            hand.has_put
+            or len(objects) >= _LARGEST_HAND
+            or (key in objects and is_remembered(objects[key][1], item))
+        ):
+            objects = hand.objects = {}
+            hand.has_put = False
+        hand.latest, objects[key] = number, (number, memory, True)
+        if isinstance(item, _BUNDLES):
+            for part in item:
+                is_shared = id(part) in objects and is_remembered(objects[id(part)][1], part)
+                is_shared = is_shared and objects[id(part)][0] != number
+                objects[id(part)] = 0 if is_shared else number, remembered(part), False
+
+    def added(self, process: int) -> int:
+        """Return the number of an item that a process has added without a put."""
+        self._adders.append(process)
+        return -len(self._adders)
+
+    def offered(self, number: int, item: Any, store: object, process: int, principal: int) -> None:
+        """Note the earlier items that an item continues, when a process puts it into a store."""
+        hands, known = self.hands.get(principal, _NO_HANDS), []
+        for hand in reversed(hands.values()):
+            known.append(hand.objects)
+            # Returning a tool to its own store says nothing about the items from other stores.
+            if store not in hands or hand is hands[store]:
+                hand.has_put = True
+        known += self.inherited.get(process, ())
+        if type(item) is PriorityItem:
+            item = item.item
+        if earlier := _number_of(item, known):
+            self._passed_on.extend((number, earlier))
+        elif isinstance(item, _BUNDLES):
+            for earlier in dict.fromkeys(_number_of(part, known, is_part=True) for part in item):
+                if earlier:
+                    self._passed_on.extend((number, earlier))
+
+    def facts(self, awaited_now: Iterable[int]) -> EntityFacts:
+        """Return the relations so far, given the living processes that their starter waits for."""
+        return EntityFacts(
+            starters=self.starters.tobytes(),
+            awaited=self.awaited.tobytes(),
+            joined=(self.joined + array("i", awaited_now)).tobytes(),
+            askers=self.askers.tobytes(),
+            unattended=self.unattended.tobytes(),
+            adders=self._adders.tobytes(),
+            started_for=self._started_for.tobytes(),
+            passed_on=self._passed_on.tobytes(),
+            sleeps=self.sleeps.tobytes(),
+        )
+
+
+def _number_of(thing: Any, known: list[_Objects], *, is_part: bool = False) -> int:
+    """Return the number of the latest item that is or contains an object; 0 if there is none."""
+    for objects in known:
+        found = objects.get(id(thing))
+        if found is not None and is_remembered(found[1], thing):
+            return 0 if is_part and not found[2] and type(thing) in _CONSTANTS else found[0]
+    return 0
