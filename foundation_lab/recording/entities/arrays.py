@@ -1,0 +1,105 @@
+"""Searches and sums over arrays of times, each of which belongs to an owner such as a process."""
+
+from __future__ import annotations
+
+from typing import Any, TypeAlias
+
+import numpy as np
+
+Array: TypeAlias = np.ndarray[Any, np.dtype[Any]]
+
+
+def integers(packed: bytes) -> Array:
+    """Return packed integers of four bytes."""
+    return np.frombuffer(packed, np.int32).astype(np.int64)
+
+
+def pairs(packed: bytes) -> tuple[Array, Array]:
+    """Return the first and the second integers of packed pairs."""
+    both = integers(packed)
+    return both[::2], both[1::2]
+
+
+def marked(size: int, positions: Array) -> Array:
+    """Return a mask that is true at some positions."""
+    mask = np.zeros(size, bool)
+    mask[positions] = True
+    return mask
+
+
+def largest(size: int, owners: Array, values: Array) -> Array:
+    """Return the largest value of each owner; minus infinity if it has none."""
+    found = np.full(size, -np.inf)
+    np.maximum.at(found, owners, values.astype(float, copy=False))
+    return found
+
+
+def smallest(size: int, owners: Array, values: Array) -> Array:
+    """Return the smallest value of each owner; infinity if it has none."""
+    return -largest(size, owners, -values.astype(float, copy=False))
+
+
+def keys(owners: Array, times: Array) -> Array:
+    """Return values that sort by owner, and then by time, as complex numbers do."""
+    both = np.empty(len(owners), complex)
+    both.real, both.imag = owners, times
+    return both
+
+
+class Timeline:
+    """Finds records by their owner and their time.
+
+    Args:
+        owners, times: Those of each record.
+        records: The numbers of the records; their positions by default.
+    """
+
+    def __init__(self, owners: Array, times: Array, records: Array | None = None) -> None:
+        own = keys(owners, times)
+        order = np.argsort(own, kind="stable")
+        self._keys = np.append(own[order], np.inf)
+        self._records = np.append(order if records is None else records[order], -1)
+
+    def at(self, owners: Array, times: Array) -> Array:
+        """Return the first record of each owner at exactly a time; -1 if there is none."""
+        sought = keys(owners, times)
+        places = self._keys.searchsorted(sought)
+        return np.where(self._keys[places] == sought, self._records[places], -1)
+
+    def time_after(self, owners: Array, times: Array) -> Array:
+        """Return the next time of each owner that is later than a time; infinity if it has none."""
+        found = self._keys[self._keys.searchsorted(keys(owners, times), "right")]
+        return np.where(found.real == owners, found.imag, np.inf)
+
+    def between(self, owner: int, first: float, last: float) -> list[int]:
+        """Return the records of one owner from one time to another, both included."""
+        begin = self._keys.searchsorted(complex(owner, first))
+        end = self._keys.searchsorted(complex(owner, last), "right")
+        found: list[int] = self._records[begin:end].tolist()
+        return found
+
+
+def covered(size: int, owners: Array, starts: Array, ends: Array) -> Array:
+    """Return the time that the intervals of each owner cover; overlaps count once."""
+    has_length = ends > starts
+    owners, starts, ends = owners[has_length], starts[has_length], ends[has_length]
+    order = np.argsort(keys(owners, starts), kind="stable")
+    owners, starts, ends = owners[order], starts[order], ends[order]
+    before = np.roll(np.maximum.accumulate(keys(owners, ends)), 1)
+    before[:1] = -1
+    begins = np.where(before.real == owners, np.maximum(starts, before.imag), starts)
+    return np.bincount(owners, (ends - begins).clip(0), size).astype(float)
+
+
+def spread(values: Array, sources: Array, targets: Array) -> Array:
+    """Raise each value to the largest one from which a chain of links leads to it.
+
+    One pass suffices if each link comes after those that lead to its source.
+    """
+    while (values[sources] > values[targets]).any():
+        listed = values.tolist()
+        for source, target in zip(sources.tolist(), targets.tolist(), strict=True):
+            if listed[source] > listed[target]:  # noqa: PLR1730  (a call takes twice as long)
+                listed[target] = listed[source]
+        values = np.array(listed, values.dtype)
+    return values

@@ -1,0 +1,291 @@
+"""When a worker is done with an item that it took from a queue.
+
+It is done when it passes the same object on. Otherwise it is done when it asks for the next item,
+with three corrections: it may collect a batch first, take turns between stores, or wait for
+something that only the next item needs.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.recording.entities.arrays import (
+    Array,
+    Timeline,
+    largest,
+    marked,
+    pairs,
+    smallest,
+)
+from foundation_lab.recording.entities.roles import roles_of
+from foundation_lab.recording.entities.tables import (
+    GET,
+    SLOT,
+    items_of,
+    once_per_recording,
+    processes_of,
+    relations_of,
+    requests_of,
+    sleeps_of,
+)
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+_LONGEST_RECIPE: Final = 32
+"""The most items that an assembler is expected to take for one product."""
+
+
+class Handling(NamedTuple):
+    """What workers did with the items of queues.
+
+    Attributes:
+        done: For each item, when its worker was done with it; or when it was removed.
+        is_passed: For each item, whether its worker passed it on to another store.
+        is_untouched: For each item, whether its worker spent no time on it, other than waiting.
+        item, process: Pairs of an item and a process that its worker started for it.
+    """
+
+    done: Array
+    is_passed: Array
+    is_untouched: Array
+    item: Array
+    process: Array
+
+
+class _Asks(NamedTuple):
+    """The gets of queues, and the items that were taken without one.
+
+    Attributes:
+        item: The item that it brought, or -1.
+        was_last: Whether it left the store empty.
+    """
+
+    taker: Array
+    store: Array
+    asked: Array
+    answered: Array
+    item: Array
+    was_last: Array
+
+    def take(self, chosen: Array) -> _Asks:
+        return _Asks(*(column[chosen] for column in self))
+
+
+@once_per_recording
+def handling_of(recording: Recording) -> Handling:
+    """Return what became of the items in a recording."""
+    items, processes = items_of(recording), processes_of(recording)
+    size = len(items.number)
+    if not items.is_queued.any():
+        no, none = np.zeros(size, bool), np.zeros(0, int)
+        return Handling(items.left, no, no, none, none)
+    process, item = _started_for(recording)
+    passed = _passed_at(recording)
+    is_passed = passed > -np.inf
+    asks = _asks_of(recording)
+    resumed = _without_idle_time(recording, asks, _resumed(recording, asks))
+
+    # An item's position is -1 for a get without one, so these arrays have a further place.
+    is_in_time = processes.start[process] <= _by_item(size, asks, resumed, items.left)[item]
+    is_in_time |= _by_item(size, asks, resumed == asks.answered, np.zeros(size, bool))[item]
+    process, item = process[is_in_time], item[is_in_time]
+    handed = np.append(largest(size, item, processes.start[process]), -np.inf)[asks.item]
+    passed = np.append(passed, -np.inf)[asks.item]
+    finished = np.where(passed > -np.inf, passed, np.maximum(resumed, handed))
+    is_final = (resumed > asks.answered) | (passed > -np.inf) | (handed > -np.inf)
+    last = _last_of_batches(recording, asks, is_final)
+
+    done = _by_item(size, asks, finished[last], items.left)
+    is_untouched = _by_item(size, asks, _only_waited(recording, asks, finished)[last], ~is_passed)
+    leader = _by_item(size, asks, asks.item[last], np.arange(size))
+    item, process = _for_batches(leader, item, process)
+    is_current = _is_current(recording, done, item, process)
+    return Handling(
+        done, is_passed, is_untouched & ~is_passed, item[is_current], process[is_current]
+    )
+
+
+def _by_item(size: int, asks: _Asks, values: Array, defaults: Array) -> Array:
+    found = np.append(defaults, defaults[:1])
+    found[asks.item] = values
+    return found[:size]
+
+
+def _started_for(recording: Recording) -> tuple[Array, Array]:
+    """Return pairs of a process and the latest item of a queue that its starter had taken."""
+    items, processes = items_of(recording), processes_of(recording)
+    process, numbers = pairs(relations_of(recording).started_for)
+    item, is_worker = items.positions(numbers), roles_of(recording).is_worker[processes.kind]
+    is_of_worker = is_worker[items.taker[item]] & ~is_worker[process]
+    chosen = (item >= 0) & items.is_queued[item] & items.is_taken[item] & is_of_worker
+    return process[chosen], item[chosen]
+
+
+def _passed_at(recording: Recording) -> Array:
+    """Return when each item's worker had got rid of it by a put; minus infinity if it has not."""
+    items, requests = items_of(recording), requests_of(recording)
+    numbers, earlier_numbers = pairs(relations_of(recording).passed_on)
+    later, earlier = items.positions(numbers), items.positions(earlier_numbers)
+    put = numbers.clip(0)
+    putter = np.where(numbers > 0, requests.principal[put], items.putter[later])
+    time = np.where(numbers > 0, requests.asked[put], items.start[later])
+    # A worker that has asked for something since then did not wait for its put.
+    went_on = largest(
+        len(processes_of(recording).kind), requests.principal, np.arange(len(requests.asked))
+    )
+    is_pending = requests.answered[put] == np.inf
+    is_blocked = (numbers > 0) & requests.is_attended[put] & ~(is_pending & (went_on[putter] > put))
+    time = np.where(is_blocked, requests.answered[put], time)
+    is_own = (earlier >= 0) & (putter == items.taker[earlier]) & items.is_taken[earlier]
+    return largest(len(items.number), earlier[is_own], time[is_own])
+
+
+def _asks_of(recording: Recording) -> _Asks:
+    """Return the asks of each taker at each store, in their order."""
+    items, requests = items_of(recording), requests_of(recording)
+    gets = requests.at_queues(GET)
+    item_of = np.full(len(requests.asked), -1)
+    item_of[items.get] = np.arange(len(items.get))
+    popped = np.flatnonzero(items.is_queued & items.is_taken & (items.get == 0))
+    asks = _Asks(
+        taker=np.append(requests.principal[gets], items.taker[popped]),
+        store=np.append(requests.resource[gets], items.store[popped]),
+        asked=np.append(requests.asked[gets], items.left[popped]),
+        answered=np.append(requests.answered[gets], items.left[popped]),
+        item=np.append(item_of[gets], popped),
+        was_last=np.append(requests.level[gets] == 0, np.ones(len(popped), bool)),
+    )
+    return asks.take(np.lexsort((asks.asked, asks.store, asks.taker)))
+
+
+def _has_next(asks: _Asks) -> Array:
+    """Return whether the next ask is of the same taker and store."""
+    found = np.zeros(len(asks.taker), bool)
+    found[:-1] = (asks.taker[1:] == asks.taker[:-1]) & (asks.store[1:] == asks.store[:-1])
+    return found
+
+
+def _resumed(recording: Recording, asks: _Asks) -> Array:
+    """Return when the taker was ready for another item after each ask."""
+    processes, sleeps = processes_of(recording), sleeps_of(recording)
+    for_ever = sleeps.end == np.inf
+    stopped = smallest(len(processes.end), sleeps.process[for_ever], sleeps.start[for_ever])
+    has_next = _has_next(asks)
+    resumed = np.where(
+        has_next, np.roll(asks.asked, -1), np.minimum(processes.end, stopped)[asks.taker]
+    )
+    stores = np.bincount(asks.taker[~has_next], minlength=len(processes.end))
+    for taker in np.flatnonzero((stores > 1) & roles_of(recording).is_worker[processes.kind]):
+        own = np.arange(*asks.taker.searchsorted([taker, taker + 1]))
+        own = own[np.argsort(asks.asked[own], kind="stable")]
+        resumed[own] = np.minimum(resumed[own], _next_turns(asks.take(own)))
+    # A taker that is not recorded, or that asks ahead, is not known to spend time on an item.
+    return np.where(asks.taker > 0, np.maximum(resumed, asks.answered), asks.answered)
+
+
+def _next_turns(asks: _Asks) -> Array:
+    """Return when a worker of several stores came back to any of them, after some work."""
+    order, periods = asks.store, range(2, min(len(asks.store) // 2, _LONGEST_RECIPE) + 1)
+    has_recipe = any((order[period:] == order[:-period]).all() for period in periods)
+    if has_recipe and (asks.answered > asks.asked).any():  # it needs an item from each store
+        return np.full(len(order), np.inf)
+    next_ask = np.append(asks.asked[1:], np.inf)
+    after_work = np.where(next_ask > np.maximum.accumulate(asks.answered), next_ask, np.inf)
+    return np.minimum.accumulate(after_work[::-1])[::-1]
+
+
+def _without_idle_time(recording: Recording, asks: _Asks, resumed: Array) -> Array:
+    """Return when the work ended, if the taker then waited for a slot or for a wake-up call."""
+    requests, items, sleeps = requests_of(recording), items_of(recording), sleeps_of(recording)
+    is_kept = (requests.asked < requests.answered) & (requests.answered < requests.released)
+    kept = np.flatnonzero((requests.action == SLOT) & requests.is_granted & is_kept)
+    slot = Timeline(requests.principal[kept], requests.answered[kept], kept).at(asks.taker, resumed)
+    idle_from = np.where(slot >= 0, requests.asked[slot], resumed)
+    if len(sleeps.end) > 1:
+        by_end = Timeline(sleeps.process, sleeps.end)
+        sleep = by_end.at(asks.taker, np.minimum(resumed, recording.facts.until))
+        taken = np.flatnonzero(items.is_queued & (items.entered == items.left))
+        is_woken = Timeline(items.taker[taken], items.left[taken]).at(asks.taker, resumed) >= 0
+        is_woken &= sleep >= 0
+        is_woken |= np.isin(asks.taker, asks.taker[is_woken]) & (resumed == np.inf) & (sleep >= 0)
+        idle_from = np.where(is_woken, sleeps.start[sleep], idle_from)
+    return np.where(idle_from >= asks.answered, idle_from, resumed)
+
+
+def _last_of_batches(recording: Recording, asks: _Asks, is_final: Array) -> Array:
+    """Return for each ask the last one of its batch; itself if its worker collects no batches.
+
+    A worker that discards some items also takes several without a pause. But a batch only ends when
+    it is full, when the wait for more is given up, or when the store is empty and nobody waits.
+    """
+    places = np.arange(len(is_final))
+    is_last = is_final | ~_has_next(asks)
+    lasts = np.flatnonzero(is_last)
+    batch = np.cumsum(is_last) - is_last
+    sizes = np.bincount(batch[asks.item >= 0], minlength=len(lasts))
+    kinds = processes_of(recording).kind[asks.taker[lasts]]
+    _, crew = np.unique(
+        kinds * (asks.store.max(initial=0) + 1) + asks.store[lasts], return_inverse=True
+    )
+    crews = crew.max(initial=0) + 1
+    is_complete = is_final[lasts] & (sizes > 0) & (asks.answered[lasts] < np.inf)
+    full = largest(crews, crew[is_complete], sizes[is_complete])
+    is_later = ~np.roll(is_last, 1) & (asks.answered > asks.asked) & (asks.item >= 0)
+    waits_for_more = marked(crews, crew[batch[is_later]])
+    is_explained = (sizes == full[crew]) | (asks.item[lasts] < 0)
+    is_explained |= asks.was_last[lasts] & ~waits_for_more[crew]
+    has_batches = (full > 0) & ~marked(crews, crew[is_complete & ~is_explained])
+    return np.where(has_batches[crew[batch]], lasts[batch], places)
+
+
+def _only_waited(recording: Recording, asks: _Asks, finished: Array) -> Array:
+    """Return whether no time passed after each ask, other than in one wait."""
+    requests = requests_of(recording)
+    slow = np.flatnonzero((requests.answered > requests.asked) & (requests.action >= 0))
+    wait = Timeline(requests.principal[slow], requests.asked[slow], slow).at(
+        asks.taker, asks.answered
+    )
+    found: Array = (finished == asks.answered) | (
+        (wait >= 0) & (requests.answered[wait] == finished)
+    )
+    return found
+
+
+def _for_batches(leader: Array, item: Array, process: Array) -> tuple[Array, Array]:
+    """Add the other items of a batch to the pairs of its last item and a process."""
+    order = np.argsort(leader, kind="stable")
+    first, end = (leader[order].searchsorted(item, side) for side in ("left", "right"))
+    sizes = end - first
+    within = np.arange(sizes.sum()) - (np.cumsum(sizes) - sizes).repeat(sizes)
+    return order[first.repeat(sizes) + within], process.repeat(sizes)
+
+
+def _is_current(recording: Recording, done: Array, item: Array, process: Array) -> Array:
+    """Return whether a worker still had an item when it started a process.
+
+    At the instant at which it turns from one store to another, only the later item counts.
+    """
+    processes, items = processes_of(recording), items_of(recording)
+    start, size = processes.start[process], len(processes.start)
+    has_turned = largest(size, process, items.left[item])[process] == start
+    was_worked_on = (items.left[item] < start) & (done[item] == start)
+    is_other = items.store[item] != _store_of_latest(recording, item, process)[process]
+    is_first = smallest(len(done), item, process)[item] == process
+    is_over = has_turned & is_other & (done[item] == start) & ~is_first
+    is_over |= (
+        has_turned
+        & is_other
+        & was_worked_on
+        & (largest(size, process, done[item])[process] > start)
+    )
+    found: Array = (start <= done[item]) & ~is_over
+    return found
+
+
+def _store_of_latest(recording: Recording, item: Array, process: Array) -> Array:
+    stores = np.zeros(len(processes_of(recording).start), int)
+    stores[process] = items_of(recording).store[item]  # the latest comes last
+    return stores

@@ -1,0 +1,88 @@
+"""The journeys of a SimPy model: the time that each entity spends in the system.
+
+A journey begins with a process or with an item in a queue, and ends with the last part that
+continues it; `links` finds these parts.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.recording.entities.arrays import Array, marked, spread
+from foundation_lab.recording.entities.frames import (
+    ERROR,
+    OK,
+    after_warm_up,
+    core_columns,
+    finite,
+    record_again,
+    texts,
+)
+from foundation_lab.recording.entities.items import ends_of_items
+from foundation_lab.recording.entities.links import links_of
+from foundation_lab.recording.entities.tables import items_of, processes_of
+from foundation_lab.recording.entities.waits import waits_of
+from foundation_lab.telemetry.events import simpy
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+
+def has_journeys(recording: Recording) -> bool:
+    """Return whether a recording states what `journeys` needs; those of version 0.6.0 do not."""
+    return recording.facts.entities is not None
+
+
+def journeys(recording: Recording) -> pl.DataFrame:
+    """Return the journeys that began after the warm-up.
+
+    `client` and `service` are the kind of the first process or the name of the first store.
+    `response_time` is the duration of that process or item, and `part` identifies it for `steps`.
+
+    Raises:
+        ValueError: The recording is of an earlier version.
+    """
+    is_of_model = any(name.startswith(simpy.PREFIX) for name in recording.counts)
+    if is_of_model and not has_journeys(recording):
+        raise record_again("its journeys")
+    links, processes = links_of(recording), processes_of(recording)
+    roots = np.flatnonzero(links.is_root)
+    takes_time = marked(
+        len(links.names), links.label[roots[links.reach[roots] > links.start[roots]]]
+    )
+    counts = takes_time[links.label[roots]] | (roots >= len(processes.end))
+    roots = roots[counts & after_warm_up(recording, links.start[roots])]
+    roots = roots[np.lexsort((links.start[roots], links.reach[roots]))]
+    start, first_end = links.start[roots], np.append(processes.end, ends_of_items(recording).end)
+    end = np.maximum(links.reach[roots], first_end[roots])
+    name = texts("service", links.names, links.label[roots])
+    return pl.DataFrame(
+        [
+            *core_columns(recording, start, end, _endings(recording)[roots]),
+            name,
+            name.alias("client"),
+            finite("response_time", first_end[roots] - start),
+            pl.Series("part", roots),
+        ]
+    )
+
+
+def _endings(recording: Recording) -> Array:
+    """Return for each part the worst ending among itself and the parts that it depends on."""
+    links, waits, items = links_of(recording), waits_of(recording), items_of(recording)
+    parent, child = links.parent, links.child
+    ending = np.append(waits.ending, ends_of_items(recording).own_ending)
+    # A part that is awaited, or that ends first, leaves the outcome to its parent.
+    is_awaited = np.append(processes_of(recording).is_awaited, np.zeros(len(items.start), bool))
+    is_minor = is_awaited[child] | (links.end[child] < links.end[parent])
+    ending[child[is_minor]] = OK
+    # Giving up is not final if the entity goes on to be served elsewhere.
+    has_given_up = (ending[parent] != OK) & (ending[parent] != ERROR)
+    goes_on = has_given_up & (links.start[child] >= links.end[parent])
+    if goes_on.any():
+        is_served = spread(np.append(waits.is_served, items.is_taken), child, parent)
+        ending[parent[goes_on & is_served[child]]] = OK
+    return spread(ending, child, parent)

@@ -1,0 +1,261 @@
+"""Where the time of a process, an item or a journey went: the steps on its critical path."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from math import inf
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.recording.entities.arrays import Timeline, pairs
+from foundation_lab.recording.entities.frames import record_again
+from foundation_lab.recording.entities.links import links_of
+from foundation_lab.recording.entities.tables import (
+    SLOT,
+    items_of,
+    once_per_recording,
+    processes_of,
+    requests_of,
+)
+from foundation_lab.recording.entities.waits import waits_of
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.recording.recording import Recording
+
+_SCHEMA: Final = {
+    "journey": pl.Int64,
+    "stage": pl.String,
+    "is_waiting": pl.Boolean,
+    "start": pl.Float64,
+    "time": pl.Float64,
+}
+
+_DEEPEST: Final = 100
+"""Sub-processes are followed to this depth, so that a recursive model cannot exhaust the stack."""
+
+
+def steps(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
+    """Return the steps of some ended processes, store items or journeys.
+
+    The steps of a row are disjoint, in order, and cover it exactly; `journey` is its position. The
+    `stage` of a wait is the resource, container or store. That of service is the resource that was
+    acquired last, or the store whose worker has the item, or else the kind of the process. Of
+    parallel branches, the one that ended last counts.
+
+    Raises:
+        ValueError: The recording is of an earlier version.
+    """
+    if rows.is_empty():
+        return pl.DataFrame(schema=_SCHEMA)
+    if recording.facts.entities is None:
+        raise record_again("the steps of its work")
+    paths, found = _paths_of(recording), list[tuple[int, str, bool, float, float]]()
+    for journey, (part, start, end) in enumerate(rows.select("part", "start", "time").iter_rows()):
+        for step in paths.of_part(part, start, end, 0):
+            if step.end <= step.start:
+                continue
+            same = journey, step.stage, step.is_waiting
+            began = found.pop()[3] if found and found[-1][:3] == same else step.start
+            found.append((*same, began, step.end))
+    return pl.DataFrame(found, _SCHEMA, orient="row")
+
+
+class _Step(NamedTuple):
+    stage: str
+    start: float
+    end: float
+    is_waiting: bool = False
+
+
+class _Hold(NamedTuple):
+    """A slot or an item that a process has; the largest is the innermost."""
+
+    start: float
+    request: int
+    end: float
+    stage: str
+
+
+class _Delay(NamedTuple):
+    """Something that a process waited for: the `part` of a journey, or else a `request`."""
+
+    end: float
+    start: float
+    part: int = 0
+    request: int = 0
+
+
+class _Paths:
+    """Follows the critical paths in one recording."""
+
+    def __init__(self, recording: Recording) -> None:
+        self._processes = processes = processes_of(recording)
+        self._requests = requests = requests_of(recording)
+        self._items = items = items_of(recording)
+        self._waits = waits = waits_of(recording)
+        self._links = links = links_of(recording)
+        self._first_item = len(processes.kind)
+        made = np.flatnonzero(requests.action >= 0)
+        self._made = Timeline(requests.process[made], waits.start[made], made)
+        awaited = np.flatnonzero(processes.is_awaited)
+        put = np.flatnonzero(waits.awaited_until > -inf)
+        self._awaited = Timeline(
+            np.append(processes.starter[awaited], items.putter[put]),
+            np.append(processes.start[awaited], items.start[put]),
+            np.append(awaited, self._first_item + put),
+        )
+        self._awaited_until = np.append(waits.joined_until, waits.awaited_until)
+        self._children = Timeline(links.parent, links.start[links.child], links.child)
+        handed, carriers = pairs(recording.facts.handovers)
+        self._carried = Timeline(carriers, np.zeros(len(handed)), handed)
+
+    def of_part(self, part: int, start: float, end: float, depth: int) -> Iterator[_Step]:
+        """Yield the steps of a part, and of those that continue it, between two times."""
+        links = self._links
+        while links.end[part] < end and depth < _DEEPEST:
+            children = self._children.between(part, -inf, end)
+            child = max(children, key=lambda each: (links.reach[each], -each), default=None)
+            if child is None or links.reach[child] <= links.end[part]:
+                break
+            # A process that was started for an item may carry it to the next store.
+            if (handed := max(links.start[child], start)) > links.end[part]:
+                carriers = [each for each in children if links.start[each] < handed]
+                yield from self._carried_by(part, carriers, start, handed, depth)
+            else:
+                yield from self._of_own(part, start, handed, depth)
+            part, start = child, handed
+        yield from self._of_own(part, start, end, depth)
+
+    def _carried_by(
+        self, part: int, carriers: list[int], start: float, end: float, depth: int
+    ) -> Iterator[_Step]:
+        links = self._links
+        carrier = max(carriers, key=links.reach.__getitem__, default=None)
+        handed = end if carrier is None else max(links.start[carrier], start)
+        yield from self._of_own(part, start, handed, depth)
+        if carrier is not None:
+            yield from self.of_part(carrier, handed, end, depth + 1)
+
+    def _of_own(self, part: int, start: float, end: float, depth: int) -> Iterator[_Step]:
+        if part < self._first_item:
+            yield from self._of_process(part, start, end, self._holds_around(part), depth)
+            return
+        items, processes, item = self._items, self._processes, part - self._first_item
+        store, left = self._requests.names[items.store[item]], items.left[item]
+        taken = min(max(left, start), end)
+        yield _Step(store, start, taken, is_waiting=True)
+        worker = self._requests.process[items.get[item]] or items.taker[item]
+        while processes.end[worker] < end and processes.is_awaited[worker]:  # it only fetched
+            worker = processes.starter[worker]
+        held = [_Hold(left, items.get[item], inf, store)]
+        done = min(max(self._links.end[part], taken), end)
+        yield from self._of_process(worker, taken, done, held, depth, since=left)
+        yield _Step(store, done, end)
+
+    def _of_process(
+        self,
+        process: int,
+        start: float,
+        end: float,
+        outer: list[_Hold],
+        depth: int,
+        *,
+        since: float = -inf,
+    ) -> Iterator[_Step]:
+        """Yield the steps of a process between two times, given the holds of its callers."""
+        if end <= start:
+            return
+        holds = outer + self._holds(process, since, end, depth)
+        kind = self._processes.names[self._processes.kind[process]]
+        for delay in self._critical_delays(process, since, end, depth):
+            began, ended = max(delay.start, start), min(delay.end, end)
+            if ended <= began:
+                continue
+            yield from _service(holds, kind, start, began)
+            if delay.request:
+                stage = self._requests.names[self._requests.resource[delay.request]]
+                yield _Step(stage, began, ended, is_waiting=True)
+            elif delay.part < self._first_item:
+                inherited = [hold for hold in holds if hold.start <= began < hold.end]
+                yield from self._of_process(delay.part, began, ended, inherited, depth + 1)
+            else:
+                ended = max(min(ended, self._links.reach[delay.part]), began)
+                yield from self.of_part(delay.part, began, ended, depth + 1)
+            start = ended
+        yield from _service(holds, kind, start, end)
+
+    def _critical_delays(self, process: int, since: float, end: float, depth: int) -> list[_Delay]:
+        """Return the delays that held a process up, in order; of parallel ones, the last to end."""
+        if not process or depth >= _DEEPEST:
+            return []
+        waits, links = self._waits, self._links
+        delays = [
+            _Delay(waits.end[request], waits.start[request], request=request)
+            for request in self._made.between(process, since, end)
+        ] + [
+            _Delay(self._awaited_until[part], links.start[part], part)
+            for part in self._awaited.between(process, since, end)
+        ]
+        critical, limit = [], inf
+        for delay in sorted(delays, key=self._precedence, reverse=True):
+            if delay.start < min(delay.end, end) and delay.end <= limit:
+                critical.append(delay)
+                limit = delay.start
+        return critical[::-1]
+
+    def _precedence(self, delay: _Delay) -> tuple[float, bool, float]:
+        """Rank delays by their ends; at one instant, the winner of an any-of before its losers."""
+        requests, processes = self._requests, self._processes
+        if delay.request:
+            has_won = requests.is_granted[delay.request] & requests.is_attended[delay.request]
+        elif delay.part < self._first_item:
+            has_won = processes.is_joined[delay.part]
+        else:
+            return delay.end, False, self._links.reach[delay.part]
+        return delay.end, has_won, -delay.start
+
+    def _holds(self, process: int, since: float, end: float, depth: int) -> list[_Hold]:
+        """Return the slots of a process, including those that its sub-processes left to it."""
+        if not process or depth >= _DEEPEST:
+            return []
+        holds = self._as_holds(self._made.between(process, since, end))
+        for part in self._awaited.between(process, since, end):
+            if part < self._first_item and (ended := self._processes.end[part]) < end:
+                left = self._holds(part, -inf, ended, depth + 1)
+                holds += [hold for hold in left if hold.end > ended]
+        return holds
+
+    def _holds_around(self, process: int) -> list[_Hold]:
+        """Return the slots that a process releases for another one."""
+        return self._as_holds(self._carried.between(process, 0, 0))
+
+    def _as_holds(self, numbers: list[int]) -> list[_Hold]:
+        requests = self._requests
+        return [
+            _Hold(
+                requests.answered[each],
+                each,
+                requests.released[each],
+                requests.names[requests.resource[each]],
+            )
+            for each in numbers
+            if requests.action[each] == SLOT and requests.is_granted[each]
+        ]
+
+
+_paths_of = once_per_recording(_Paths)
+
+
+def _service(holds: list[_Hold], kind: str, start: float, end: float) -> Iterator[_Step]:
+    """Yield the steps of a time without waits, each under the innermost hold."""
+    if end <= start:
+        return
+    holds = [hold for hold in holds if hold.start < end and hold.end > start]
+    changes = {time for hold in holds for time in (hold.start, hold.end) if start < time < end}
+    for began, ended in pairwise([start, *sorted(changes), end]):
+        innermost = max((hold for hold in holds if hold.start <= began < hold.end), default=None)
+        yield _Step(kind if innermost is None else innermost.stage, began, ended)
