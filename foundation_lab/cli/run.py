@@ -534,3 +534,5 @@ def _refuse_what_needs_events(
         refuse(f"--report needs events, and this run keeps aggregates only; {remedy}")
     if any(each.from_ is not None or each.until is not None for each in objectives):
         refuse(f"the period of an objective needs events, and this run keeps none; {remedy}")
+    if any(each.needs_events for each in objectives):
+        refuse(f"an objective on journeys needs events, and this run keeps none; {remedy}")

@@ -61,8 +61,8 @@ Metrics = Annotated[
     _option(
         "--metric",
         "NAME",
-        "What to measure, such as success, p95, goodput, or the name of an event to count; may be "
-        "repeated.",
+        "What to measure, such as success, p95, goodput, journeys.p99, or the name of an event to "
+        "count; may be repeated.",
     ),
 ]
 AtMost = Annotated[
@@ -116,6 +116,12 @@ def sweep(
         int, typer.Option(metavar="N", help="The most seeds for --precision.", min=1)
     ] = 1000,
     metrics: Metrics = None,
+    journeys: Annotated[
+        bool,
+        typer.Option(
+            "--journeys", help="Also measure end-to-end latency: journeys.p99 and the like."
+        ),
+    ] = False,
     at_most: AtMost = None,
     at_least: AtLeast = None,
     seed: Seed = None,
@@ -159,6 +165,7 @@ def sweep(
             precision=precision,
             max_seeds=max_seeds,
             metrics=metrics or (),
+            journeys=journeys,
             at_most=_pairs("--at-most", at_most),
             at_least=_pairs("--at-least", at_least),
             retry_failed=retry_failed,

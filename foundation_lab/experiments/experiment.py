@@ -22,10 +22,17 @@ from foundation_lab.experiments.arguments import redacted
 from foundation_lab.experiments.cautions.broken import on_estimates
 from foundation_lab.experiments.failures import UnusableModel, warn_of_failure
 from foundation_lab.experiments.forecasts.ranges import run_with_ends
+from foundation_lab.experiments.journeys import Wanted, wanted_for
 from foundation_lab.experiments.metrics import MET, Limit, metric_named
 from foundation_lab.experiments.models.function import FunctionModel
 from foundation_lab.experiments.models.source import Runnable, source_of
-from foundation_lab.experiments.outcome import Outcome, collisions, run_once, without_requests
+from foundation_lab.experiments.outcome import (
+    Model,
+    Outcome,
+    collisions,
+    run_once,
+    without_requests,
+)
 from foundation_lab.experiments.resources import may_be_of_a_service
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.experiments.reuse import store
@@ -79,7 +86,7 @@ class Experiment:
 
     Attributes:
         source: The model, with the changes for all runs.
-        limits, metrics: Those of the results; set them before the block.
+        limits, metrics: Those of the results; set them before `add`.
         with_ranges: Whether the runs of a learned model get ranges; set it before `add`.
         precise: That of the results; set it within the block.
         masks: Hides the secrets among the settings.
@@ -93,6 +100,7 @@ class Experiment:
     warm_up: float | str | timedelta | None = None
     keep: Keep | None = None
     measure: Callable[[Any], Any] | None = None
+    journeys: bool = False
     workers: int | None = None
     executor: Executor | None = None
     out: str | Path | None = None
@@ -148,13 +156,19 @@ class Experiment:
             raise ValueError("the seed cannot be varied like a setting; give seeds instead")
         needs_events = self.measure is not None or self._warm_up is not None
         model = self.source.model(setting, needs_events=needs_events)
+        if journeys := self._journeys_of(model):
+            model = self.source.model(setting, needs_events=True)
         is_unchanged = self.source.is_unchanged(model)
         if not self.with_ranges:
             model.basis = None
         run: Callable[..., Outcome] = run_once if model.basis is None else run_with_ends
-        found = self._fingerprint((model.values, self._warm_up))
+        found = self._fingerprint((model.values, self._warm_up, *filter(None, [journeys])))
         volume = math.inf if self._runs_users_code else model.volume
-        job = Job(partial(run, model, self.measure, warm_up=self._warm_up), found, volume)
+        job = Job(
+            partial(run, model, self.measure, warm_up=self._warm_up, journeys=journeys),
+            found,
+            volume,
+        )
         origin = None
         if self.out is not None:
             origin = store.Origin(product_digest(), self._packages, found.digest)
@@ -203,15 +217,15 @@ class Experiment:
         )
 
     def __enter__(self) -> Self:
-        # The metrics of a scenario are known in advance, but for those of its resources.
-        wanted = [*self.metrics, *(limit.metric for limit in self.limits)]
+        # The metrics of a scenario are known in advance, but for those of resources and journeys.
         services = {name for runs in self._entries for name in runs.model.layout.services}
         if not (
-            self._runs_users_code or any(may_be_of_a_service(name, services) for name in wanted)
+            self._runs_users_code
+            or any(may_be_of_a_service(name, services) for name in self._named_metrics)
+            or any(self._journeys_of(runs.model) for runs in self._entries)
         ):
             clients = {name for runs in self._entries for name in cast("Any", runs.model).clients}
-            layouts = [runs.model.layout for runs in self._entries]
-            consumers = [name for each in layouts for name in each.in_background + each.queues]
+            consumers = [name for runs in self._entries for name in runs.model.layout.consumers]
             self._check_metrics(without_requests(sorted(clients), consumers))
         with ExitStack() as stack:
             if self.out is not None:
@@ -293,6 +307,18 @@ class Experiment:
         warn(printable(message), SameRuns)
 
     # -- The model -----------------------------------------------------------------------------
+
+    @property
+    def _named_metrics(self) -> list[str]:
+        return [*self.metrics, *(limit.metric for limit in self.limits)]
+
+    def _journeys_of(self, model: Model) -> Wanted:
+        """Return whether the runs of a model measure journeys."""
+        taken = {*getattr(model, "clients", ()), *model.layout.consumers}
+        wanted = wanted_for(self._named_metrics, taken, is_asked=self.journeys)
+        if wanted and self.keep == "aggregates":
+            raise ValueError("journeys need the events of a run; leave out keep='aggregates'")
+        return wanted
 
     def _check_metrics(self, outcome: Outcome) -> None:
         """Report a misspelled metric with the first complete run, and not after the last."""

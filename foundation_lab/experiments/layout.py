@@ -53,6 +53,11 @@ class Layout:
             places=places,
         )
 
+    @property
+    def consumers(self) -> tuple[str, ...]:
+        """The servers and queues whose jobs have metrics like those of a client."""
+        return self.in_background + self.queues
+
     def name_of(self, emitter: str | None) -> str:
         """Return the name in the scenario of the service that emitted an event.
 

@@ -9,6 +9,7 @@ from datetime import timedelta
 from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab.errors import UnknownName, nearest
+from foundation_lab.experiments import journeys
 from foundation_lab.experiments.outcome import BUILT_IN, LATENCY, RESULT, Outcome
 from foundation_lab.experiments.resources import OF_SERVICES, is_further, too_few_granted
 from foundation_lab.formatting import duration_text, number_text, share_text
@@ -16,7 +17,7 @@ from foundation_lab.instants import equal
 from foundation_lab.quantities import as_seconds
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.intervals import Interval
-from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS, only_publish
+from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, REQUESTS, only_publish
 from foundation_lab.summary.judge import Judgement, Reading, is_within, judge, objection
 from foundation_lab.summary.objectives import LATENCIES
 from foundation_lab.telemetry import catalogue
@@ -213,6 +214,8 @@ def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
 
 def _unknown_metric(name: str, outcomes: Sequence[Outcome]) -> UnknownName:
     """Return the error for a name that is no metric, with the way to make it one."""
+    if remedy := _remedy_for_journeys(name, outcomes):
+        return UnknownName(f"unknown metric {name!r}: {remedy}")
     known = _numeric_names(outcomes)
     error = UnknownName.among("metric", name, known)
     event, _, field = name.rpartition(".")
@@ -227,6 +230,34 @@ def _unknown_metric(name: str, outcomes: Sequence[Outcome]) -> UnknownName:
     if nearest(name, known) or not _are_simulations(outcomes):
         return error
     return UnknownName(f"{error}. In Python, measure= adds metrics of your own")
+
+
+def _remedy_for_journeys(name: str, outcomes: Sequence[Outcome]) -> str | None:
+    """Return how to get a metric of journeys, if the name seems to be meant as one."""
+    if not journeys.is_of_work(name):
+        return None
+    if measured := names_of_journeys(outcomes):
+        prefixed = f"{measured[0]}.{name}"
+        is_known = prefixed.rpartition(".")[0] in measured
+        return f"for the end-to-end figure, write {prefixed!r}" if is_known else None
+    if journeys.wanted_for([name], is_asked=False):
+        return (
+            f"these runs did not measure journeys. Pass {journeys.OPTION}; the model must keep "
+            "its events"
+        )
+    whose = name.rpartition(".")[0]
+    if any(is_simpy_model(each.events) for each in outcomes) and not _is_in_use(whose, outcomes):
+        return (
+            f"for an entity's time in the system, write '{JOURNEYS.name}.{name}'; a sweep that "
+            f"does not name it in its metrics or limits needs {journeys.OPTION}"
+        )
+    return None
+
+
+def _is_in_use(whose: str, outcomes: Sequence[Outcome]) -> bool:
+    """Return whether a prefix is that of a resource, an event or a measured value."""
+    names = {name for each in outcomes for name in (*each.figures, *each.events)}
+    return bool(whose) and any(f"{name}.".startswith(f"{whose}.") for name in names)
 
 
 def names_a_share(name: str) -> bool:
@@ -263,9 +294,21 @@ def usual_metrics(outcomes: Sequence[Outcome]) -> list[str]:
 def names_of_kinds(outcomes: Sequence[Outcome]) -> set[str]:
     """Return the names with which the metrics of whole kinds of work begin, such as `sessions`."""
     names = {work.name for each in outcomes for _, work in each.kinds}
+    names.update(names_of_journeys(outcomes))
     if any(f"{REQUESTS.name}.{LATENCY}" in each.samples for each in outcomes):
         names.add(REQUESTS.name)
     return names - {one.name for each in outcomes for one in each.clients + each.consumers}
+
+
+def names_of_journeys(outcomes: Sequence[Outcome]) -> list[str]:
+    """Return the prefix of the metrics of all journeys, and then that for each client."""
+    return list(dict.fromkeys(work.name for each in outcomes for work in each.journeys))
+
+
+def metrics_of_journeys(outcomes: Sequence[Outcome]) -> list[str]:
+    """Return the metrics of all journeys that are shown by default, if they were measured."""
+    totals = dict.fromkeys(each.journeys[0].name for each in outcomes if each.journeys)
+    return [f"{total}.{figure}" for total in totals for figure in journeys.SHOWN]
 
 
 def metrics_of_other_kinds(outcomes: Sequence[Outcome]) -> list[str]:
@@ -472,13 +515,21 @@ def _reading(metric: Metric, outcome: Outcome) -> Reading:
     named = {work.name: (work, kind.plural) for kind, work in outcome.kinds}
     named |= {each.name: (each, "jobs") for each in outcome.consumers}
     named |= {each.name: (each, REQUESTS.plural) for each in outcome.clients}
+    named |= {each.name: (each, JOURNEYS.plural) for each in outcome.journeys}
     main = outcome.total, (outcome.work or REQUESTS).plural
-    work, plural = named.get(metric.name.removeprefix(BUILT_IN).rpartition(".")[0], main)
+    whose, _, key = metric.name.removeprefix(BUILT_IN).rpartition(".")
+    work, plural = named.get(whose, main)
+    of_clients = [
+        each for each in outcome.journeys[1:] if whose in {each.name, outcome.journeys[0].name}
+    ]
+    # The durations of a SimPy model are not in seconds, but unfinished work biases them alike.
+    is_latency = metric.is_latency or (bool(of_clients) and (key in LATENCIES or metric.q > 0))
     return Reading(
         metric.value(outcome),
         work,
         outcome.defects,
         plural,
         is_success=metric.whose is not None and not metric.is_latency,
-        quantile=LATENCIES.get(_last_key(metric.name), metric.q) if metric.is_latency else None,
+        quantile=LATENCIES.get(key, metric.q) if is_latency else None,
+        journeys=of_clients,
     )

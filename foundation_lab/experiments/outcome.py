@@ -24,6 +24,7 @@ from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.arguments import scalar
 from foundation_lab.experiments.consumers import consumer_name, consumers_of, has_consumers
 from foundation_lab.experiments.failures import Line, UnusableModel, WithDefects, line_of
+from foundation_lab.experiments.journeys import QUALIFIED, Wanted, uses_name
 from foundation_lab.experiments.load import (
     Backlog,
     Load,
@@ -42,6 +43,7 @@ from foundation_lab.recording.schema import Defect, Estimate
 from foundation_lab.recording.work.counted import counted_work, successful_requests
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
+    JOURNEYS,
     KINDS,
     MESSAGES,
     OF_SIMPY_MODELS,
@@ -150,6 +152,8 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         usage: The figures of services with slots, such as ``db.utilisation``.
         is_batch: Whether all its work had arrived long before the end, and was finished.
         estimates: The streams whose success rate is an estimate.
+        journeys: If they were measured, all journeys and then those of each client. Their names
+            are the prefixes of their metrics, as in ``journeys.web``.
         stored_backlog: The `backlog` of an outcome that version 0.4.0 stored without a `total`.
     """
 
@@ -178,6 +182,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     is_batch: bool = False
     stored_backlog: Backlog | None = msgspec.field(default=None, name="backlog")
     estimates: tuple[Estimate, ...] = ()
+    journeys: tuple[requests.Client, ...] = ()
 
     @property
     def backlog(self) -> Backlog | None:
@@ -207,7 +212,11 @@ class _KindOfWork(NamedTuple):
 
 
 def run_once(
-    model: Model, measure: Callable[[Any], Any] | None, seed: int, warm_up: float | None = None
+    model: Model,
+    measure: Callable[[Any], Any] | None,
+    seed: int,
+    warm_up: float | None = None,
+    journeys: Wanted = None,
 ) -> Outcome:
     """Run a model and return its outcome, also if it raises an exception.
 
@@ -220,6 +229,8 @@ def run_once(
             if warm_up is not None:
                 result = with_warm_up(result, warm_up)
             outcome = _outcome_of(result, model, measure)
+            if journeys == "always" or (journeys and _may_mean_journeys(outcome, result)):
+                _add_journeys(outcome, result)
     except SimulationFailed as error:
         outcome = Outcome(str(error), line=line_of(error))
     except UnusableModel as error:
@@ -501,6 +512,31 @@ def _add_kind(outcome: Outcome, work: _KindOfWork) -> None:
     name = work.kind.name if _is_free(work.kind.name, outcome) else f"work.{work.kind.name}"
     outcome.kinds += ((work.kind, msgspec.structs.replace(work.total, name=name)),)
     _add_named(outcome, name, work.total, work.sample)
+
+
+def _may_mean_journeys(outcome: Outcome, result: Any) -> bool:
+    """Return whether a run has journeys, and nothing else that metrics could call so."""
+    return isinstance(result, Recording) and _prefix_of_journeys(outcome) != QUALIFIED
+
+
+def _prefix_of_journeys(outcome: Outcome) -> str:
+    # A single number or an event that is called just so does not collide with ``journeys.p99``.
+    dotted = (name for name in (*outcome.figures, *outcome.events) if "." in name)
+    return QUALIFIED if uses_name([*dotted, *outcome.samples]) else JOURNEYS.name
+
+
+def _add_journeys(outcome: Outcome, result: Any) -> None:
+    if not isinstance(result, Recording):
+        raise UnusableModel(
+            "journeys need the events of a run; let the function return a simulation with "
+            "keep='events', or its recording"
+        )
+    prefix = _prefix_of_journeys(outcome)
+    account = requests.Account(Work(JOURNEYS, result), result.facts.warm_up)
+    of_clients = [(f"{prefix}.{each.name}", each.name, each) for each in account.groups]
+    for name, client, work in [(prefix, None, account.total), *of_clients]:
+        outcome.journeys += (msgspec.structs.replace(work, name=name),)
+        _add_named(outcome, name, work, Sample.of(account.successful(client).to_numpy()))
 
 
 def _is_free(name: str, outcome: Outcome) -> bool:

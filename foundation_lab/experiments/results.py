@@ -26,11 +26,14 @@ from foundation_lab.experiments.comparison.verdicts import findings
 from foundation_lab.experiments.failures import shortfall
 from foundation_lab.experiments.forecasts.ranges import range_of
 from foundation_lab.experiments.forecasts.reliability import Trust, caution_lines, trust_of
+from foundation_lab.experiments.journeys import OPTION, wanted_for
 from foundation_lab.experiments.metrics import (
     MET,
     Metric,
     metric_named,
+    metrics_of_journeys,
     metrics_of_other_kinds,
+    names_of_journeys,
     names_of_kinds,
     note_on_work,
     usual_metrics,
@@ -47,6 +50,7 @@ from foundation_lab.presentation.prose import code, printable_note
 from foundation_lab.recording.aggregates.intervals import Interval, holm, wilson
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import FunctionCall
+from foundation_lab.recording.work.kinds import JOURNEYS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -192,7 +196,8 @@ class Results:
         met (if there are objectives or limits) and the metrics. A varied name that is also the
         name of another column gets the prefix ``setting.``. The metrics of consumers, and those
         such as ``db.utilisation``, are among them only if they were chosen or have a limit. Further
-        kinds of work have their success rate and p99, as in ``sessions.success``.
+        kinds of work have their success rate and p99, as in ``sessions.success``. Journeys have all
+        their figures, if they were measured.
         """
         rows = []
         for _, seed, outcome in self._rows:
@@ -278,12 +283,15 @@ class Results:
 
     def metrics(self, *names: str, of_consumers: bool = True) -> list[Metric]:
         """Return the metrics with these names, or the default ones, with or without other work."""
-        wanted = names or self.chosen
+        wanted = [*(names or self.chosen)]
+        limited = [limit.metric for limit in self.limits]
+        of_journeys = [] if names else metrics_of_journeys(self._outcomes)
         if not wanted:
-            limited = [limit.metric for limit in self.limits]
             of_jobs = [f"{name}.p99" for name in self.consumers if of_consumers]
             of_kinds = metrics_of_other_kinds(self._outcomes) if of_consumers else []
-            wanted = usual_metrics(self._outcomes) + of_jobs + of_kinds + limited
+            wanted = usual_metrics(self._outcomes) + of_journeys + of_jobs + of_kinds + limited
+        elif not wanted_for([*wanted, *limited], is_asked=False):  # only the option asked for them
+            wanted += of_journeys
         return [self._metric(name) for name in dict.fromkeys(wanted)]
 
     def summary(
@@ -302,8 +310,9 @@ class Results:
 
         Args:
             *metrics: By default success, mean and p99 of requests, p99 of consumers, success and
-                p99 of further kinds of work, and all results of a function. The waits of a store's
-                idle workers come last; tables and plots leave them out.
+                p99 of further kinds of work, the first three for journeys if they were measured,
+                and all results of a function. The waits of a store's idle workers come last;
+                tables and plots leave them out.
             baseline: The setting with which the others are compared: its values or its position.
             confidence: The confidence level of each interval, and of all marks together.
 
@@ -360,6 +369,8 @@ class Results:
         chosen = of or default
         if of is not None and RESULT + of in samples.values():
             samples[of] = RESULT + of
+        if chosen not in samples and chosen == JOURNEYS.name:
+            raise UnknownName(f"these runs did not measure journeys; pass {OPTION}")
         if chosen not in samples:
             raise UnknownName.among("client or list", chosen, samples)
         prefix = "" if chosen == LATENCY else f"{chosen}."
@@ -654,7 +665,9 @@ class Results:
             hidden |= {f"{client}.{name}" for name in self._figure_names}
         wanted = {*self.chosen, *(limit.metric for limit in self.limits)}
         wanted.update(metrics_of_other_kinds(self._outcomes))
-        for whose in (*self.consumers, *names_of_kinds(self._outcomes)):
+        journeys = names_of_journeys(self._outcomes)
+        of_journeys = journeys if len(journeys[1:]) > 1 else journeys[:1]  # one client is the total
+        for whose in (*self.consumers, *names_of_kinds(self._outcomes).difference(of_journeys)):
             hidden |= {f"{whose}.{name}" for name in self._figure_names} - wanted
         shown = [name for name in self._figure_names if name not in hidden]
         of_services = {name for each in self._outcomes for name in wanted & each.usage.keys()}

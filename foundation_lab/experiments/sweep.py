@@ -52,6 +52,7 @@ def sweep(
     warm_up: float | str | timedelta | None = None,
     keep: Keep | None = None,
     measure: Callable[[Any], Any] | None = None,
+    journeys: bool = False,
     workers: int | None = None,
     executor: Executor | None = None,
     out: str | Path | None = None,
@@ -100,9 +101,13 @@ def sweep(
             left out, also of objectives without a period. `measure` gets the whole recording, with
             this time as ``facts.warm_up``. The runs must keep events.
         keep: What the scenario keeps during a run. The default is ``aggregates``, or ``events`` if
-            `measure`, `warm_up` or the period of an objective needs events. Each result row has the
+            `measure`, `warm_up`, journeys or an objective need events. Each result row has the
             digest of the data that was kept.
         measure: A function that returns further metrics, given the recording of a run.
+        journeys: Whether to measure end-to-end latency: each request with all the work that it
+            caused, or the time in the system of a SimPy model's entities. This adds metrics such as
+            ``journeys.p99`` and ``journeys.web.success``. Naming one of them in `metrics` or in a
+            limit has the same effect.
         workers: The number of worker processes; 0 uses this process. By default, functions run
             on one worker per core, and a small sweep of a scenario runs here. With `executor`, this
             is the maximum number of runs submitted at a time, by default 1,024.
@@ -148,6 +153,7 @@ def sweep(
         warm_up=warm_up,
         keep=keep,
         measure=measure,
+        journeys=journeys,
         workers=workers,
         executor=executor,
         out=out,

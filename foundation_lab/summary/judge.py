@@ -10,6 +10,7 @@ import math
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from foundation_lab.analytics.replays.backlog import is_backlog_in_flight
 from foundation_lab.formatting import number_text, share_text
 from foundation_lab.instants import equal
 from foundation_lab.recording.schema import Defect
@@ -41,6 +42,7 @@ class Reading(NamedTuple):
         plural: The word for several pieces of that work.
         is_success: Whether the figure is the success rate of that work.
         quantile: If it is a latency of that work, its quantile; 0 for the mean.
+        journeys: If that work is journeys, those of each client that the figure includes.
     """
 
     value: float | None
@@ -49,6 +51,7 @@ class Reading(NamedTuple):
     plural: str = "requests"
     is_success: bool = False
     quantile: float | None = None
+    journeys: Sequence[Client] = ()
 
 
 class Judgement(NamedTuple):
@@ -98,7 +101,7 @@ def objection(reading: Reading, at_least: float | None = None) -> str | None:
         return None
     if _rests_on_long_work(reading, work, at_least):
         return f"{plural} {TOO_LONG}"
-    return _too_much_open(reading, work) or _too_few_succeeded(reading)
+    return _too_much_open(reading, work) or _backlog(reading, work) or _too_few_succeeded(reading)
 
 
 def stood_still(since: float) -> str:
@@ -113,6 +116,19 @@ def stood_still(since: float) -> str:
 def is_more_than(share: float, count: int, work: Client) -> bool:
     """Return whether `count` exceeds a share of the started work, and is not just a last burst."""
     return count > share * work.started and count >= min(_LAST_ARRIVALS, work.started)
+
+
+def piles_up(work: Client) -> bool:
+    """Return whether far more work was in flight at the end than on average."""
+    if not work.throughput or work.latency.mean is None:
+        return False
+    return is_backlog_in_flight(
+        left=work.in_flight,
+        mean_age=work.mean_age,
+        ended=work.finished,
+        mean_duration=work.latency.mean,
+        seconds=work.finished / work.throughput,
+    )
 
 
 def _rests_on_long_work(reading: Reading, work: Client, at_least: float | None) -> bool:
@@ -141,6 +157,24 @@ def _too_much_open(reading: Reading, work: Client) -> str | None:
     is_mostly_open = is_more_than(_MAJORITY, work.in_flight - work.overdue, work)
     if is_mostly_open or is_more_than(NOTABLE_SHARE, work.doubtful, work):
         return f"too many {reading.plural} never ended"
+    return None
+
+
+def _backlog(reading: Reading, work: Client) -> str | None:
+    """Return an objection if the slowest journeys of a latency may still be waiting.
+
+    No caller times out or slows down when a queue falls behind, so its backlog can grow unnoticed.
+    Each client is checked, because the quick journeys of another would dilute the share.
+    """
+    for client in reading.journeys:
+        waiting = client.in_flight - client.late
+        is_behind = is_more_than(NOTABLE_SHARE if piles_up(client) else _MAJORITY, waiting, client)
+        if (
+            is_behind
+            and reading.quantile is not None
+            and _hides_quantile(reading.quantile, waiting, work)
+        ):
+            return f"too many {reading.plural} were still in flight"
     return None
 
 

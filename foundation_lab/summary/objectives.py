@@ -12,13 +12,16 @@ from foundation_lab.formatting import duration_text, moment_text, number_text, s
 from foundation_lab.instants import passed, reached
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
+from foundation_lab.recording.work.kinds import JOURNEYS, Work
 from foundation_lab.summary.description import Description
 from foundation_lab.summary.judge import Judgement, Reading, judge
 from foundation_lab.summary.measures import Latency
-from foundation_lab.summary.requests import ONLY_SUCCESSFUL, Client, clients, total_of
+from foundation_lab.summary.requests import ONLY_SUCCESSFUL, Account, Client, clients, total_of
 
 LATENCIES: Final = {"mean": 0, "p50": 0.5, "p95": 0.95, "p99": 0.99, "max": 1}
 """The metrics that are latencies of successful requests, each with its `Reading.quantile`."""
+
+_OF_JOURNEYS: Final = f"{JOURNEYS.name}."
 
 
 class Verdict(msgspec.Struct, frozen=True):
@@ -27,7 +30,8 @@ class Verdict(msgspec.Struct, frozen=True):
     Attributes:
         client: The client whose requests are measured.
         metric: ``success`` (0 to 1), ``throughput`` or ``goodput`` (finished or successful requests
-            per second), or one of `LATENCIES`.
+            per second), or one of `LATENCIES`. With the prefix ``journeys.``, it is that of the
+            client's journeys.
         at_least: The lower limit, or ``None``.
         at_most: The upper limit, or ``None``.
         observed: The observed value; ``None`` if there is no verdict.
@@ -86,20 +90,32 @@ class Verdict(msgspec.Struct, frozen=True):
 
 def objectives(recording: Recording) -> tuple[Verdict, ...]:
     """Return for each objective of the scenario whether the recorded run met it."""
-    between = cache(partial(clients, recording))
+    requests, journeys = (cache(partial(work, recording)) for work in (clients, _journeys))
     return tuple(
-        _in_period(objective, recording, between) for objective in _declared(recording.facts)
+        _in_period(objective, recording, journeys if _is_of_journeys(objective) else requests)
+        for objective in _declared(recording.facts)
     )
 
 
 def objectives_of_totals(facts: Facts, totals: Sequence[Client]) -> tuple[Verdict, ...]:
-    """Return the verdicts of a run that kept aggregates only, which have no periods."""
-    return tuple(
-        _verdict(objective, _judged(objective, totals, facts))
-        if objective.get("from") is None and objective.get("until") is None
-        else _verdict(objective, Judgement(met=False, undecided="a period needs keep: events"))
-        for objective in _declared(facts)
-    )
+    """Return the verdicts of a run that kept aggregates only, without periods and journeys."""
+
+    def judged(objective: Mapping[str, Any]) -> Judgement:
+        if objective.get("from") is not None or objective.get("until") is not None:
+            return Judgement(met=False, undecided="a period needs keep: events")
+        if _is_of_journeys(objective):
+            return Judgement(met=False, undecided="journeys need keep: events")
+        return _judged(objective, totals, facts)
+
+    return tuple(_verdict(objective, judged(objective)) for objective in _declared(facts))
+
+
+def _is_of_journeys(objective: Mapping[str, Any]) -> bool:
+    return str(objective["metric"]).startswith(_OF_JOURNEYS)
+
+
+def _journeys(recording: Recording, start: float | None, end: float | None) -> Sequence[Client]:
+    return Account(Work(JOURNEYS, recording), start, end).groups
 
 
 def _declared(facts: Facts) -> list[Mapping[str, Any]]:
@@ -123,13 +139,15 @@ def _in_period(
 
 
 def _judged(objective: Mapping[str, Any], every: Sequence[Client], facts: Facts) -> Judgement:
-    metric = objective["metric"]
+    metric = objective["metric"].removeprefix(_OF_JOURNEYS)
     idle = total_of((), Latency(), seconds=1)
     client = next((each for each in every if each.name == objective["client"]), idle)
     value = getattr(client.latency if metric in LATENCIES else client, metric)
     reading = Reading(
         value, client, facts.defects, is_success=metric == "success", quantile=LATENCIES.get(metric)
     )
+    if _is_of_journeys(objective):
+        reading = reading._replace(plural=JOURNEYS.plural, journeys=[client])
     if value is None and client.ok:
         return Judgement(met=False, undecided="not in these aggregates")
     return judge(reading, objective.get("at_least"), objective.get("at_most"))
@@ -148,6 +166,7 @@ def _verdict(objective: Mapping[str, Any], judgement: Judgement) -> Verdict:
 
 
 def _text(metric: str, value: float | None) -> str:
+    metric = metric.removeprefix(_OF_JOURNEYS)
     if metric in LATENCIES:
         return duration_text(value)
     return share_text(value) if metric == "success" else f"{number_text(value)}/s"

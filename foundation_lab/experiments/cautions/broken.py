@@ -13,6 +13,7 @@ from foundation_lab.experiments.resources import on_idle_workers
 from foundation_lab.formatting import count_text, share_text
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.work.estimates import caution_on
+from foundation_lab.recording.work.kinds import JOURNEYS
 from foundation_lab.summary.judge import NOTABLE_SHARE, TOO_LONG, is_more_than, stood_still
 from foundation_lab.summary.requests import Client
 from foundation_lab.telemetry.events.coordination import PeerEndedAgain
@@ -92,6 +93,8 @@ def on_unjudged_work(runs: Collection[Outcome], limited: Collection[str]) -> Ite
         judged = {*limited, *(f"{each.client}.{each.metric}" for each in run.verdicts)}
         parts = [(kind.plural, work) for kind, work in run.other_kinds]
         parts += [(f"requests of {each.name}", each) for each in run.clients if run.clients[1:]]
+        if judged.isdisjoint(f"{each.name}.success" for each in run.journeys):
+            parts += [(JOURNEYS.plural, total) for total in run.journeys[:1]]
         for subject, work in parts:
             if work.success is not None and f"{work.name}.success" not in judged:
                 by_subject[subject].append(work)

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final, TypeAlias
 
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.recording.work.kinds import MESSAGES
+from foundation_lab.recording.work.kinds import JOURNEYS, MESSAGES, words_for
 from foundation_lab.summary.requests import Client
 
 Settings: TypeAlias = Mapping[str, Sequence[Outcome]]
@@ -24,6 +24,9 @@ def work_in(outcome: Outcome) -> dict[str, Client]:
     if outcome.consumers and outcome.work != MESSAGES:
         noun = MESSAGES.plural if found.pop(MESSAGES.plural, None) else "jobs"
         found |= {f"{noun} of {each.name}": each for each in outcome.consumers}
+    for each in outcome.journeys[1:]:
+        client = each.name.removeprefix(f"{outcome.journeys[0].name}.")
+        found[words_for(JOURNEYS, client)] = each
     return found
 
 

@@ -10,11 +10,12 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
-from foundation_lab.analytics.replays.backlog import is_backlog_in_flight, is_backlog_in_queue
+from foundation_lab.analytics.replays.backlog import is_backlog_in_queue
 from foundation_lab.experiments.cautions.listing import Settings, in_runs, listed, work_in
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.formatting import share_text
 from foundation_lab.presentation.prose import Note
+from foundation_lab.summary.judge import piles_up
 from foundation_lab.summary.requests import Client
 
 _NEAR_SATURATION: Final = 0.9
@@ -89,12 +90,4 @@ def _ends_with_backlog(run: Outcome) -> bool:
 
 def has_backlog(work: Client) -> bool:
     """Return whether far more work was open at the end than on average, although none hung."""
-    if work.overdue or not work.throughput or work.latency.mean is None:
-        return False
-    return is_backlog_in_flight(
-        left=work.in_flight,
-        mean_age=work.mean_age,
-        ended=work.finished,
-        mean_duration=work.latency.mean,
-        seconds=work.finished / work.throughput,
-    )
+    return not work.overdue and piles_up(work)

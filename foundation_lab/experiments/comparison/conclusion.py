@@ -14,6 +14,7 @@ from foundation_lab.experiments.comparison.verdicts import (
     may_be_worse,
     needs_seeds,
 )
+from foundation_lab.experiments.metrics import names_of_journeys
 from foundation_lab.formatting import count_text, first_few, joined
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.cells import MOST_ROWS
@@ -40,7 +41,12 @@ def card_of(results: Results, columns: Sequence[Judged], *, cli: bool = False) -
     """Return the verdicts on some metrics. Missing or broken runs take over the headline."""
     problem, finding = _problem(results), main_finding(results, columns)
     ranked = sorted(columns, key=lambda column: not column.differs)
-    shown, hidden = ranked[:_MOST_COLUMNS], ranked[_MOST_COLUMNS:]
+    # Journeys were asked for, so their tail latency gets a column in any case.
+    of_journeys = {f"{name}.p99" for name in names_of_journeys(results._outcomes)}
+    pinned = [column for column in ranked if column.metric.name in of_journeys][:1]
+    others = [column for column in ranked if column not in pinned]
+    hidden = others[_MOST_COLUMNS - len(pinned) :]
+    shown = [column for column in ranked if column not in hidden]
     differing = [_subject(column) for column in hidden if column.differs]
     further = [
         finding if problem else "",

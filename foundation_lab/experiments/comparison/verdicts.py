@@ -9,7 +9,11 @@ import msgspec
 import numpy as np
 
 from foundation_lab.experiments.comparison.grid import grid_of
-from foundation_lab.experiments.metrics import metrics_of_other_kinds
+from foundation_lab.experiments.metrics import (
+    metrics_of_journeys,
+    metrics_of_other_kinds,
+    names_of_journeys,
+)
 from foundation_lab.experiments.outcome import FINAL_WINDOWS
 from foundation_lab.recording.work.kinds import MESSAGES
 
@@ -155,6 +159,8 @@ def by_stream(results: Results, columns: list[Judged]) -> list[Judged]:
     clients = results.clients if len(results.clients) > 1 else []
     streams_of = dict.fromkeys(("success", "mean", "p99"), clients)
     streams_of[f"{MESSAGES.name}.success"] = results.consumers
+    if len(of_clients := names_of_journeys(results._outcomes)[1:]) > 1:
+        streams_of |= dict.fromkeys(metrics_of_journeys(results._outcomes), of_clients)
     usual = [metric.name for metric in results.metrics()]
     chosen: dict[Metric, Judged] = {}
     for total in columns:
@@ -309,6 +315,7 @@ def _usual_names(results: Results, client: str | None) -> list[str]:
     is_one_of_several = client is not None and len(results.clients) > 1
     prefix = f"{client}." if is_one_of_several else ""
     names = [f"{prefix}success", f"{prefix}p99", *(f"{each}.p99" for each in results.consumers)]
+    names += [name for name in metrics_of_journeys(results._outcomes) if not name.endswith(".mean")]
     names += metrics_of_other_kinds(results._outcomes)
     has_windows = any(outcome.windows for runs in results.runs for outcome in runs.finished)
     return [FINAL_SUCCESS, *names] if has_windows else names

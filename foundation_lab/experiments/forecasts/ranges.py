@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from foundation_lab.experiments.forecasts.basis import Basis
+    from foundation_lab.experiments.journeys import Wanted
     from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.models.scenario import ScenarioModel
     from foundation_lab.experiments.outcome import Outcome
@@ -48,12 +49,13 @@ def run_with_ends(
     measure: Callable[[Any], Any] | None,
     seed: int,
     warm_up: float | None = None,
+    journeys: Wanted = None,
 ) -> Outcome:
     """Return the outcome of a run like `run_once`, with those at the ends of its range."""
-    outcome = run_once(model, measure, seed, warm_up)
+    outcome = run_once(model, measure, seed, warm_up, journeys)
     if outcome.error is None:
         models = (replace(model, work_factor=factor) for factor in work_factors(model.basis))
-        outcome.ends = tuple(run_once(each, measure, seed, warm_up) for each in models)
+        outcome.ends = tuple(run_once(each, measure, seed, warm_up, journeys) for each in models)
     return outcome
 
 

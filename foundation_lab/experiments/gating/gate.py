@@ -13,6 +13,8 @@ from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.experiments.cautions.broken import on_unjudged_work
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
+from foundation_lab.experiments.journeys import wanted_for
+from foundation_lab.experiments.layout import Layout
 from foundation_lab.experiments.metrics import (
     MET,
     Limit,
@@ -66,7 +68,8 @@ def gate(
     Args:
         model: A scenario or a function, as for `sweep`.
         seeds: The seeds, or their number. They count up from the seed of the scenario.
-        at_most: Upper limits for each run, beside the objectives: ``{"p99": "200ms"}``.
+        at_most: Upper limits for each run, beside the objectives: ``{"p99": "200ms"}``, or
+            ``{"journeys.p99": "5s"}`` for the end-to-end latency.
         at_least: Lower limits: ``{"success": 0.99}``.
         variant: One of the scenario's variants, which is run instead of the scenario itself.
         overrides: Changes to the scenario, such as ``services.db.concurrency=8``, or arguments of
@@ -94,7 +97,11 @@ def gate(
     if scenario := source_of(model, overrides, until).declared_for(setting):
         has_objectives = bool(scenario.objectives)
         # A sweep would keep aggregates, whose percentiles can be on the other side of a limit.
-        options = {"keep": "events" if options.get("warm_up") else scenario.keep} | options
+        taken = {*scenario.workloads, *Layout.of(scenario).consumers}
+        limited = [limit.metric for limit in limits]
+        journeys = wanted_for(limited, taken, is_asked=options.get("journeys", False))
+        needs_events = journeys or options.get("warm_up")
+        options = {"keep": "events" if needs_events else scenario.keep} | options
         for metric, value, _ in limits:
             if names_a_share(metric) and value > 1:
                 remedy = f"write {value / 100:g} or {value:g}%"

@@ -250,11 +250,9 @@ def _as_json(scenario: Scenario) -> str:
 
 
 def _least_to_keep(scenario: Scenario) -> Keep:
-    """Return aggregates, unless an objective has a period, which needs events."""
-    for objective in scenario.objectives:
-        if objective.from_ is not None or objective.until is not None:
-            return scenario.keep
-    return "aggregates"
+    """Return aggregates, unless an objective needs events."""
+    needs_events = any(objective.needs_events for objective in scenario.objectives)
+    return scenario.keep if needs_events else "aggregates"
 
 
 def _document_of(scenario: Scenario) -> Document:

@@ -16,6 +16,8 @@ from foundation_lab.scenario.schema.section import (
     share,
 )
 
+_OF_JOURNEYS = "journeys."
+
 _NO_LATENCIES = {
     "success": "a share such as 0.99 or 99%",
     "throughput": "requests per second, such as 50",
@@ -30,11 +32,27 @@ class ObjectiveSpec(Section):
 
     client: Name
     """Name of the workload."""
-    metric: Literal["success", "throughput", "goodput", "mean", "p50", "p95", "p99", "max"]
+    metric: Literal[
+        "success",
+        "throughput",
+        "goodput",
+        "mean",
+        "p50",
+        "p95",
+        "p99",
+        "max",
+        "journeys.success",
+        "journeys.mean",
+        "journeys.p50",
+        "journeys.p95",
+        "journeys.p99",
+        "journeys.max",
+    ]
     """`success` is the share of requests with the outcome `ok`, from 0 to 1, among those that
     finished or are overdue. A request is overdue if it should have ended long ago. `throughput` is
     the number of finished requests per second, whatever their outcome. `goodput` counts only the
-    successful ones. All other metrics are latencies of successful requests."""
+    successful ones. All other metrics are latencies of successful requests. Those that begin with
+    `journeys.` are end to end: they describe each request with all the work that it caused."""
     at_least: Limit | None = None
     """Minimum of the metric. A latency is in seconds or has a unit, as in `200ms`. Write `success`
     as `0.99` or `99%`, and a rate as `50` or `50/s`. An objective needs `at_least`, `at_most` or
@@ -46,10 +64,16 @@ class ObjectiveSpec(Section):
     until: PositiveSeconds | None = None
     """Only requests that finish before this time count; by default the end of the run."""
 
+    @property
+    def needs_events(self) -> bool:
+        """Whether aggregates are not enough to judge it."""
+        has_period = self.from_ is not None or self.until is not None
+        return has_period or self.metric.startswith(_OF_JOURNEYS)
+
     @field_validator("at_least", "at_most", mode="before")
     @classmethod
     def _in_the_unit_of_the_metric(cls, limit: Any, info: ValidationInfo) -> Any:
-        metric = info.data.get("metric")
+        metric = info.data.get("metric", "").removeprefix(_OF_JOURNEYS)
         if metric in _NO_LATENCIES:
             limit = share(limit) if metric == "success" else per_second(limit)
         if isinstance(limit, str) and metric in _NO_LATENCIES:

@@ -1,0 +1,54 @@
+"""When an experiment measures journeys, and what their metrics are called.
+
+Journeys need the events of a run, so they are measured only on request: by ``journeys=True``, or by
+a metric such as ``journeys.p99``. If the user has given that name to something else, it keeps its
+meaning, and the metrics of journeys begin with ``work.journeys``.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from typing import Final, Literal, TypeAlias
+
+from foundation_lab.recording.work.kinds import JOURNEYS
+
+Wanted: TypeAlias = Literal["always", "unless_taken"] | None
+"""Whether runs measure journeys. Only a run can tell whether a function has taken their name."""
+
+QUALIFIED: Final = f"work.{JOURNEYS.name}"
+"""The prefix of their metrics if their own name is taken."""
+
+SHOWN: Final = ("success", "mean", "p99")
+"""Their figures in the default table."""
+
+OPTION: Final = "journeys=True (--journeys on the command line)"
+
+_FIGURE: Final = r"(success|throughput|goodput|mean|max|p\d+|started|finished|in_flight)"
+_OF_WORK: Final = re.compile(rf"(.+\.)?{_FIGURE}")
+
+
+def wanted_for(metrics: Iterable[str], taken: Iterable[str] = (), *, is_asked: bool) -> Wanted:
+    """Return whether to measure journeys, given the option and the metrics that were named.
+
+    `taken` has the names that the model is known to use for its own work.
+
+    >>> wanted_for(["journeys.web.p99"], is_asked=False)
+    'unless_taken'
+    >>> wanted_for(["journeys.utilisation", "p99"], is_asked=False) is None
+    True
+    """
+    of_work = [name for name in metrics if is_of_work(name)]
+    if is_asked or any(name.startswith(f"{QUALIFIED}.") for name in of_work):
+        return "always"
+    return "unless_taken" if uses_name(of_work) and not uses_name(taken) else None
+
+
+def uses_name(names: Iterable[str]) -> bool:
+    """Return whether any name is ``journeys``, or has that as its first segment."""
+    return any(name.partition(".")[0] == JOURNEYS.name for name in names)
+
+
+def is_of_work(metric: str) -> bool:
+    """Return whether a name ends in a figure that all kinds of work have, such as ``p99``."""
+    return _OF_WORK.fullmatch(metric) is not None
