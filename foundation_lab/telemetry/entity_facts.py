@@ -21,6 +21,8 @@ class EntityFacts(msgspec.Struct, frozen=True):
         unattended: The requests whose wait ended while their process was busy with something else.
         adders: For the items -1, -2 and so on, the process that added it.
         started_for: Pairs of a process and an item: the last that its starter took from a store.
+        started_with: Pairs of a process and an item among its arguments, if its starter had taken
+            several in a row.
         passed_on: Pairs of an item and an earlier item that is the same object.
         sleeps: For each wait for a plain event, the process, the start and the end, as doubles. The
             end is infinite if the event can never occur.
@@ -33,5 +35,6 @@ class EntityFacts(msgspec.Struct, frozen=True):
     unattended: bytes = b""
     adders: bytes = b""
     started_for: bytes = b""
+    started_with: bytes = b""
     passed_on: bytes = b""
     sleeps: bytes = b""

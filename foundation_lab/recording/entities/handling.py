@@ -82,46 +82,52 @@ def handling_of(recording: Recording) -> Handling:
     if not items.is_queued.any():
         no, none = np.zeros(size, bool), np.zeros(0, int)
         return Handling(items.left, no, no, none, none)
-    process, item = _started_for(recording)
-    passed = _passed_at(recording)
-    is_passed = passed > -np.inf
     asks = _asks_of(recording)
     resumed = _without_idle_time(recording, asks, _resumed(recording, asks))
 
-    # An item's position is -1 for a get without one, so these arrays have a further place.
-    is_in_time = processes.start[process] <= _by_item(size, asks, resumed, items.left)[item]
-    is_in_time |= _by_item(size, asks, resumed == asks.answered, np.zeros(size, bool))[item]
-    process, item = process[is_in_time], item[is_in_time]
-    handed = np.append(largest(size, item, processes.start[process]), -np.inf)[asks.item]
-    passed = np.append(passed, -np.inf)[asks.item]
+    def by_item(values: Array, defaults: Array) -> Array:
+        found = np.append(defaults, defaults[:1])  # the last place is for the gets without an item
+        found[asks.item] = values
+        return found[:size]
+
+    def by_ask(times: Array) -> Array:
+        found: Array = np.append(times, -np.inf)[asks.item]
+        return found
+
+    process, item, is_latest = _started_for(recording)
+    start = processes.start[process]
+    # The first process for an item may start late: after the wait for a fuller batch is given up.
+    is_first = smallest(size, item, start)[item] == start
+    was_put_aside = by_item(resumed == asks.answered, np.zeros(size, bool))[item] & is_first
+    is_handed = is_latest & ((start <= by_item(resumed, items.left)[item]) | was_put_aside)
+    handed = by_ask(largest(size, item[is_handed], start[is_handed]))
+    passed_at = _passed_at(recording)
+    passed, is_passed = by_ask(passed_at), passed_at > -np.inf
     finished = np.where(passed > -np.inf, passed, np.maximum(resumed, handed))
-    is_final = (resumed > asks.answered) | (passed > -np.inf) | (handed > -np.inf)
-    last = _last_of_batches(recording, asks, is_final)
+    is_final = (resumed > asks.answered) | (handed > -np.inf) | (passed == asks.answered)
+    last = _last_of_batches(recording, asks, is_final, is_kept=passed > resumed)
 
-    done = _by_item(size, asks, finished[last], items.left)
-    is_untouched = _by_item(size, asks, _only_waited(recording, asks, finished)[last], ~is_passed)
-    leader = _by_item(size, asks, asks.item[last], np.arange(size))
-    item, process = _for_batches(leader, item, process)
-    is_current = _is_current(recording, done, item, process)
-    return Handling(
-        done, is_passed, is_untouched & ~is_passed, item[is_current], process[is_current]
-    )
-
-
-def _by_item(size: int, asks: _Asks, values: Array, defaults: Array) -> Array:
-    found = np.append(defaults, defaults[:1])
-    found[asks.item] = values
-    return found[:size]
+    done = np.where(is_passed, passed_at, by_item(finished[last], items.left))
+    is_untouched = by_item(_only_waited(recording, asks, finished)[last], is_passed) & ~is_passed
+    # An item from another store belongs to the same product if the worker has it just as long.
+    is_given_away = marked(size, item[is_handed & ~processes.is_awaited[process]])
+    until = largest(len(processes.end), process[is_handed], done[item[is_handed]])[process]
+    is_joint = ~is_latest & ~is_given_away[item] & (done[item] >= until) & (until > -np.inf)
+    chosen = (is_handed | is_joint) & (start <= done[item])
+    batch = by_item(last, -1 - np.arange(size))
+    pairs_found = _for_batches(recording, batch, item[chosen], process[chosen])
+    return Handling(done, is_passed, is_untouched, *pairs_found)
 
 
-def _started_for(recording: Recording) -> tuple[Array, Array]:
-    """Return pairs of a process and the latest item of a queue that its starter had taken."""
+def _started_for(recording: Recording) -> tuple[Array, Array, Array]:
+    """Return pairs of a process and its starter's last item of each queue, and mark the latest."""
     items, processes = items_of(recording), processes_of(recording)
     process, numbers = pairs(relations_of(recording).started_for)
     item, is_worker = items.positions(numbers), roles_of(recording).is_worker[processes.kind]
     is_of_worker = is_worker[items.taker[item]] & ~is_worker[process]
     chosen = (item >= 0) & items.is_queued[item] & items.is_taken[item] & is_of_worker
-    return process[chosen], item[chosen]
+    process, item = process[chosen], item[chosen]
+    return process, item, process != np.append(process[1:], 0)
 
 
 def _passed_at(recording: Recording) -> Array:
@@ -215,16 +221,24 @@ def _without_idle_time(recording: Recording, asks: _Asks, resumed: Array) -> Arr
     return np.where(idle_from >= asks.answered, idle_from, resumed)
 
 
-def _last_of_batches(recording: Recording, asks: _Asks, is_final: Array) -> Array:
+def _last_of_batches(
+    recording: Recording, asks: _Asks, is_final: Array, *, is_kept: Array
+) -> Array:
     """Return for each ask the last one of its batch; itself if its worker collects no batches.
 
     A worker that discards some items also takes several without a pause. But a batch only ends when
     it is full, when the wait for more is given up, or when the store is empty and nobody waits.
+
+    Args:
+        recording: The recording.
+        asks: Its asks.
+        is_final: Whether the worker did something before it asked again.
+        is_kept: Whether it passed the item on after it had asked again, which proves a batch.
     """
     places = np.arange(len(is_final))
     is_last = is_final | ~_has_next(asks)
     lasts = np.flatnonzero(is_last)
-    batch = np.cumsum(is_last) - is_last
+    batch: Array = np.cumsum(is_last) - is_last
     sizes = np.bincount(batch[asks.item >= 0], minlength=len(lasts))
     kinds = processes_of(recording).kind[asks.taker[lasts]]
     _, crew = np.unique(
@@ -238,6 +252,7 @@ def _last_of_batches(recording: Recording, asks: _Asks, is_final: Array) -> Arra
     is_explained = (sizes == full[crew]) | (asks.item[lasts] < 0)
     is_explained |= asks.was_last[lasts] & ~waits_for_more[crew]
     has_batches = (full > 0) & ~marked(crews, crew[is_complete & ~is_explained])
+    has_batches |= marked(crews, crew[batch[is_kept & ~is_last]])
     return np.where(has_batches[crew[batch]], lasts[batch], places)
 
 
@@ -254,38 +269,19 @@ def _only_waited(recording: Recording, asks: _Asks, finished: Array) -> Array:
     return found
 
 
-def _for_batches(leader: Array, item: Array, process: Array) -> tuple[Array, Array]:
-    """Add the other items of a batch to the pairs of its last item and a process."""
-    order = np.argsort(leader, kind="stable")
-    first, end = (leader[order].searchsorted(item, side) for side in ("left", "right"))
+def _for_batches(
+    recording: Recording, batch: Array, item: Array, process: Array
+) -> tuple[Array, Array]:
+    """Return the items for which processes were started, given one item of each batch.
+
+    A process is for the whole batch, unless some of its items are among its arguments.
+    """
+    order = np.argsort(batch, kind="stable")
+    first, end = (batch[order].searchsorted(batch[item], side) for side in ("left", "right"))
     sizes = end - first
     within = np.arange(sizes.sum()) - (np.cumsum(sizes) - sizes).repeat(sizes)
-    return order[first.repeat(sizes) + within], process.repeat(sizes)
-
-
-def _is_current(recording: Recording, done: Array, item: Array, process: Array) -> Array:
-    """Return whether a worker still had an item when it started a process.
-
-    At the instant at which it turns from one store to another, only the later item counts.
-    """
-    processes, items = processes_of(recording), items_of(recording)
-    start, size = processes.start[process], len(processes.start)
-    has_turned = largest(size, process, items.left[item])[process] == start
-    was_worked_on = (items.left[item] < start) & (done[item] == start)
-    is_other = items.store[item] != _store_of_latest(recording, item, process)[process]
-    is_first = smallest(len(done), item, process)[item] == process
-    is_over = has_turned & is_other & (done[item] == start) & ~is_first
-    is_over |= (
-        has_turned
-        & is_other
-        & was_worked_on
-        & (largest(size, process, done[item])[process] > start)
-    )
-    found: Array = (start <= done[item]) & ~is_over
-    return found
-
-
-def _store_of_latest(recording: Recording, item: Array, process: Array) -> Array:
-    stores = np.zeros(len(processes_of(recording).start), int)
-    stores[process] = items_of(recording).store[item]  # the latest comes last
-    return stores
+    item, process = order[first.repeat(sizes) + within], process.repeat(sizes)
+    receivers, numbers = pairs(relations_of(recording).started_with)
+    is_given = Timeline(receivers, items_of(recording).positions(numbers)).at(process, item) >= 0
+    has_own = Timeline(process[is_given], batch[item[is_given]]).at(process, batch[item]) >= 0
+    return item[is_given | ~has_own], process[is_given | ~has_own]

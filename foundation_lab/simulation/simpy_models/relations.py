@@ -5,6 +5,7 @@ Only observations are noted here. `foundation_lab.recording.entities` decides wh
 
 from __future__ import annotations
 
+import gc
 import weakref
 from array import array
 from typing import TYPE_CHECKING, Any, Final
@@ -50,14 +51,19 @@ def is_remembered(memory: Any, item: Any) -> bool:
 
 
 class _Hand:
-    """The items that a process has taken from one store since it last put something."""
+    """The items that a process has taken from one store since it last put something.
 
-    __slots__ = ("has_put", "latest", "objects")
+    Attributes:
+        latest: The number of the last one.
+        in_a_row: How many it has taken without starting a process in between.
+    """
+
+    __slots__ = ("has_put", "has_started", "in_a_row", "latest", "objects")
 
     def __init__(self) -> None:
         self.objects: _Objects = {}
-        self.latest = 0
-        self.has_put = False
+        self.latest = self.in_a_row = 0
+        self.has_put = self.has_started = False
 
 
 _NO_HANDS: Final[dict[object, _Hand]] = {}
@@ -77,13 +83,15 @@ class Relations:
         self.askers, self.unattended, self.sleeps = array("i"), array("i"), array("d")
         self.hands: dict[int, dict[object, _Hand]] = {}
         self.inherited: dict[int, list[_Objects]] = {}
-        self._adders, self._started_for, self._passed_on = array("i"), array("i"), array("i")
+        self._started_for, self._started_with = array("i"), array("i")
+        self._adders, self._passed_on = array("i"), array("i")
 
-    def inherit(self, process: int, starter: int, principal: int) -> None:
+    def inherit(self, process: int, generator: object, starter: int, principal: int) -> None:
         """Note the items with which a process is started.
 
         Args:
             process: The new process.
+            generator: Its generator, which holds nothing but its arguments yet.
             starter: The process that starts it.
             principal: The process on whose behalf the starter acts.
         """
@@ -91,6 +99,11 @@ class Relations:
         for hand in self.hands.get(principal, _NO_HANDS).values():
             self._started_for.extend((process, hand.latest))
             known.insert(0, hand.objects)
+            hand.has_started = True
+            if hand.in_a_row > 1:
+                for argument in gc.get_referents(generator):
+                    for number in _numbers_in(argument, known[:1]):
+                        self._started_with.extend((process, number))
         if known:
             self.inherited[process] = known
 
@@ -101,16 +114,17 @@ class Relations:
             hands = self.hands[taker] = {}
         if type(item) is PriorityItem:
             memory = remembered(item := item.item)
-        hand = hands[store] = hands.pop(store, None) or _Hand()
+        hand = hands[store] = hands.pop(store) if store in hands else _Hand()
+        hand.in_a_row = 1 if hand.has_started or hand.has_put else hand.in_a_row + 1
         objects, key = hand.objects, id(item)
         # The processes that were started with the earlier items keep the earlier dictionary.
         if (
             hand.has_put
             or len(objects) >= _LARGEST_HAND
-            or (key in objects and is_remembered(objects[key][1], item))
+            or (hand.has_started and key in objects and is_remembered(objects[key][1], item))
         ):
             objects = hand.objects = {}
-            hand.has_put = False
+        hand.has_put = hand.has_started = False
         hand.latest, objects[key] = number, (number, memory, True)
         if isinstance(item, _BUNDLES):
             for part in item:
@@ -132,14 +146,8 @@ class Relations:
             if store not in hands or hand is hands[store]:
                 hand.has_put = True
         known += self.inherited.get(process, ())
-        if type(item) is PriorityItem:
-            item = item.item
-        if earlier := _number_of(item, known):
+        for earlier in _numbers_in(item, known):
             self._passed_on.extend((number, earlier))
-        elif isinstance(item, _BUNDLES):
-            for earlier in dict.fromkeys(_number_of(part, known, is_part=True) for part in item):
-                if earlier:
-                    self._passed_on.extend((number, earlier))
 
     def facts(self, awaited_now: Iterable[int]) -> EntityFacts:
         """Return the relations so far, given the living processes that their starter waits for."""
@@ -151,9 +159,20 @@ class Relations:
             unattended=self.unattended.tobytes(),
             adders=self._adders.tobytes(),
             started_for=self._started_for.tobytes(),
+            started_with=self._started_with.tobytes(),
             passed_on=self._passed_on.tobytes(),
             sleeps=self.sleeps.tobytes(),
         )
+
+
+def _numbers_in(thing: Any, known: list[_Objects]) -> Iterable[int]:
+    """Return the numbers of the known items that an object is, or that are in it."""
+    if type(thing) is PriorityItem:
+        thing = thing.item
+    if number := _number_of(thing, known):
+        return (number,)
+    parts = thing if isinstance(thing, _BUNDLES) else ()
+    return filter(None, dict.fromkeys(_number_of(part, known, is_part=True) for part in parts))
 
 
 def _number_of(thing: Any, known: list[_Objects], *, is_part: bool = False) -> int:

@@ -205,7 +205,7 @@ class Run:
         started_by = self.living[starter][1] if starter in self.living else 0
         relations.starters.append(started_by)
         if relations.hands or relations.inherited:
-            relations.inherit(number, started_by, self.number_of(starter))
+            relations.inherit(number, process._generator, started_by, self.number_of(starter))
         self._ends.append(math.inf)
         self.sim._now = now
         self._emit_process(name, "started", number, 0.0)
