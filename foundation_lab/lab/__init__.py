@@ -7,7 +7,8 @@
    and seeds. `impact` measures what each fault did. `record` records any SimPy model.
 5. `backtest` the rules of `read_rules`; `reproduce` a run, or `feed_events` of it to handlers.
 6. `gate` a change in CI: the objectives must hold with several seeds.
-7. Explore a run or a sweep with `percentiles`, `trends`, `correlations` and `anomalies`.
+7. Explore a run or a sweep with `percentiles`, `trends`, `correlations` and `anomalies`;
+   `breakdown` shows where the time goes.
 8. `plot` any result, and `report` a run, a sweep or a comparison. `load` opens a saved one.
 
 The names are listed in `__init__.pyi` and loaded on first use. Start reading at `running`.

@@ -443,6 +443,17 @@ class Recording:
         - ``queued_items`` of the SimPy stores that are queues, from their put to their get
         - ``agent_messages``, from sending until the receiver has handled them
 
+        Further kinds regroup the work of a simulation, and are never the main one:
+
+        - ``journeys``: each request with all the work that it caused, across queues, redeliveries
+          and sessions of agents; in a SimPy model, each entity's time in the system. They have a
+          `client`, and the `response_time` of their first part. A journey with an unfinished part
+          has no row, and one that ends in a dead letter has failed.
+        - ``processes`` of a SimPy model, from start to end, with their `wait` and whether they were
+          `served`. The name of a generator function selects its processes, as in ``patient``.
+        - ``store_items``: the ``queued_items`` until their workers were done with them
+        - ``resource_visits``: the ``resource_uses``, with a resumed use in one row
+
         Args:
             kind: One of these names; the main kind by default. The words of sentences work, too:
                 ``tenders``, ``requests of web``, or the name of a client, a queue or a protocol.
@@ -453,6 +464,7 @@ class Recording:
 
         Raises:
             UnknownName: There is no such kind; the message lists those of the recording.
+            ValueError: The recording cannot have journeys, as an import does not.
 
         Examples:
             >>> from foundation_lab import lab

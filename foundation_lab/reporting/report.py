@@ -127,8 +127,9 @@ def write_report(
 
     The key figures and one picture of the harmed streams, or else of those of the main work,
     complete the first screen. Next come further findings, with a line each on percentiles, trend,
-    correlations and anomalies; the incidents of an import; your own sections; tables; the services
-    over time, the charts of components, and the slowest requests.
+    correlations and anomalies; a latency breakdown of the journeys that outlast their responses;
+    the incidents of an import; your own sections; tables; the services over time, the charts of
+    components, and the slowest requests.
 
     Everything else is in a folded appendix. The page is readable without JavaScript. A click on an
     incident selects its period. To see a chart's values, hover over it or use the arrow keys. To
@@ -270,6 +271,7 @@ def render(
         picture=picture,
         reasons=findings,
         patterns=[(heading, card.without_advice()) for heading, card in patterns(evidence)],
+        breakdown=_breakdown(evidence, clock),
         incidents=_incidents(evidence, clock),
         own="" if sections is None else sections.html(),
         tables=main_tables,
@@ -315,6 +317,8 @@ def _workbook(
     if summary.run.status != "complete":
         cautions.append("This recording is partial.")
     analyses = [(heading, card.without_advice()) for heading, card in patterns(evidence)]
+    if evidence.breakdown is not None:
+        analyses.append(("Breakdown", evidence.breakdown._card.without_advice()))
     rows = [
         (
             "What went wrong" if found.is_trouble else "What happened",
@@ -475,6 +479,16 @@ def _findings(evidence: Evidence, summary: Summary) -> tuple[list[Line], list[Li
         else:
             findings.append((heading, text))
     return findings, method
+
+
+def _breakdown(evidence: Evidence, clock: Clock) -> list[Section]:
+    from foundation_lab.reporting.of_results.analysis_plots import analysis_chart
+
+    if (result := evidence.breakdown) is None:
+        return []
+    chart = _drawn("breakdown", replace(analysis_chart(result), notes=()), evidence, clock)
+    card = result._card.without_advice()
+    return [Section("breakdown", "Latency breakdown", card.html() + chart.html)]
 
 
 def _incidents(evidence: Evidence, clock: Clock) -> list[Section]:

@@ -18,6 +18,8 @@ from foundation_lab.analytics.detection.sources import (
     STREAM,
     StreamRows,
     streams_in,
+    until_items_are_done,
+    with_service_of_items,
 )
 from foundation_lab.analytics.detection.words import formatter_of
 from foundation_lab.analytics.explore.anomalies import Summary, Verdict, judge
@@ -93,7 +95,8 @@ class _Found(NamedTuple):
 
 def find_unusual_periods(frame: Rows[Frame], by: str | Sequence[str], time: str) -> Frame:
     """Return the result of `anomalies` for calls."""
-    timed: Timed[Frame] = Timed.of(unmixed(frame, by, with_peers=True), time, "duration")
+    work = with_service_of_items(frame, unmixed(frame, by, with_peers=True))
+    timed: Timed[Frame] = Timed.of(work, time, "duration")
     groups = group_columns(timed.rows, by, reserved=list(COLUMNS))
     timed = timed.in_time_order()
     calls = drop_nested(timed.rows, groups)
@@ -155,7 +158,8 @@ def _of_groups(timed: Timed[Any], groups: Sequence[str]) -> _Found:
 
 
 def _of_streams(timed: Timed[Any], source: Any) -> _Found:
-    streams = [own for own in streams_in(source, timed.rows) if own.is_main or timed.name == "time"]
+    every = until_items_are_done(streams_in(source, timed.rows))
+    streams = [own for own in every if own.is_main or timed.name == "time"]
     horizon = source.horizon if isinstance(source, Recording) and timed.name == "time" else None
     subjects = _search_streams(streams, timed, horizon)
     main = [own for own in streams if own.is_main]

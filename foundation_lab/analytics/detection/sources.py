@@ -7,13 +7,22 @@ from typing import Any, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.frames import Timed, as_polars
+from foundation_lab.analytics.metrics.end_to_end import until_done
 from foundation_lab.analytics.metrics.streams import Stream, streams_of
 from foundation_lab.analytics.named_series.of_frames import keys_of
 from foundation_lab.analytics.named_series.table import holds_series
 from foundation_lab.analytics.subjects import are_samples, lack_of_calls, measures_of
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.kinds import AGENT_MESSAGES, REQUESTS, kind_of_rows
+from foundation_lab.recording.work.kinds import (
+    AGENT_MESSAGES,
+    QUEUED_ITEMS,
+    REQUESTS,
+    STORE_ITEMS,
+    Work,
+    kind_of_rows,
+    obstacle_to_derived_work,
+)
 
 STREAM: Final = "stream"
 """The column that names the stream of a row."""
@@ -93,6 +102,33 @@ def streams_in(source: Any, calls: pl.DataFrame) -> list[StreamRows]:
         for (name,), rows in parts.items()
         if name is not None
     ]
+
+
+def with_service_of_items(source: Any, rows: Any) -> Any:
+    """Return the queued items of a recording until their workers were done; other rows as given.
+
+    Many bare waits are 0, so that any ordinary wait would look like a manifold rise.
+    """
+    if not isinstance(source, Recording) or source.facts.entities is None:
+        return rows
+    if not isinstance(rows, pl.DataFrame) or kind_of_rows(rows) != QUEUED_ITEMS:
+        return rows
+    if obstacle_to_derived_work(source, STORE_ITEMS):
+        return rows
+    items = Work(STORE_ITEMS, source).ended.with_columns(work=pl.lit(QUEUED_ITEMS.name))
+    return dataframes.with_all_facts_of(rows, items.select(rows.columns))
+
+
+def until_items_are_done(streams: list[StreamRows]) -> list[StreamRows]:
+    """Return streams that fit the rows of `with_service_of_items`."""
+
+    def extended(own: StreamRows) -> StreamRows:
+        if own.whole is None or own.whole.kind != QUEUED_ITEMS:
+            return own
+        whole = until_done(own.whole)
+        return own._replace(rows=whole.ended, whole=whole)
+
+    return list(map(extended, streams))
 
 
 def _of_recording(recording: Recording, calls: pl.DataFrame) -> list[StreamRows]:

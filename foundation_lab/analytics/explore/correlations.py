@@ -42,6 +42,7 @@ from foundation_lab.presentation.values import (
     TEXT,
 )
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, RESOURCE_VISITS, STORE_ITEMS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -58,6 +59,9 @@ _OF_STREAMS: Final = {
     "outcome": TEXT,
 }
 _OF_SERIES: Final = {"related": TEXT, "r": COEFFICIENT, "lag": SECONDS, "outcome": TEXT}
+
+_OF_ENTITIES: Final = {PROCESSES.noun, JOURNEYS.noun}
+_OF_STAGES: Final = {RESOURCE_VISITS.noun, STORE_ITEMS.noun}
 
 _MOST_PLOTTED: Final = 4
 
@@ -84,8 +88,15 @@ def examine(source: Source, *, with_metrics: bool = True) -> Examined:
     query = replace(source.query, streams=(), column=None if are_series else source.query.column)
     whole = source if query == source.query else Source.of(source.data, query)
     subjects = {subject.label.name: subject for subject in whole.subjects}
+    selected = {subject.label.name: subject for subject in source.subjects}
     if are_series:
-        return _of_series(source, {one.label.name: one for one in source.subjects} | subjects)
+        return _of_series(source, selected | subjects)
+    subjects |= selected
+    nouns = {subject.label.noun for subject in subjects.values()}
+    if not source.query.streams and nouns & _OF_ENTITIES:
+        # The time at a resource always follows its own queue, so only entities need explaining.
+        subjects = {name: one for name, one in subjects.items() if one.label.noun not in _OF_STAGES}
+        source = replace(source, subjects=list(subjects.values()))
     return _of_streams(source, subjects, with_metrics=with_metrics)
 
 

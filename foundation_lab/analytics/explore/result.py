@@ -56,7 +56,7 @@ class PlotData(NamedTuple):
 
 @dataclass(frozen=True, eq=False, repr=False)
 class Analysis(Redirecting):
-    """The result of `lab.percentiles`, `lab.trends`, `lab.correlations` or `lab.anomalies`.
+    """The result of `lab.percentiles`, `trends`, `correlations`, `anomalies` or `breakdown`.
 
     A notebook and `print` show its headline and table. `lab.plot` and `lab.report` accept it.
 
@@ -64,7 +64,8 @@ class Analysis(Redirecting):
         frame: The table as a polars dataframe, with the most important row first. Durations and
             times are in seconds, and error rates range from 0 to 1.
         outcome: ``"found"``, ``"not found"`` or ``"undecided"``, which means that an effect is
-            large but not significant, or that data are lacking. It is ``None`` for percentiles.
+            large but not significant, or that data are lacking. It is ``None`` for percentiles
+            and a breakdown.
     """
 
     frame: pl.DataFrame

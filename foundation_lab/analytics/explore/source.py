@@ -15,7 +15,8 @@ from foundation_lab.analytics.explore import subjects
 from foundation_lab.analytics.explore.subjects import Label, Subject
 from foundation_lab.analytics.frames import Timed, as_polars, holds_seconds, time_column
 from foundation_lab.analytics.metrics.definitions import LATENCY
-from foundation_lab.analytics.metrics.streams import Stream, streams_of
+from foundation_lab.analytics.metrics.end_to_end import cautions_on_journeys, explored_streams
+from foundation_lab.analytics.metrics.streams import Stream
 from foundation_lab.analytics.named_series.table import holds_series, values_in
 from foundation_lab.analytics.subjects import refuse_several, require_calls, unmixed
 from foundation_lab.analytics.unparsed_columns import cautions_on_columns, parsed
@@ -152,7 +153,7 @@ def _selected(source: Source) -> Source:
 
 
 def _of_run(run: Recording, query: Query) -> Source:
-    streams = streams_of(run)
+    streams = explored_streams(run, query.streams)
     if not streams:
         require_calls(run)
     omitted = _stuck_work(streams)
@@ -173,7 +174,8 @@ def _of_run(run: Recording, query: Query) -> Source:
     write = Formatter(run.clock, is_simpy_model(run.counts))
     seed = None if run.facts.files else run.facts.seed
     on_open_work = omitted or filter(None, [caution_on(estimates_in(run))])
-    cautions = (*on_open_work, *(defect.text for defect in run.facts.defects))
+    defects = (defect.text for defect in run.facts.defects)
+    cautions = (*on_open_work, *defects, *cautions_on_journeys(run, streams))
     scope = Scope(
         keys, (first, last), write, seed, cautions=cautions, omits_stuck_work=bool(omitted)
     )

@@ -12,9 +12,11 @@ import polars as pl
 from foundation_lab.analytics.metrics.ledger import Pieces, ledger_of
 from foundation_lab.recording.dataframes import with_facts_of
 from foundation_lab.recording.sessions.words import noun_for
-from foundation_lab.recording.work.kinds import SESSIONS, Kind, work_named
+from foundation_lab.recording.work.kinds import SESSIONS, Kind, Work, work_named
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from foundation_lab.recording.recording import Recording
 
 
@@ -48,9 +50,14 @@ class Stream:
         return self.kind.plural if is_unnamed else f"{self.kind.plural} of {self.group}"
 
     @property
+    def work(self) -> Work:
+        """All work of its kind."""
+        return work_named(self.recording, self.kind.name)
+
+    @property
     def ended(self) -> pl.DataFrame:
         """Its rows of `Recording.work`."""
-        work = work_named(self.recording, self.kind.name)
+        work = self.work
         rows = work.ended
         return with_facts_of(self.recording, rows.filter(work.groups_of(rows) == self.group))
 
@@ -67,12 +74,18 @@ def streams_of(recording: Recording) -> list[Stream]:
     uses = Counter(group for pieces in ledger.pieces.values() for group in pieces.groups)
     streams = []
     for kind_name, pieces in ledger.pieces.items():
-        order = np.argsort(pieces.group, kind="stable")
-        ends = np.bincount(pieces.group, minlength=len(pieces.groups)).cumsum()
-        for group, rows in zip(pieces.groups, np.split(order, ends), strict=False):
+        for group, own in by_group(pieces):
             kind = ledger.kinds[kind_name]
             if kind_name == SESSIONS.name:
                 kind = kind._replace(noun=noun_for([group]))
             name = group if uses[group] == 1 else f"{group} ({kind.plural})"
-            streams.append(Stream(name, kind, group, pieces[rows], recording))
+            streams.append(Stream(name, kind, group, own, recording))
     return streams
+
+
+def by_group(pieces: Pieces) -> Iterator[tuple[str, Pieces]]:
+    """Yield each client, queue or protocol with its pieces."""
+    order = np.argsort(pieces.group, kind="stable")
+    ends = np.bincount(pieces.group, minlength=len(pieces.groups)).cumsum()
+    for group, rows in zip(pieces.groups, np.split(order, ends), strict=False):
+        yield group, pieces[rows]

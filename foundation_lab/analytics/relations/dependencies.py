@@ -17,7 +17,7 @@ from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.calls import first_with_same_id
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import ended_sessions
-from foundation_lab.recording.work.kinds import AGENT_MESSAGES, REQUESTS, Work
+from foundation_lab.recording.work.kinds import AGENT_MESSAGES, REQUESTS, Work, end_to_end_name
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -56,7 +56,7 @@ def _awaited(recording: Recording) -> set[tuple[str, ...]]:
     """Return each stream with each service that it waited for.
 
     A client waits for the calls that start before its request ends, a queue for the later ones,
-    and a protocol for the messages of its agents.
+    a journey for both, and a protocol for the messages of its agents.
     """
     calls, request = recording.calls, "correlation_id"
     requests = Work(REQUESTS, recording).ended.select("sequence", request, "time")
@@ -65,7 +65,9 @@ def _awaited(recording: Recording) -> set[tuple[str, ...]]:
     queues = calls.filter(has_role("queue", recording)).select(request, queue="service").unique()
     calls = calls.select("client", "service", request, "start", end=ends)
     is_within = (pl.col("end") - pl.col("start")).round(9) > 0
+    of_clients = calls.select("client", "service").drop_nulls().unique()
     return {
+        *((end_to_end_name(client), service) for client, service in of_clients.iter_rows()),
         *calls.select(pl.col("client", "service").filter(is_within)).unique().iter_rows(),
         *calls.filter(~is_within).join(queues, request)["queue", "service"].unique().iter_rows(),
         *((name, AGENT_MESSAGES.plural) for name in ended_sessions(recording)["protocol"].unique()),

@@ -12,7 +12,14 @@ from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import are_sessions, sessions_of, with_ids_of_requests
 from foundation_lab.recording.traces.failures import with_root_errors, with_roots_of_messages
-from foundation_lab.recording.work.kinds import AGENT_MESSAGES, MESSAGES, kind_of_rows
+from foundation_lab.recording.work.kinds import (
+    AGENT_MESSAGES,
+    JOURNEYS,
+    MESSAGES,
+    REQUESTS,
+    kind_of_rows,
+    work_of,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -66,11 +73,33 @@ def _with_roots(data: object, rows: pl.DataFrame) -> pl.DataFrame:
         return _with_roots_of_sessions(data, rows)
     if not isinstance(data, Recording):
         return rows
-    if kind_of_rows(rows) == MESSAGES and not data.facts.files:
-        return with_roots_of_messages(data, rows)
+    return _with_roots_in_run(data, rows)
+
+
+def _with_roots_in_run(run: Recording, rows: pl.DataFrame) -> pl.DataFrame:
+    if kind_of_rows(rows) == MESSAGES and not run.facts.files:
+        return with_roots_of_messages(run, rows)
+    if kind_of_rows(rows) == JOURNEYS and "failed_in" in rows.columns:
+        return _with_roots_of_journeys(run, rows)
     if {"parent", "kind"} <= set(rows.columns):
-        return with_root_errors(data, rows.drop("root_service", "root_error", strict=False))
+        return with_root_errors(run, rows.drop("root_service", "root_error", strict=False))
     return rows
+
+
+def _with_roots_of_journeys(run: Recording, journeys: pl.DataFrame) -> pl.DataFrame:
+    """Give each journey the origin of its failed request or message, or else that part's name."""
+    keys = ["correlation_id", "failed_in"]
+    roots = [pl.DataFrame(schema=dict.fromkeys([*keys, "root_service"], pl.String))]
+    for work in work_of(run):
+        if work.kind in {REQUESTS, MESSAGES}:
+            failed = _with_roots(run, work.ended).filter(pl.col("outcome") != "ok")
+            roots.append(
+                failed.select("correlation_id", failed_in="service", root_service="root_service")
+            )
+    traced = journeys.join(
+        pl.concat(roots).unique(keys, keep="first"), keys, "left", maintain_order="left"
+    )
+    return traced.with_columns(root_service=pl.coalesce("root_service", "failed_in"))
 
 
 def _through_sessions(run: Recording, failed: pl.DataFrame) -> pl.DataFrame:

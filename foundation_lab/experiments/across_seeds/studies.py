@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 from weakref import WeakKeyDictionary
 
 import polars as pl
@@ -24,13 +24,16 @@ if TYPE_CHECKING:
 
 
 class _Examined(NamedTuple):
-    """One run: its scope, and the summary or the error of each of the `EXAMINERS`."""
+    """One run: its scope, and the summary or the error of each examiner."""
 
     scope: Scope
     summaries: list[Any]
 
 
-_STUDIES: Final[WeakKeyDictionary[Results, dict[Query, Study[_Examined]]]] = WeakKeyDictionary()
+_Examiners: TypeAlias = tuple[Callable[[Source], Any], ...]
+_Studies: TypeAlias = dict[tuple[Query, _Examiners], Study[_Examined]]
+
+_STUDIES: Final[WeakKeyDictionary[Results, _Studies]] = WeakKeyDictionary()
 
 
 def study_of_sweep(
@@ -38,12 +41,13 @@ def study_of_sweep(
 ) -> Study[Summary]:
     """Return the summaries of one analysis. Runs that it rejects are left out, with a caution."""
     studies = _STUDIES.setdefault(results, {})
-    if query not in studies:
-        studies[query] = _rerun(results, query)
-    whole: Study[Any] = studies[query]
+    examiners = EXAMINERS if examine in EXAMINERS else (examine,)
+    if (query, examiners) not in studies:
+        studies[query, examiners] = _rerun(results, query, examiners)
+    whole: Study[Any] = studies[query, examiners]
     variants, errors = [], []
     for variant in whole.variants:
-        summaries = [run.summaries[EXAMINERS.index(examine)] for run in variant.replicates]
+        summaries = [run.summaries[examiners.index(examine)] for run in variant.replicates]
         errors += [summary for summary in summaries if isinstance(summary, ValueError)]
         if valid := [summary for summary in summaries if not isinstance(summary, ValueError)]:
             variants.append(replace(variant, replicates=valid))
@@ -53,8 +57,8 @@ def study_of_sweep(
     return replace(whole, variants=variants, cautions=[*whole.cautions, *skipped])
 
 
-def _rerun(results: Results, query: Query) -> Study[_Examined]:
-    repeats = repeat(results, partial(_examine, query=query))
+def _rerun(results: Results, query: Query, examiners: _Examiners) -> Study[_Examined]:
+    repeats = repeat(results, partial(_examine, query=query, examiners=examiners))
     variants = []
     for index, by_seed in enumerate(repeats.by_setting):
         if runs := list(by_seed.values()):
@@ -72,10 +76,10 @@ def _rerun(results: Results, query: Query) -> Study[_Examined]:
     )
 
 
-def _examine(run: Run, query: Query) -> _Examined:
+def _examine(run: Run, query: Query, examiners: _Examiners) -> _Examined:
     source = Source.of(run, query)
     summaries = []
-    for examine in EXAMINERS:
+    for examine in examiners:
         try:
             summaries.append(examine(source))
         except ValueError as error:  # lists without times have percentiles, but no trend

@@ -1,7 +1,7 @@
 """Background calls: those that a journey makes without waiting for them.
 
-A call that outlives a successful caller runs in the background. If it outlives a caller that failed
-or was cancelled, as after a timeout or in a hedge, it was abandoned and extends no journey.
+A call that outlives its caller runs in the background. But if that caller timed out or was
+cancelled, as in a hedge, the call was abandoned and extends no journey.
 """
 
 from __future__ import annotations
@@ -34,9 +34,10 @@ def background_calls(recording: Recording, awaited: pl.DataFrame) -> pl.DataFram
         return pl.DataFrame(schema=parts.SCHEMA)
     calls = calls_in(recording, origins)
     parents = find_parents(calls)
-    sequence, is_ok = calls["sequence"].to_numpy(), (calls["outcome"] == "ok").to_numpy()
+    sequence = calls["sequence"].to_numpy()
+    gave_up = calls["outcome"].is_in(["timeout", "cancelled"]).to_numpy()
     outlives_caller = (parents != NO_ROW) & (sequence > sequence[parents])
-    is_abandoned = outlives_caller & ~is_ok[parents]
+    is_abandoned = outlives_caller & gave_up[parents]
     for level in Trees(parents).levels[1:]:
         is_abandoned[level] |= is_abandoned[parents[level]]
     is_of_message = has_role("queue", recording) | has_role("consumer", recording)

@@ -84,6 +84,10 @@ class Origins:
         """
         return self._anchors[self.causes[events]] if len(events) else events
 
+    def anchor_of(self, event: int) -> int:
+        """Return the same for one event, which may be such an anchor itself."""
+        return int(self._anchors[event])
+
     @property
     def _run(self) -> Recording:
         run = self._recording()

@@ -22,6 +22,7 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.dataframes import with_facts_of
+from foundation_lab.recording.entities import items, journeys as entity_journeys, processes, visits
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.journeys import rows as journey_rows, verdicts
 from foundation_lab.recording.sessions.table import (
@@ -88,6 +89,14 @@ JOURNEYS: Final = Kind(
     "journeys", "journey", "from start until all work is done", "client", "client"
 )
 
+PROCESSES: Final = Kind("processes", "process", "from start to end", "client", "process")
+STORE_ITEMS: Final = Kind(
+    "store_items", "item", "from put until its worker is done", "resource", "store"
+)
+RESOURCE_VISITS: Final = Kind(
+    "resource_visits", "visit", "from request to final release", "resource", "resource"
+)
+
 OF_SIMPY_MODELS: Final = (RESOURCE_USES, QUEUED_ITEMS)
 """The kinds whose figures are those of each resource; models withdraw such work by design."""
 
@@ -97,8 +106,10 @@ KINDS: Final = {
 }
 """The kinds of this package by name; every other name is that of an own event."""
 
-DERIVED: Final = {kind.name: kind for kind in (JOURNEYS,)}
+DERIVED: Final = {kind.name: kind for kind in (JOURNEYS, PROCESSES, STORE_ITEMS, RESOURCE_VISITS)}
 """The kinds that `work_of` does not list. An own event or a stream with such a name comes first."""
+
+_END_TO_END: Final = " (end to end)"
 
 _ROWS: Final = {
     MESSAGES.name: rows.messages,
@@ -106,6 +117,13 @@ _ROWS: Final = {
     RESOURCE_USES.name: rows.resource_uses,
     QUEUED_ITEMS.name: stores.queued_items,
     AGENT_MESSAGES.name: rows.agent_messages,
+}
+
+_OF_ENTITIES: Final = {
+    JOURNEYS: entity_journeys.journeys,
+    PROCESSES: processes.processes,
+    STORE_ITEMS: items.store_items,
+    RESOURCE_VISITS: visits.resource_visits,
 }
 
 
@@ -295,11 +313,15 @@ def stream_named(recording: Recording, name: str) -> tuple[Work, str | None]:
         raise UnknownName(f"{name!r} has work of several kinds; ask for {choices}")
     if found:
         return found[0]
+    if derived := _derived_stream(recording, name):
+        return derived
     is_event = name in recording.counts or f"{NAMESPACE}.{name}" in recording.counts
-    if is_event or name in DERIVED or not every:
+    if is_event or name in DERIVED or not (every or _process_names(recording)):
         return work_named(recording, name), None  # unless derived, it raises with the remedy
     groups = [group for work, group in streams if work.kind != AGENT_MESSAGES]
-    known = dict.fromkeys([*(work.kind.name for work in every), *groups])
+    known = dict.fromkeys(
+        [*(work.kind.name for work in every), *groups, *_process_names(recording)]
+    )
     raise UnknownName.among("kind of work", name, list(known))
 
 
@@ -315,6 +337,11 @@ def words_for(kind: Kind, group: str | None) -> str:
         return f"{noun}s"  # only this protocol has that noun
     is_unnamed = group in {kind.name, kind.noun, kind.plural}
     return kind.plural if is_unnamed else f"{kind.plural} of {group}"
+
+
+def end_to_end_name(client: str) -> str:
+    """Return the name of the stream that has the journeys of a client."""
+    return client + _END_TO_END
 
 
 def kind_named(name: str) -> Kind:
@@ -343,15 +370,23 @@ def has_clients(recording: Recording) -> bool:
     return bool(recording.counts.keys() & {request.Started.event_name, request.Finished.event_name})
 
 
-def obstacle_to_derived_work(recording: Recording) -> str | None:
-    """Return why a recording cannot have the `DERIVED` kinds of work, and the remedy."""
+def obstacle_to_derived_work(recording: Recording, kind: Kind = JOURNEYS) -> str | None:
+    """Return why a recording cannot have a `DERIVED` kind of work, and the remedy."""
     if recording.facts.files:
         return "they need a simulated run; for imported traces, use analytics.journeys"
+    if has_entities(recording) and kind == JOURNEYS and recording.facts.entities is None:
+        return "an earlier version made this recording; record the model again"
     if whole_run(recording).facts.whole_run is not None:
         return "this saved period lacks their later parts; load the whole run, and call between()"
     if not recording.facts.exact_parents:
         return "an early version made this recording; run the model again"
     return None
+
+
+def has_entities(recording: Recording) -> bool:
+    """Return whether its journeys are those of a SimPy model's processes and items."""
+    run = whole_run(recording)
+    return simpy.ProcessChanged.event_name in run.counts and not has_clients(run)
 
 
 def has_spans(recording: Recording, name: str) -> bool:
@@ -412,6 +447,20 @@ def _names_of_stream(kind: Kind, group: str) -> set[str]:
     own_kind = _sessions_of([group]) if kind.name == SESSIONS.name else kind
     of_group = {f"{own_kind.plural} of {group}", f"{group} ({own_kind.plural})"}
     return {group, words_for(kind, group), *of_group}
+
+
+def _derived_stream(recording: Recording, name: str) -> tuple[Work, str] | None:
+    """Return the journeys of one client, or the processes of one kind, if they have a name."""
+    if name.endswith(_END_TO_END):
+        work, group = Work(JOURNEYS, recording), name.removesuffix(_END_TO_END)
+        return (work, group) if group in work.groups else None
+    group = name.removesuffix(f" ({PROCESSES.plural})")
+    return (Work(PROCESSES, recording), group) if group in _process_names(recording) else None
+
+
+def _process_names(recording: Recording) -> list[str]:
+    names = whole_run(recording).frame(simpy.ProcessChanged, ["name"]).to_series()
+    return names.unique(maintain_order=True).to_list()
 
 
 def _account_of(work: Work) -> _Account:
@@ -557,11 +606,12 @@ def _rows_of(recording: Recording, kind: Kind) -> _Rows:
 
 def _derived_rows(recording: Recording, kind: Kind) -> pl.DataFrame:
     """Return the rows of a derived kind. Those of a period may have parts in later periods."""
-    if obstacle := obstacle_to_derived_work(recording):
+    if obstacle := obstacle_to_derived_work(recording, kind):
         raise ValueError(f"{kind.plural} are unknown: {obstacle}")
     whole = whole_run(recording)
     if whole is recording:
-        return journey_rows.journeys(recording)
+        is_of_entities = has_entities(recording) or kind != JOURNEYS
+        return (_OF_ENTITIES[kind] if is_of_entities else journey_rows.journeys)(recording)
     every = pl.concat(_rows_of(whole, kind))
     start, end = recording.facts.since - rows.ROUNDING, recording.facts.until - rows.ROUNDING
     is_last = end + 2 * rows.ROUNDING >= whole.horizon[1]

@@ -10,10 +10,12 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.explore import api
+from foundation_lab.analytics.metrics.definitions import measure
+from foundation_lab.analytics.metrics.end_to_end import journey_streams
 from foundation_lab.analytics.metrics.ledger import pieces_of
 from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.presentation.card import Card
-from foundation_lab.presentation.prose import sentence
+from foundation_lab.presentation.prose import code, sentence
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting.answer.problems import Problem, kinds_in_fault_table, problems_of
 from foundation_lab.reporting.answer.trouble import other_trouble
@@ -60,13 +62,16 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     remarks = _patterns(evidence)
     if _is_about_a_model(summary):
         finding, has_backlog = bottleneck.finding(summary)
-        (trouble if has_backlog else remarks).append(finding)
+        trouble += [finding] if has_backlog else []
+        remarks = [*([] if has_backlog else [finding]), *_unserved(evidence), *remarks]
 
     card = Card("")
     if faults.findings:
         card = _with_faults(evidence)
     elif not _is_about_a_model(summary):
         card = _without_faults(evidence)
+    elif evidence.has_entities:
+        card = evidence.analysis(api.percentiles)._card.without_advice()
     if faults.harms:
         lines = [*defects, card.headline, *trouble, *remarks]
     elif faults.findings:
@@ -127,7 +132,9 @@ def _without_faults(evidence: Evidence) -> Card:
 
 def _patterns(evidence: Evidence) -> list[str]:
     """Return the headlines of the report's own findings on a slow period and on a drift."""
-    if any(row.is_harmed for row in evidence.faults.rows) or not evidence.has_latencies:
+    if any(row.is_harmed for row in evidence.faults.rows):
+        return []
+    if not (evidence.has_latencies or evidence.has_entities):
         return []
     anomalies, trends = evidence.analysis(api.anomalies), evidence.analysis(api.trends)
     headlines = [anomalies.headline] if anomalies.outcome == "found" else []
@@ -135,6 +142,18 @@ def _patterns(evidence: Evidence) -> list[str]:
     if trends.outcome == "found" and (not headlines or trends.frame["shape"][0] == "gradual"):
         headlines.insert(0, trends.headline)
     return headlines
+
+
+def _unserved(evidence: Evidence) -> list[str]:
+    """Return a line for the entities of a SimPy model that balked, reneged or failed."""
+    streams = journey_streams(evidence.recording) if evidence.has_entities else []
+    measured = [(one.group, measure(one.pieces, evidence.recording.horizon)) for one in streams]
+    return [
+        f"{metrics.failed:,} of {count_text(metrics.total, f'{code(name)} journey')} "
+        f"({share_text(metrics.error_rate)}) ended without full service"
+        for name, metrics in measured
+        if metrics.failed
+    ][:LISTED]
 
 
 def _lines(problems: list[Problem], clock: Clock) -> list[str]:

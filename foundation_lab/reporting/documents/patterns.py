@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
 
 def patterns(evidence: Evidence) -> list[tuple[str, Card]]:
-    """Return a heading and a card for each analysis; none without durations in seconds."""
-    if not evidence.has_latencies:
+    """Return a heading and a card for each analysis; none without latencies or SimPy entities."""
+    if not (evidence.has_latencies or evidence.has_entities):
         return []
     cards = [
         ("Percentiles", evidence.analysis(api.percentiles)._card),

@@ -1,4 +1,4 @@
-"""The plots of the four analyses: metrics over time, or a row of percentiles for each subject."""
+"""The plots of the `lab` analyses: metrics over time, or a row of percentiles for each subject."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker, period
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.of_results import distribution_plots
+from foundation_lab.reporting.of_results.breakdown_plot import breakdown_chart
 from foundation_lab.reporting.of_results.parts import MOST_LINES, PANEL_HEIGHT, over_time
 from foundation_lab.reporting.of_results.seed_plots import BANDS, add_with_band
 from foundation_lab.reporting.palette import BLACK, SERIES_COLOURS, UNUSUAL_COLOUR, translucent
@@ -41,6 +42,8 @@ def analysis_chart(result: Analysis) -> Chart:
         chart = _over_time(data)
     elif data.analysis == "percentiles" and len(result.frame):
         chart = _percentiles(result.frame, data)
+    elif data.analysis == "breakdown" and len(result.frame):
+        chart = breakdown_chart(result.frame, data)
     else:
         chart = empty_chart(title, "There are no values to plot.")
     notes = tuple(filter(None, map(plain, [*card.cautions, *card.footer, *chart.notes])))

@@ -14,11 +14,14 @@ import numpy as np
 import polars as pl
 
 from foundation_lab import analytics
+from foundation_lab.analytics.breakdown.api import breakdown
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.investigation.result import Requests
 from foundation_lab.analytics.investigation.survey import is_large
+from foundation_lab.analytics.metrics.end_to_end import journey_streams, longer_journeys
 from foundation_lab.analytics.metrics.ledger import pieces_of
 from foundation_lab.analytics.series.latency_drift import Drift, drift_of
+from foundation_lab.analytics.usage.reading import is_too_large
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.excerpt import between, excerpt, is_in_sample
 from foundation_lab.recording.recording import Recording
@@ -27,6 +30,7 @@ from foundation_lab.recording.work.kinds import (
     REQUESTS,
     Kind,
     Work,
+    has_entities,
     main_work,
     work_named,
 )
@@ -118,11 +122,26 @@ class Evidence:
             return False
         return not pieces_of(main).is_open.all()
 
+    @cached_property
+    def has_entities(self) -> bool:
+        """Whether the recording is of a SimPy model in which a journey has ended."""
+        streams = journey_streams(self.recording) if has_entities(self.recording) else []
+        return any(not stream.pieces.is_open.all() for stream in streams)
+
     def analysis(self, analyse: Callable[[Recording], Analysis]) -> Analysis:
         """Return the result of a function such as `lab.trends`, which is computed only once."""
         if analyse not in self._analyses:
             self._analyses[analyse] = analyse(self.recording)
         return self._analyses[analyse]
+
+    @cached_property
+    def breakdown(self) -> Analysis | None:
+        """The stages of SimPy entities, or of the journeys that outlast their responses."""
+        run = self.recording
+        shown = journey_streams if self.has_entities else longer_journeys
+        names = [] if is_too_large(run) else [stream.name for stream in shown(run)]
+        result = breakdown(run, stream=names) if names else None
+        return result if result is not None and len(result.frame) else None
 
     @property
     def is_searched(self) -> bool:

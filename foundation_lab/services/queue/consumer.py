@@ -230,7 +230,7 @@ class Consumer(Service):
                     yield from slots.wait(waiter)
                 began, message = sim.now, delivery.message
                 if began != delivery.since:
-                    self._usage.add(BUFFERED, delivery.since, began)
+                    self._usage.add(BUFFERED, delivery.since, began, delivery.cause)
                 self._handled[worker] = None
                 before = begin_on_behalf(telemetry, message, delivery.cause)
                 try:

@@ -1,0 +1,84 @@
+"""The critical path of a journey through services, queues and agents.
+
+`analytics.critical_path` follows a request back from its end. A journey ends with a part that its
+request did not wait for, so its path first climbs from that part to the request, and follows each
+caller only up to the moment at which it began the next one.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+from foundation_lab.analytics.breakdown.tree import Node, Tree
+from foundation_lab.analytics.calls.call_trees import path_steps
+from foundation_lab.analytics.calls.groups import balancers
+from foundation_lab.analytics.metrics.ledger import ROUNDING
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.recording.recording import Recording
+
+_SCHEMA: Final = {
+    "journey": pl.Int64,
+    "stage": pl.String,
+    "is_waiting": pl.Boolean,
+    "start": pl.Float64,
+    "time": pl.Float64,
+}
+
+
+def steps(recording: Recording, journeys: pl.DataFrame) -> pl.DataFrame:
+    """Return intervals that cover each of some ended journeys exactly once.
+
+    `journey` is a position in `journeys`, and `time` is the end of a step. The replicas behind
+    a load balancer are one stage, as in the service map.
+    """
+    tree = Tree(recording, journeys["origin"])
+    awaited = {
+        caller: [_ranked(node) for node in nodes if not tree.is_detached(node)]
+        for caller, nodes in tree.children.items()
+    }
+    found = [
+        (number, step["stage"], step["is_waiting"], step["start"], step["time"])
+        for number, journey in enumerate(journeys.iter_rows(named=True))
+        for step in _path(journey, tree, awaited)
+    ]
+    groups = balancers(recording, tree.calls)
+    balancer_of = {replica: group.name for group in groups for replica in group.members}
+    rows = pl.DataFrame(found, _SCHEMA, orient="row")
+    return rows.with_columns(pl.col("stage").replace(balancer_of))
+
+
+def _path(journey: Node, tree: Tree, awaited: dict[int | None, list[Node]]) -> Iterator[Node]:
+    """Yield the steps of a journey, the last one first."""
+    now = journey["time"]
+    for node in tree.chain_to(journey["sequence"]):
+        if node["kind"] == "consumer" and node["outcome"] != "ok" and node["time"] < now - ROUNDING:
+            continue  # its message had returned to the queue
+        key, start = node["sequence"], min(max(node["start"], journey["start"]), now)
+        usual = awaited.get(key, [])
+        if abs(now - node["time"]) > ROUNDING:
+            awaited[key] = _ended_by(now, tree.children[key])
+        yield from path_steps(node | {"start": start, "time": now}, awaited)
+        awaited[key] = usual
+        now = start
+    if journey["start"] < now:
+        yield {
+            "stage": journey["client"],
+            "is_waiting": False,
+            "start": journey["start"],
+            "time": now,
+        }
+
+
+def _ended_by(now: float, nodes: list[Node]) -> list[Node]:
+    """Return the nodes that a caller can have waited for, before it began other work."""
+    return [_ranked(node) for node in nodes if node["time"] <= now + ROUNDING]
+
+
+def _ranked(node: Node) -> Node:
+    """Let a cancelled call end just before the one that made it needless, as in a hedge."""
+    return node | {"time": node["time"] - ROUNDING} if node["outcome"] == "cancelled" else node

@@ -1,0 +1,113 @@
+"""The streams that the `lab` analyses show: those of `streams_of`, and whole journeys."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+from foundation_lab.analytics.metrics.ledger import ROUNDING, pieces_of
+from foundation_lab.analytics.metrics.streams import Stream, by_group, streams_of
+from foundation_lab.presentation.prose import Note, code
+from foundation_lab.recording.entities.processes import entity_kinds
+from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.journeys.rows import untraced_workers
+from foundation_lab.recording.work import kinds
+from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Kind
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Sequence
+
+    from foundation_lab.recording.recording import Recording
+
+_UNTIL_DONE: Final = {
+    kinds.QUEUED_ITEMS: kinds.STORE_ITEMS,
+    kinds.RESOURCE_USES: kinds.RESOURCE_VISITS,
+}
+
+
+def explored_streams(run: Recording, named: Collection[str] = ()) -> list[Stream]:
+    """Return the streams of a run with its SimPy entities and its `longer_journeys`.
+
+    Other kinds of processes and other journeys are added if they are `named`.
+    """
+    usual = [until_done(stream) for stream in streams_of(run)]
+    journeys = [one for one in journey_streams(run) if one.name in named or _outlasts_response(one)]
+    return [*process_streams(run, named), *usual, *journeys]
+
+
+def until_done(stream: Stream) -> Stream:
+    """Return a stream, with the work at a SimPy store or resource followed until it is done.
+
+    An item then includes its service, and a preempted use includes its resumption.
+    """
+    kind = _UNTIL_DONE.get(stream.kind)
+    if kind is None or stream.recording.facts.entities is None:
+        return stream
+    whole = _streams_of_kind(stream.recording, kind).get(stream.group)
+    return stream if whole is None else replace(whole, name=stream.name)
+
+
+def process_streams(run: Recording, named: Collection[str] = ()) -> list[Stream]:
+    """Return the kinds of processes that are the entities of a SimPy model, or are `named`."""
+    if run.facts.entities is None:
+        return []
+    shown = entity_kinds(whole_run(run)) if kinds.has_entities(run) else []
+    taken = {stream.group for stream in streams_of(run)}
+    streams = [
+        replace(stream, name=f"{group} ({PROCESSES.plural})") if group in taken else stream
+        for group, stream in _streams_of_kind(run, PROCESSES).items()
+    ]
+    return [stream for stream in streams if stream.group in shown or stream.name in named]
+
+
+def journey_streams(run: Recording) -> list[Stream]:
+    """Return the journeys of each client, kind of entity or store."""
+    streams = _streams_of_kind(run, JOURNEYS).items()
+    return [replace(stream, name=kinds.end_to_end_name(group)) for group, stream in streams]
+
+
+def longer_journeys(run: Recording) -> list[Stream]:
+    """Return the journeys that say more than the streams of their first parts do."""
+    return [stream for stream in journey_streams(run) if _outlasts_response(stream)]
+
+
+def cautions_on_journeys(run: Recording, streams: Sequence[Stream]) -> list[str]:
+    """Return the reasons why the durations of a run may not be those that its author measures."""
+    cautions: list[str] = [
+        Note(
+            f"{code(worker)} publishes without a correlation id, so journeys end there",
+            "publish within `with delivery.context():`",
+        )
+        for worker in untraced_workers(run)
+    ]
+    return cautions + [
+        f"all {code(stream.group)} processes start together, so their durations include any delay "
+        "before they arrive"
+        for stream in streams
+        if stream.kind == PROCESSES and len(stream.pieces) > 1
+        if stream.pieces.start[0] == stream.pieces.start[-1]
+    ]
+
+
+def _streams_of_kind(run: Recording, kind: Kind) -> dict[str, Stream]:
+    """Return the streams of a derived kind; none if the recording cannot have it."""
+    work = kinds.work_named(run, kind.name)
+    if work.kind != kind or kinds.obstacle_to_derived_work(run, kind):
+        return {}
+    groups = by_group(pieces_of(work))
+    return {group: Stream(group, kind, group, pieces, run) for group, pieces in groups}
+
+
+def _outlasts_response(journeys: Stream) -> bool:
+    """Return whether any journey went on, or failed, after its first part had ended."""
+    work, response = journeys.work, pl.col("response_time")
+    is_own = pl.col("client") == journeys.group
+    differs = pl.col("duration") > response + ROUNDING
+    if "failed_in" in work.ended.columns:
+        differs |= pl.col("failed_in") != pl.col("client")
+    return bool(
+        work.ended.select((is_own & differs).any()).item()
+        or work.unfinished.select((is_own & response.is_not_null()).any()).item()
+    )

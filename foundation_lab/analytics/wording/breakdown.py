@@ -1,0 +1,41 @@
+"""The headline, the footer and the caution of `lab.breakdown`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from foundation_lab.analytics.wording.phrases import with_variant
+from foundation_lab.formatting import count_text, share_text
+from foundation_lab.presentation.prose import code
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.explore.study import Row, Variant
+    from foundation_lab.analytics.explore.subjects import Label
+
+
+def headline(rows: Sequence[Row]) -> str:
+    """Name the largest part of one stream's slowest journeys."""
+    if not rows:
+        return "no successful journey took any time"
+    variant, label, values, unit = max(rows, key=lambda row: row.values["slowest"])
+    total = variant.scope.write.value(sum(row.values["slowest"] for row in rows), unit)
+    share = share_text(round(values["slowest_share"], 2))
+    place = "waiting for" if values["phase"] == "waiting" else "in service at"
+    journeys = f"the slowest {code(label.name)} journeys (mean {total})"
+    clause = f"{journeys} spend {share} of their time {place} {code(values['stage'])}"
+    return with_variant(variant.phrase, clause)
+
+
+def footer(sample_size: int | None) -> list[str]:
+    """Return what the two bands are."""
+    bands = "means of successful journeys: typical is p40 to p60, slowest is the top 5 %"
+    return [bands if sample_size is None else f"{bands}; up to {sample_size} are sampled from each"]
+
+
+def on_unfinished(variant: Variant[Any], label: Label, older: int, count: int) -> str:
+    """Return the caution for a stream whose slowest journeys had not finished."""
+    journeys = count_text(older, f"{code(label.name)} journey")
+    effect = "the slowest times are understated" if count else "none succeeded"
+    return with_variant(variant.phrase, f"{journeys} did not finish, and {effect}")
