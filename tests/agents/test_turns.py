@@ -174,6 +174,36 @@ def test_agent_that_always_has_own_work_does_not_starve_a_session():
     assert [each.duration for each in sessions] == [2, 4]
 
 
+def test_crash_frees_sessions_anywhere_in_the_queue_of_the_agent():
+    sim, chair = team("abcd")
+    start(chair, "d")
+    start(chair, "ad")
+    vote = start(chair, "abc", YES)
+    sim.call_at(0.25, chair.registry.get("a").kill)
+    sim.run()
+    assert (vote.result, vote.duration) == ("yes", 1.25)
+
+
+def test_turn_comes_although_a_released_agent_is_still_at_its_own_work():
+    sim, chair = team(behaviour=lambda agent, _message: agent.sim.timeout(9))
+    chair.registry.get("b").send("a")
+    votes = [start(chair, "abc", YES, at=0.75) for _ in range(2)]
+    sim.run()
+    assert [each.duration for each in votes] == [1, 2]
+
+
+def test_successor_of_an_agent_is_lost_if_it_has_joined_another_session():
+    sim, chair = team()
+    start(chair, "b")
+    vote = start(chair, "abc", YES)
+    sim.run(until=0.25)
+    chair.registry.unregister("a")
+    chair.registry.register("a")
+    start(chair, "a", at=0.5)
+    sim.run()
+    assert (vote.result, vote.lost) == ("yes", {"a": "busy"})
+
+
 def in_generator(chair, panel):
     yield from chair.coordinate(panel, YES, timeout=9)
 
@@ -242,6 +272,22 @@ def test_warning_does_not_fail_a_sweep_if_warnings_are_errors(workers):
         results = lab.sweep(approvals, until=10, seeds=3, workers=workers, progress=False)
     assert results.frame.height == 3
     assert {each.category for each in warned} == {AgentsBusy}
+
+
+def test_repeat_of_a_run_does_not_warn_again():
+    with pytest.warns(AgentsBusy):
+        results = lab.sweep(approvals, until=10, seeds=1, workers=0, progress=False)
+    assert not warnings_of(lambda: results.recording(0))
+
+
+def test_cancelled_session_does_not_warn():
+    sim, chair = team(wait=False)
+    start(chair, "a")
+    vote = start(chair, "abc", YES)
+    sim.run(until=0.25)
+    vote.process.interrupt()
+    assert not warnings_of(sim.run)
+    assert (vote.error, vote.lost) == ("cancelled", {"a": "busy"})
 
 
 class RollCall:

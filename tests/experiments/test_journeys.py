@@ -9,7 +9,11 @@ import simpy
 
 from foundation_lab import Backend, Consumer, Queue, Simulation, Workload, lab, poisson
 from foundation_lab.errors import UnknownName
+from foundation_lab.recording.work.overdue import OpenWork, SlowWork
+from foundation_lab.summary.judge import Reading, objection
+from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.objectives import objectives
+from foundation_lab.summary.requests import client_of
 from tests.cli.running import command_line
 
 SHOP = """
@@ -73,7 +77,7 @@ def clinic(seed, doctors=2, stopwatch=None):
             yield env.timeout(draw.uniform(2, 4))
         yield env.timeout(5)
         if stopwatch is not None:
-            stopwatch.append((env.now, env.now - began))
+            stopwatch.append((began, env.now - began))  # a SimPy warm-up goes by the start
 
     def arrivals():
         while True:
@@ -97,7 +101,7 @@ def test_figures_equal_the_stopwatch_of_the_model(model, group, arguments, warm_
     pooled = []
     for row in results.frame.to_dicts():
         model(row["seed"], stopwatch=(stopwatch := []), **arguments)
-        durations = [duration for end, duration in stopwatch if end >= (warm_up or 0)]
+        durations = [duration for time, duration in stopwatch if time >= (warm_up or 0)]
         assert row["journeys.finished"] == len(durations)
         assert row["journeys.mean"] == pytest.approx(np.mean(durations))
         assert row["journeys.max"] == pytest.approx(max(durations))
@@ -261,6 +265,25 @@ def test_measured_value_called_journeys_keeps_its_meaning(measured, metric, jour
     results = sweep(mailer, measure=lambda _: measured, metrics=metric, journeys=journeys)
     assert results.summary(metric)["estimate"][0] == pytest.approx(7, rel=0.02)
     assert ("work.journeys.p99" in results.frame.columns) == journeys
+
+
+def test_event_called_journeys_is_still_counted():
+    def travel(seed):
+        sim = mailer(seed)
+        sim.telemetry.emit("journeys.started")
+        return sim
+
+    results = sweep(travel, metrics="journeys.started")
+    assert results.summary().select("metric", "estimate").rows() == [("journeys.started", 1)]
+    assert not any(run.journeys for run in results.runs[0].finished)
+
+
+@pytest.mark.parametrize(("late", "is_trusted"), [(0, False), (30, True)])
+def test_late_journeys_are_no_backlog_because_their_durations_count(late, is_trusted):
+    ended, latency = {"finished": 70, "ok": 70}, Latency(mean=1)
+    still_open, slow = OpenWork(total_age=30 * 20), SlowWork(late=late)
+    web = client_of("web", 100, ended, latency, 100, open_work=still_open, slow_work=slow)
+    assert (objection(Reading(1, web, quantile=0.99, journeys=[web])) is None) == is_trusted
 
 
 def test_objectives_of_a_scenario_limit_journeys(shop):
