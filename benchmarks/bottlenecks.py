@@ -1,9 +1,11 @@
 """Whether the bottleneck that `resource_usage` names is the resource whose doubling helps most.
 
-``python benchmarks/bottlenecks.py [FIRST_SEED [SYSTEMS]]``. Each system has two to five servers.
-A request visits them one after the other, and some servers call others while they hold a worker.
-The system then runs again for each server, with twice its workers, and with the same arrivals and
-the same work. No request is rejected, and each run lasts until all requests have ended.
+``python benchmarks/bottlenecks.py [FIRST_SEED [MODELS [SHAPE ...]]]``. Each random model runs again
+for each of its capacities, with that one doubled, and with the same arrivals and the same work. A
+doubling helps if it shortens the mean time in the system, or raises the output, by a twentieth.
+
+In the shape ``servers``, a request visits two to five servers, some of which call others while they
+hold a worker. The other shapes are in `bottleneck_models.py`.
 """
 
 import sys
@@ -13,12 +15,24 @@ from functools import partial
 from itertools import accumulate
 from typing import Any, NamedTuple
 
+from bottleneck_models import OF_SERVICES, SHAPES, Model
+
 import foundation_lab as fl
-from foundation_lab import analytics
+from foundation_lab import analytics, lab
 
 REQUESTS = 500
 LEAST_GAIN = 0.05
-"""If no doubling saves this share of the mean duration, the system has no bottleneck to find."""
+"""If no doubling gains this share, the model has no bottleneck to find."""
+
+TIE = 0.9
+"""A doubling with this share of the largest gain is as good as the best, but for chance."""
+
+VERDICTS = BEST, NOT_BEST, MISSED, NONE = (
+    "named and best",
+    "named, but not best",
+    "none named, but a doubling helps",
+    "none named, and none helps",
+)
 
 
 class System(NamedTuple):
@@ -77,30 +91,51 @@ def run(system: System, doubled: str | None = None) -> fl.Recording:
     return sim.recording
 
 
-def judge(system: System) -> str:
-    """Return in words how good the named bottleneck is."""
+def judge_servers(system: System) -> str:
+    """Return the verdict on the bottleneck that is named in a system of servers."""
     recording = run(system)
     usual = recording.requests["duration"].mean()
     gains = {
         name: 1 - run(system, name).requests["duration"].mean() / usual for name in system.workers
     }
-    best_gain = max(gains.values())
-    if best_gain < LEAST_GAIN:
-        return "no doubling helps"
+    return verdict(recording, gains)
+
+
+def judge(shape: str, seed: int) -> str:
+    """Return the verdict on the bottleneck that is named in a random model."""
+    if shape == "servers":
+        return judge_servers(random_system(seed))
+    if shape in OF_SERVICES:
+        model = Model(shape, seed)
+        recording = model.env.recording
+    else:
+        with lab.record() as runs:
+            model = Model(shape, seed)
+        recording = runs[-1]
+    doubled = {name: Model(shape, seed, name) for name in model.capacities}
+    return verdict(
+        recording,
+        {name: 1 - other.mean_stay / model.mean_stay for name, other in doubled.items()},
+        {name: other.output / model.output - 1 for name, other in doubled.items()},
+    )
+
+
+def verdict(recording: fl.Recording, *measures: dict[str, float]) -> str:
+    """Return one of `VERDICTS`, given the gain of each doubling by one or more measures."""
+    helpful = [gains for gains in measures if max(gains.values()) >= LEAST_GAIN]
     named = analytics.resource_usage(recording).filter("is_bottleneck")["resource"]
     if named.is_empty():
-        return "none is named"
-    gain = gains[named.item()]
-    if gain == best_gain:
-        return "the best is named"
-    return "at least half of the best gain" if gain >= best_gain / 2 else "less than half"
+        return MISSED if helpful else NONE
+    is_best = any(gains.get(named.item(), 0) >= TIE * max(gains.values()) for gains in helpful)
+    return BEST if is_best else NOT_BEST
 
 
-def main(first: int = 0, systems: int = 100) -> None:
-    verdicts = Counter(judge(random_system(seed)) for seed in range(first, first + systems))
-    for verdict, number in verdicts.most_common():
-        print(f"{verdict}: {number} of {systems} systems")
+def main(first: int = 0, models: int = 100, *shapes: str) -> None:
+    print(f"| shape | {' | '.join(VERDICTS)} |")
+    for shape in shapes or ("servers", *SHAPES):
+        counts = Counter(judge(shape, seed) for seed in range(first, first + models))
+        print(f"| {shape} | {' | '.join(str(counts[each]) for each in VERDICTS)} |", flush=True)
 
 
 if __name__ == "__main__":
-    main(*map(int, sys.argv[1:]))
+    main(*map(int, sys.argv[1:3]), *sys.argv[3:])

@@ -9,6 +9,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.replays.backlog import is_backlog_in_queue
+from foundation_lab.analytics.usage.bottleneck import Bottleneck
+from foundation_lab.analytics.usage.history import RATE_LIMITER
 from foundation_lab.formatting import count_text, duration_text, number_text, share_text
 from foundation_lab.summary.simpy_models import OWN_UNIT, ModelResource
 from foundation_lab.summary.usage import ServiceUsage
@@ -89,7 +91,7 @@ def among_services(summary: Summary) -> str | None:
         return None
     if isinstance(resource, ModelResource) and resource.role == QUEUE:
         waits = f"items waited {duration_text(resource.mean_item_wait)} on average"
-        return "; ".join([f"{_use(resource)}: {waits}", *found.clauses])
+        return "; ".join([f"{_use(resource)}: {waits}", *_reasons(found)])
     is_queue = any(queue.name == resource.resource for queue in summary.queues)
     noun = "message" if is_queue else "request"
     parts = []
@@ -104,7 +106,7 @@ def among_services(summary: Summary) -> str | None:
         outage = f" and was down for {duration_text(down)}" if down else ""
         requests = count_text(resource.requests, noun)
         parts.append(f"it rejected {rejected:,} of {requests}{outage}")
-    return "; ".join([f"{_use(resource)}: {', '.join(parts)}", *found.clauses])
+    return "; ".join([f"{_use(resource)}: {', '.join(parts)}", *_reasons(found)])
 
 
 def basis(summary: Summary) -> str:
@@ -118,8 +120,18 @@ def basis(summary: Summary) -> str:
 
 
 def _served(summary: Summary) -> list[ModelResource]:
-    """Return the resources, pools and queues: those at which work waits to be served."""
-    return [each for each in summary.model_resources if each.has_slots or each.role == QUEUE]
+    """Return those at which work waits to be served; a container only if it is the bottleneck."""
+    return [
+        each
+        for each in summary.model_resources
+        if each.has_slots or each.role == QUEUE or each.resource == summary.bottleneck.resource
+    ]
+
+
+def _reasons(found: Bottleneck) -> list[str]:
+    """Return the clauses that follow the figures of the bottleneck."""
+    share = f"waiting for it accounts for {share_text(found.share)} of the time in the system"
+    return [share, *found.clauses] if found.share else list(found.clauses)
 
 
 def _of_slots(summary: Summary) -> str:
@@ -133,8 +145,12 @@ def _of_slots(summary: Summary) -> str:
     for each in served:
         if each.resource == summary.bottleneck.resource:
             opening = f"the bottleneck is {_use(each)}: {_waits(each)}"
-            return "; ".join([opening, *summary.bottleneck.clauses, *_unseen_blocking(summary)])
-    return f"there is no bottleneck; the longest queue is at {_use(served[0])}: {_waits(served[0])}"
+            return "; ".join([opening, *_reasons(summary.bottleneck), *_unseen_blocking(summary)])
+    longest = served[0]
+    parts = [f"there is no bottleneck; the longest queue is at {_use(longest)}: {_waits(longest)}"]
+    if cause := summary.bottleneck.waits_for.get(longest.resource):
+        parts.append(f"{longest.resource} is held up by {cause}")
+    return "; ".join(parts)
 
 
 def _unseen_blocking(summary: Summary) -> list[str]:
@@ -203,6 +219,10 @@ def _use(resource: ModelResource | ServiceUsage) -> str:
     role = resource.role if isinstance(resource, ModelResource) else None
     if role == QUEUE:
         return f"{resource.resource} (a queue)"
+    if resource.kind == RATE_LIMITER:
+        return f"{resource.resource} (a rate limiter)"
+    if isinstance(resource, ModelResource) and not resource.has_slots:
+        return f"{resource.resource} (a {resource.kind})"
     if isinstance(resource, ModelResource) and role == POOL:
         size = f"a pool of {number_text(resource.pool_size)}"
     elif resource.capacity is None:

@@ -1,6 +1,7 @@
 """One small case of each program that measures how often the answers are right."""
 
 import importlib
+from collections import Counter
 
 import pytest
 
@@ -37,7 +38,7 @@ def test_false_alarms_are_counted_for_each_queue(program, monkeypatch, capsys):
 
 
 @pytest.mark.parametrize(
-    ("seconds", "verdict"), [(2.0, "the best is named"), (0.1, "no doubling helps")]
+    ("seconds", "verdict"), [(2.0, "named and best"), (0.1, "none named, and none helps")]
 )
 def test_named_bottleneck_is_held_against_each_doubling(program, seconds, verdict):
     bottlenecks = program("bottlenecks")
@@ -47,7 +48,31 @@ def test_named_bottleneck_is_held_against_each_doubling(program, seconds, verdic
         arrivals=[float(second) for second in range(20)],
         work=[{"api": 0.1, "db": seconds}] * 20,
     )
-    assert bottlenecks.judge(system) == verdict
+    assert bottlenecks.judge_servers(system) == verdict
+    recording = bottlenecks.run(system)
+    opposite = bottlenecks.NOT_BEST if verdict == bottlenecks.BEST else bottlenecks.MISSED
+    assert bottlenecks.verdict(recording, {"api": 0.5, "db": 0.4}) == opposite
+
+
+SHAPES = (
+    *("serial", "blocking", "assembly", "supplies", "signals", "borrowing", "breakdowns"),
+    *("healthy", "limiter", "consumers"),
+)
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_bottleneck_of_each_shape_is_the_best_to_double(program, shape):
+    bottlenecks = program("bottlenecks")
+    expected = bottlenecks.NONE if shape == "healthy" else bottlenecks.BEST
+    assert bottlenecks.judge(shape, seed=1) == expected
+
+
+@pytest.mark.trials
+def test_named_bottleneck_is_nearly_always_the_best_to_double(program):
+    bottlenecks = program("bottlenecks")
+    verdicts = Counter(bottlenecks.judge(shape, seed) for shape in SHAPES for seed in range(2, 12))
+    best = verdicts[bottlenecks.BEST]
+    assert best >= 19 * max(verdicts[bottlenecks.NOT_BEST], verdicts[bottlenecks.MISSED])
 
 
 @pytest.mark.parametrize(("ends", "verdict"), [(True, "recovered"), (False, "not recovered")])

@@ -50,10 +50,10 @@ CLINIC = {"porter": [(0, 500)], "nurse": [(0, 30), (0, 30)]}
 def test_bottleneck_is_the_longest_queue_and_not_the_busiest_resource():
     recording = recorded(CLINIC)
     found = answer_of(recording)
-    assert (found.text, found.is_trouble) == (
+    assert (found.sentence, found.is_trouble) == (
         (
             "The bottleneck is nurse (capacity 1, 50 % busy): requests waited 15 time units on "
-            "average (p95 28.5)."
+            "average (p95 28.5); waiting for it accounts for 14.3 % of the time in the system."
         ),
         False,
     )
@@ -79,9 +79,8 @@ def test_answer_says_what_the_figures_support(model, text, is_trouble):
 
 
 def test_part_of_a_run_has_its_own_bottleneck():
-    assert answer_of(recorded(CLINIC).between(10, 50)).sentence.endswith(
-        "(capacity 1, 100 % busy): no new request arrived."
-    )
+    sentence = answer_of(recorded(CLINIC).between(10, 50)).sentence
+    assert "(capacity 1, 100 % busy): no new request arrived" in sentence
 
 
 def test_lifetimes_leave_out_processes_of_the_warm_up():
@@ -199,7 +198,8 @@ def test_waits_for_plain_events_count_from_the_warm_up():
             stores.overloaded,
             (
                 "The bottleneck is it (a queue): taken items waited 24.5 time units on average "
-                "(p95 46.5), 50 still waiting at the end."
+                "(p95 46.5), 50 still waiting at the end; waiting for it accounts for 96.2 % of "
+                "the time in the system."
             ),
             "it is a queue of jobs",
             "100 items, 50 still waiting",
@@ -216,7 +216,7 @@ def test_store_is_described_in_its_role(build, sentence, role, shown):
     recording = stores.recorded(build)
     summary = summarise(recording)
     found = answer_of(recording)
-    assert (found.text, found.is_trouble) == (sentence, build is stores.overloaded)
+    assert (found.sentence, found.is_trouble) == (sentence, build is stores.overloaded)
     assert dict(reasons(Evidence(recording), summary))["Stores"].startswith(role)
     assert shown in resources_of(recording, summary).body
     assert "Stores of the model" in [table.title for table in tables(summary)]

@@ -22,7 +22,7 @@ def test_rejections_of_a_bottleneck_come_with_the_time_for_which_it_was_down():
     outage = {"kind": "outage", "service": "db", "start": 2, "duration": 1}
     changes = {"faults": [outage], "services.db.concurrency": 2}
     summary = summarise(lab.run("first_run", until=6, overrides=changes))
-    assert among_services(summary).endswith("requests and was down for 1 s")
+    assert "requests and was down for 1 s" in among_services(summary)
 
 
 def test_services_are_listed_by_their_queues_and_then_by_their_utilisation():

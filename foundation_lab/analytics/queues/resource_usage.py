@@ -81,7 +81,8 @@ def resource_usage(
 
     The resources are backends, the workers and cores of servers, event loops, pools, bulkheads,
     other limits on concurrency, the consumers of each queue, and SimPy's resources, stores and
-    containers. Times are in seconds, or in the own unit of a SimPy model.
+    containers. A rate limiter has a row, the last one, only if it is the bottleneck. Times are in
+    seconds, or in the own unit of a SimPy model.
 
     Levels and queues are averages over time, from the creation of a resource on. They include
     requests that were abandoned or have not ended. Counts and waits are those of the requests made
@@ -129,9 +130,10 @@ def resource_usage(
         - `granted_share`: the share of the requests that were granted, on which the waits rest
         - `rejected`: requests that a service refused on arrival
         - `waits_for`: the resource that its holders wait for, if that is why it is full
-        - `is_bottleneck`: whether enlarging it should save the most waiting. No resource is, if
-          hardly any request waits; null if that is unknown, and the caption says why. To enlarge
-          a queue means to add processes that take from it.
+        - `is_bottleneck`: whether enlarging it should save the most time. The waits that it causes
+          must be at least 5 % of the time that work spends in the system, and its holders must be
+          working, not starved or blocked; otherwise no resource is. Null if that is unknown, and
+          the caption says why. To enlarge a queue means to add processes that take from it.
         - `role`: that of a store; null in a frame of events, which do not tell items apart
         - `pool_size`: the items of a pool at the end, with those that are borrowed
         - `items`, `items_left`: the items that entered a queue, and those still in it at the end
@@ -195,7 +197,10 @@ def resource_usage(
 def _of_resources(usage: Usage) -> pl.DataFrame:
     resources, steps = usage.history.resources, usage.history.steps
     created = steps.time[steps.resource.searchsorted(np.arange(len(resources)))]
-    return _table(resources, usage.figures, usage.bottleneck).filter(created <= usage.last)
+    rows = _table(resources, usage.figures, usage.bottleneck).filter(created <= usage.last)
+    if usage.limiting_rate is None:
+        return rows
+    return pl.concat([rows, _table(*usage.limiting_rate, usage.bottleneck)])
 
 
 def _of_groups(usage: Usage, changes: pl.DataFrame, groups: list[str]) -> pl.DataFrame:
@@ -343,8 +348,13 @@ def _on_bottleneck(usage: Usage) -> list[str]:
         ]
     if found.clauses:
         return [f"the bottleneck is unknown, because {found.clauses[0]}"]
-    has_limits = np.isfinite(usage.figures_by_role["utilisation"]).any()
-    return ["none is a bottleneck: requests hardly waited for a busy slot"] if has_limits else []
+    figures, resources = usage.figures_by_role, usage.by_role.history.resources
+    has_limit = np.isfinite(figures["utilisation"])
+    if not has_limit.any():
+        return []
+    queues = np.where(has_limit, figures["mean_queue"], 0)
+    longest = f"; the longest queue is at {resources[queues.argmax()].name}" * bool(queues.any())
+    return [f"there is no bottleneck{longest}"]
 
 
 def _is_in_model_time(source: object) -> bool:

@@ -5,5 +5,8 @@ Start with `history`, the common form into which `of_services` and `of_simpy` br
 from it. For runs that keep no events, `totals` gives the same means from sums; both read the events
 that `sources` lists. `reading` is where callers begin.
 
+The search for the bottleneck also considers the rate limiters and borrowed amounts of `of_permits`,
+and leaves out the queues that `surplus` finds. `actors` tells it who waited.
+
 The calculations are vectorised over all resources, so their cost hardly depends on how many exist.
 """

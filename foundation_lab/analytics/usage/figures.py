@@ -226,8 +226,7 @@ def _time_waited_after_grant(
 ) -> Array:
     """Return the time for which requests had a grant, but used no slot."""
     spans = history.spans
-    within = spans.end.clip(first, last) - spans.start.clip(first, last)
-    held = history.sums(spans.resource, within * (spans.phase == HOLDING))
+    held = history.sums(spans.resource, spans.lengths(first, last) * (spans.phase == HOLDING))
     return np.asarray((held - figures["busy_seconds"]).round(9).clip(0))
 
 

@@ -16,11 +16,13 @@ from typing import Any, Final, NamedTuple, TypeAlias
 import numpy as np
 
 from foundation_lab.telemetry.resource_facts import BUFFERED, HOLDING, NO_EVENT
+from foundation_lab.telemetry.store_facts import STOCK
 
 Array: TypeAlias = np.ndarray[Any, Any]
 
 OF_SIMPY: Final = ("resource", "store", "container", "other")
 WITHOUT_SLOTS: Final = OF_SIMPY[1:]
+RATE_LIMITER: Final = "rate_limiter"
 
 _ROUNDING: Final = 8 * np.finfo(np.float64).eps
 """The relative error of a start that is computed from an end and two lengths, with a margin."""
@@ -101,6 +103,10 @@ class Spans(NamedTuple):
     def joined(cls, parts: Sequence[Spans]) -> Spans:
         """Return the spans of all parts."""
         return cls(*map(np.concatenate, zip(*parts, strict=True)))
+
+    def lengths(self, first: float, last: float) -> Array:
+        """Return for how long each span lasts within a period."""
+        return np.asarray(self.end.clip(first, last) - self.start.clip(first, last))
 
     def take(self, rows: Array) -> Spans:
         """Return some rows, given as numbers or as a mask."""
@@ -226,9 +232,17 @@ class History(NamedTuple):
         """Return a mask of the stores that have a role."""
         return np.array([resource.role == role for resource in self.resources], dtype=bool)
 
+    def holds_goods(self) -> Array:
+        """Return a mask of the containers and stocks."""
+        return self.having("container") | (self.having("store") & self.in_role(STOCK))
+
     def sums(self, resource: Array, values: Array | None = None) -> Array:
         """Return the sum of `values` for each resource; without values, count the rows."""
         return np.bincount(resource, values, len(self.resources))
+
+    def integrals(self, values: Array, first: float, last: float) -> Array:
+        """Return for each resource the integral over a period of a value for each step."""
+        return self.sums(self.steps.resource, values * self.steps.lengths(first, last))
 
     def followed_by(self, other: History) -> History:
         """Return a history with the resources of this one, and then those of the other."""

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 import msgspec
 import numpy as np
-import polars as pl
 
-from foundation_lab.analytics.usage.bottleneck import Bottleneck, Requesters, find_bottleneck
+from foundation_lab.analytics.usage import of_permits
+from foundation_lab.analytics.usage.actors import Actors
+from foundation_lab.analytics.usage.bottleneck import Bottleneck, find_bottleneck, unknown_use
 from foundation_lab.analytics.usage.figures import (
     Figures,
     as_rows,
@@ -20,17 +21,18 @@ from foundation_lab.analytics.usage.figures import (
     in_windows,
     with_figures_of_roles,
 )
-from foundation_lab.analytics.usage.history import Array, History, Spans
+from foundation_lab.analytics.usage.history import WITHOUT_SLOTS, Array, History, Resource
 from foundation_lab.analytics.usage.of_services import history_of_services
 from foundation_lab.analytics.usage.of_simpy import COLUMNS, has_first_states, history_of_changes
 from foundation_lab.analytics.usage.of_stores import ByRole, by_role, with_roles
+from foundation_lab.analytics.usage.surplus import without_surplus
+from foundation_lab.analytics.usage.time_in_system import TimeInSystem, time_in_system
 from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.telemetry.events import custom_service
 from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
-from foundation_lab.telemetry.resource_facts import HOLDING
 from foundation_lab.telemetry.store_facts import QUEUE
 
 MOST_SORTED_EVENTS: Final = 2_000_000
@@ -108,13 +110,27 @@ class Usage:
     @cached_property
     def bottleneck(self) -> Bottleneck:
         """The bottleneck."""
-        period = self.first, self.last
-        found = find_bottleneck(
-            self.by_role.history, self.figures_by_role, period, self._requesters
-        )
+        history, period = self.by_role.history, (self.first, self.last)
+        found = unknown_use(history, self.figures_by_role)
+        if found is None and self.recording is not None:
+            found = _bottleneck_of(self.recording, history, self._limiters, period)
+        elif found is None:
+            found = find_bottleneck(history, period, lambda: None, TimeInSystem)
         return msgspec.structs.replace(
             found, clauses=(*found.clauses, *self._note_on_unseen_services())
         )
+
+    @cached_property
+    def limiting_rate(self) -> tuple[list[Resource], Figures] | None:
+        """The rate limiter that is the bottleneck, if one is, and its figures."""
+        limiters = self._limiters
+        names = [] if limiters is None else [each.name for each in limiters.resources]
+        if limiters is None or self.bottleneck.resource not in names:
+            return None
+        place = names.index(self.bottleneck.resource)
+        figures = figures_of(limiters, self.first, self.last)
+        figures = with_figures_of_roles(figures, figures, limiters, np.arange(len(names)))
+        return [limiters.resources[place]], {name: each[[place]] for name, each in figures.items()}
 
     def edges(self, window: float) -> Array:
         """Return the starts of the windows of a length, and the end of the last, shorter one.
@@ -140,15 +156,12 @@ class Usage:
         unseen = sorted(set(called.unique()) - owners)
         return [f"{name} has no SimPy resource, so its queue is not seen" for name in unseen[:1]]
 
-    def _requesters(self) -> Requesters | None:
-        """Return on whose behalf each wait and hold took place, if the recording says so."""
-        spans, recording = self.by_role.history.spans, self.recording
-        if recording is None:
+    @cached_property
+    def _limiters(self) -> History | None:
+        if self.recording is None:
             return None
-        if not is_simpy_model(recording.counts):
-            numbers = np.append(_request_numbers(recording), -1)
-            return Requesters(numbers[spans.event.clip(-1, len(recording))])
-        return _processes_of(spans, recording.facts)
+        taken = {each.name for each in self.history.resources}
+        return of_permits.history_of_limiters(self.recording, taken)
 
 
 def period_of(recording: Recording) -> tuple[float, float]:
@@ -166,7 +179,8 @@ def overview(recording: Recording) -> Overview:
             found = rows_of_totals(recording), Bottleneck(None, {}, (remedy,))
         else:
             usage = Usage.of(recording)
-            found = usage.rows, usage.bottleneck
+            of_limiter = as_rows(*usage.limiting_rate) if usage.limiting_rate else []
+            found = usage.rows + of_limiter, usage.bottleneck
         _OVERVIEWS[recording] = recording.facts, found
     return _OVERVIEWS[recording][1]
 
@@ -199,42 +213,21 @@ def _read_history(recording: Recording) -> History:
     return history_of_services(recording)
 
 
-def _processes_of(spans: Spans, facts: Facts) -> Requesters | None:
-    """Return the processes of a SimPy model as requesters; an item waits on its own behalf."""
-    processes = np.append(0, np.frombuffer(facts.requesters, np.uint32, len(facts.requesters) // 4))
-    if spans.request.max() >= len(processes):
-        return None
-    requests, carriers = np.frombuffer(facts.handovers, np.int32).reshape(-1, 2).T
-    last_process = max(processes.max(), carriers.max(initial=0))
-
-    def numbered(steps: Array) -> Array:
-        return np.where(steps < 0, last_process - steps, steps - 1)
-
-    holds = np.flatnonzero(spans.phase == HOLDING)
-    hold_of_request = np.full(len(processes), -1)
-    hold_of_request[spans.request[holds]] = holds
-    handed_over = hold_of_request[requests]
-    of_spans = np.where(spans.request < 0, spans.request, processes[spans.request.clip(0)])
-    is_known = handed_over >= 0
-    return Requesters(numbered(of_spans), handed_over[is_known], numbered(carriers[is_known]))
-
-
-def _request_numbers(recording: Recording) -> Array:
-    """Return for each event a number that it shares with the other events of its request.
-
-    An event without a correlation id belongs to the same request as its cause if both come from the
-    same process, or if that cause has no other effect.
-    """
-    own, cause = pl.col("sequence"), pl.col("cause")
-    earlier = pl.when(cause.is_between(0, own, closed="left")).then(cause)
-    continues = pl.col("process").eq_missing(pl.col("process").gather(earlier)) | cause.is_unique()
-    of_request = pl.when(pl.col("correlation_id").is_not_null()).then(
-        own.min().over("correlation_id")
+def _bottleneck_of(
+    recording: Recording, history: History, limiters: History | None, period: tuple[float, float]
+) -> Bottleneck:
+    """Give slots to all that can be the bottleneck, take them from the rest, and search."""
+    actors = Actors(recording)
+    if history.holds_goods().any() and (known := actors.requesters(history.spans)):
+        history = of_permits.with_loans(history, known.of_spans)
+    if history.having(*WITHOUT_SLOTS).any() and (known := actors.requesters(history.spans)):
+        who, stores = known.of_spans, recording.facts.stores
+        history = without_surplus(history, who, actors.are_jobs(who), stores, period[1])
+    if limiters is not None:
+        history = of_permits.with_limiters(history, limiters)
+    return find_bottleneck(
+        history,
+        period,
+        partial(actors.requesters, history.spans),
+        partial(time_in_system, history, period, actors),
     )
-    events = recording.lazy().select("sequence", "cause", "process", "correlation_id").collect()
-    links = events.select(pl.coalesce(of_request, pl.when(continues).then(earlier), own))
-    roots = links.to_series().to_numpy()
-    # Follow the links to their roots by pointer jumping, which halves each path in every round.
-    while not np.array_equal(further := roots[roots], roots):
-        roots = further
-    return roots

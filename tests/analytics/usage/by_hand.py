@@ -15,6 +15,11 @@ def refusal(who, name, asked, left):
     return [(who, name, WITHDRAWN, asked, left)]
 
 
+def waiting(who, name, asked, granted):
+    """Return the wait of a request that needs its slot for no time."""
+    return [(who, name, GRANTED, asked, granted)]
+
+
 def history_of(*requests, capacities=(), kinds=()):
     """Return a history and its requesters. Unless stated, each resource is a pool with one slot."""
     who, owners, *columns = zip(*(span for each in requests for span in each), strict=True)

@@ -8,11 +8,13 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
-from foundation_lab.analytics.usage.bottleneck import Requesters, find_bottleneck
+from foundation_lab.analytics.usage.actors import Requesters
+from foundation_lab.analytics.usage.bottleneck import find_bottleneck, unknown_use
 from foundation_lab.analytics.usage.figures import figures_of
+from foundation_lab.analytics.usage.time_in_system import TimeInSystem
 from foundation_lab.reporting.report import render
 from foundation_lab.workloads.request import request
-from tests.analytics.usage.by_hand import history_of, refusal, visit
+from tests.analytics.usage.by_hand import history_of, refusal, visit, waiting
 from tests.analytics.usage.stations import HOLDERS, holder, random_jobs, served
 
 JOBS = 500
@@ -195,17 +197,25 @@ def test_paused_queue_is_no_bottleneck():
     assert named(sim.recording) is None
 
 
-def found_in(*requests, **options):
+def found_in(*requests, total=0, **options):
     history, who = history_of(*requests, **options)
-    return find_bottleneck(history, figures_of(history, 0, 100), (0, 100), lambda: Requesters(who))
+    return unknown_use(history, figures_of(history, 0, 100)) or find_bottleneck(
+        history, (0, 100), lambda: Requesters(who), lambda: TimeInSystem(total)
+    )
 
 
-@pytest.mark.parametrize(("wait", "expected"), [(4.9, None), (5.1, "a")])
-def test_waiting_matters_from_a_twentieth_of_the_busy_time(wait, expected):
-    requests = visit(0, "a", 0, 0, 100), refusal(1, "a", 0, wait)
+@pytest.mark.parametrize(("wait", "expected"), [(5.2, None), (5.3, "a")])
+def test_waiting_matters_from_a_twentieth_of_the_time_at_the_resource(wait, expected):
+    requests = visit(0, "a", 0, 0, 100), waiting(1, "a", 0, wait)
     assert found_in(*requests).resource == expected
     assert found_in(*requests, capacities={"a": 2}).resource is None
     assert found_in(*requests, capacities={"a": 2}, kinds={"a": "resource"}).resource == expected
+
+
+@pytest.mark.parametrize(("total", "expected"), [(1010, (None, None)), (800, ("a", 1 / 16))])
+def test_waiting_matters_from_a_twentieth_of_the_time_in_the_system(total, expected):
+    found = found_in(visit(0, "a", 0, 0, 100), waiting(1, "a", 0, 50), total=total)
+    assert (found.resource, found.share) == expected
 
 
 @pytest.mark.parametrize(("calls", "expected"), [(190, "a"), (210, None)])
@@ -264,14 +274,18 @@ def test_of_two_inner_resources_the_longer_wait_decides():
     assert found_in(FULL, others, refusal(0, "b", 0, 60), refusal(0, "c", 60, 90)).resource == "b"
 
 
-@pytest.mark.parametrize(("wait", "doubts"), [(49, 0), (51, 1)])
-def test_holders_that_mostly_wait_for_a_store_cast_doubt_on_the_gain(wait, doubts):
-    found = found_in(FULL, refusal(0, "b", 0, wait), kinds={"b": "store"})
-    assert (found.resource, str(found.clauses).count("may not help")) == ("a", doubts)
+@pytest.mark.parametrize(
+    ("backlog", "starved", "is_starved"),
+    [(100, 4, False), (100, 6, True), (50, 24, False), (50, 26, True)],
+)
+def test_less_starvation_counts_if_the_backlog_lasts_longer(backlog, starved, is_starved):
+    queue = visit(0, "a", 0, 0, backlog) + refusal(1, "a", 0, backlog)
+    found = found_in(queue, refusal(0, "b", 0, starved), kinds={"b": "store"})
+    assert (found.resource, found.waits_for) == ((None, {"a": "b"}) if is_starved else ("a", {}))
 
 
 @pytest.mark.parametrize(("wait", "doubts"), [(1, 0), (20, 1)])
 def test_unknown_requesters_matter_only_with_a_second_queue(wait, doubts):
     holds = visit(-1, "a", 0, 0, 100) + visit(-1, "b", 0, 0, 100)
-    found = found_in(holds, refusal(-1, "a", 0, 50), refusal(-1, "b", 0, wait))
+    found = found_in(holds, refusal(-1, "a", 0, 50), waiting(-1, "b", 0, wait))
     assert (found.resource, str(found.clauses).count("does not say")) == ("a", doubts)

@@ -265,7 +265,7 @@ def test_a_backend_keeps_its_name_beside_a_namesake():
     usage = analytics.resource_usage(run(sim, 2))
     assert dict(usage["kind", "resource"].rows()) == {"pool": "db.pool", "backend": "db"}
     assert "2 resources, 0 s to 2 s" in about_of(usage).caption
-    assert "hardly waited" in about_of(usage).caption
+    assert "no bottleneck" in about_of(usage).caption
     assert "mean_wait" in about_of(usage).seconds
     assert "utilisation" in about_of(usage).main_columns
 

@@ -53,7 +53,7 @@ GIVING_UP = {
 
 REJECTIONS = (
     *("adaptive_limit.rejected", "backend.rejected", "bulkhead.rejected"),
-    *("event_loop.rejected", "load_shed.rejected"),
+    *("event_loop.rejected", "load_shed.rejected", "rate_limiter.denied"),
 )
 
 _DETOURS = {
@@ -76,6 +76,22 @@ def utilisation(scene, name, capacity, busy):
     # An adaptive limit varies, and the share is of the slots that it had at each time.
     fewest, most = (slots * scene.run.until for slots in _capacities(scene, name))
     busy.lies_between(min(held / most, 1), (held + _unknown(scene, name)) / fewest)
+
+
+@reads("{name} (a rate limiter)")
+def rate_limiter(scene, name):
+    scene.service = name
+    require(scene.services[name]["kind"] == "rate_limiter", f"{name} is no rate limiter")
+
+
+@reads("waiting for it accounts for {share} of the time in the system")
+def share_of_the_time(scene, share):
+    """No event says which waits it causes, but they are at most all waits."""
+    until, requests = scene.run.until, scene.run.pieces("requests")
+    of_requests = sum((until if each.end is None else each.end) - each.start for each in requests)
+    names = {*scene.services, scene.service}
+    waited = sum(sum(_seconds(scene, name, WAITS)) + _unknown(scene, name) for name in names)
+    share.lies_between(EXACT, min(waited / max(of_requests, EXACT), 1))
 
 
 @reads("its mean queue was {length:number}")
@@ -102,7 +118,7 @@ def mean_wait(scene, mean):
 def rejections(scene, rejected, total):
     refused = len(_rows(scene, scene.service, *REJECTIONS))
     rejected.equals(refused)
-    seen = refused + len(_seconds(scene, scene.service, WAITS))
+    seen = refused + len(_rows(scene, scene.service, *WAITS, "rate_limiter.allowed"))
     unseen = len(_seconds(scene, scene.service, GIVING_UP)) + len(_open(scene))
     total.lies_between(seen, seen + unseen)
 
@@ -127,8 +143,6 @@ def time_down(scene, length):
 @reads(
     "{outer:name} is full because its holders spend {share} of their time in the queue of "
     "{name}[, which {cause:name} holds up]",
-    "but its holders spend {share} of their time in the queue of {name}, "
-    "so more of {outer:name} may not help",
 )
 def holders_wait(scene, outer, share, name, cause=None):
     waited = sum(_seconds(scene, name, WAITS)) + _unknown(scene, name)

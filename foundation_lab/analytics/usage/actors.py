@@ -1,0 +1,122 @@
+"""On whose behalf resources were used: the requests of a run, or the processes of a SimPy model."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import cached_property
+from typing import NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.usage.history import Array, Spans
+from foundation_lab.recording.entities.roles import roles_of
+from foundation_lab.recording.entities.tables import processes_of
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import Facts
+from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.telemetry.resource_facts import HOLDING
+
+
+class Requesters(NamedTuple):
+    """On whose behalf the waits and holds of a history took place, as numbers.
+
+    Attributes:
+        of_spans: The requester of each span; negative if it is unknown.
+        handed_over: The spans of the holds that others carried on, once for each of them.
+        carriers: Those others.
+    """
+
+    of_spans: Array
+    handed_over: Array = np.empty(0, np.int64)
+    carriers: Array = np.empty(0, np.int64)
+
+
+class Jobs(NamedTuple):
+    """The processes of a SimPy model that are its entities, as columns.
+
+    Attributes:
+        who: The number of each as a requester.
+        kind: The number of its kind.
+        start, end: Its life; the end is infinite if it has not come.
+    """
+
+    who: Array
+    kind: Array
+    start: Array
+    end: Array
+
+
+@dataclass(frozen=True)
+class Actors:
+    """The requesters and the jobs of a whole recording, which are read when first needed."""
+
+    recording: Recording
+
+    @cached_property
+    def is_simpy_model(self) -> bool:
+        """Whether the requesters are the processes of a SimPy model, and not requests."""
+        return is_simpy_model(self.recording.counts)
+
+    def requesters(self, spans: Spans) -> Requesters | None:
+        """Return on whose behalf each wait and hold took place, if the recording says so."""
+        if self.is_simpy_model:
+            return _requesting_processes(spans, self.recording.facts)
+        return Requesters(self._request_of_event[spans.event.clip(-1, len(self.recording))])
+
+    def are_jobs(self, who: Array) -> Array:
+        """Return whether each requester is work itself, unlike a worker or a supplier."""
+        return np.isin(who, self.jobs.who) if self.is_simpy_model else np.ones(len(who), bool)
+
+    @cached_property
+    def jobs(self) -> Jobs:
+        """The jobs of a SimPy model."""
+        processes = processes_of(self.recording)
+        numbers = np.flatnonzero(roles_of(self.recording).is_entity[processes.kind])
+        columns = processes.kind, processes.start, processes.end
+        return Jobs(numbers - 1, *(column[numbers] for column in columns))
+
+    @cached_property
+    def _request_of_event(self) -> Array:
+        return np.append(_request_numbers(self.recording), -1)
+
+
+def _requesting_processes(spans: Spans, facts: Facts) -> Requesters | None:
+    """Return the processes of a SimPy model as requesters; an item waits on its own behalf."""
+    processes = np.append(0, np.frombuffer(facts.requesters, np.uint32, len(facts.requesters) // 4))
+    if spans.request.max(initial=0) >= len(processes):
+        return None
+    requests, carriers = np.frombuffer(facts.handovers, np.int32).reshape(-1, 2).T
+    last_process = max(processes.max(), carriers.max(initial=0))
+
+    def numbered(steps: Array) -> Array:
+        return np.where(steps < 0, last_process - steps, steps - 1)
+
+    holds = np.flatnonzero(spans.phase == HOLDING)
+    hold_of_request = np.full(len(processes), -1)
+    hold_of_request[spans.request[holds]] = holds
+    handed_over = hold_of_request[requests]
+    of_spans = np.where(spans.request < 0, spans.request, processes[spans.request.clip(0)])
+    is_known = handed_over >= 0
+    return Requesters(numbered(of_spans), handed_over[is_known], numbered(carriers[is_known]))
+
+
+def _request_numbers(recording: Recording) -> Array:
+    """Return for each event a number that it shares with the other events of its request.
+
+    An event without a correlation id belongs to the same request as its cause if both come from the
+    same process, or if that cause has no other effect.
+    """
+    own, cause = pl.col("sequence"), pl.col("cause")
+    earlier = pl.when(cause.is_between(0, own, closed="left")).then(cause)
+    continues = pl.col("process").eq_missing(pl.col("process").gather(earlier)) | cause.is_unique()
+    of_request = pl.when(pl.col("correlation_id").is_not_null()).then(
+        own.min().over("correlation_id")
+    )
+    events = recording.lazy().select("sequence", "cause", "process", "correlation_id").collect()
+    links = events.select(pl.coalesce(of_request, pl.when(continues).then(earlier), own))
+    roots = links.to_series().to_numpy()
+    # Follow the links to their roots by pointer jumping, which halves each path in every round.
+    while not np.array_equal(further := roots[roots], roots):
+        roots = further
+    return roots

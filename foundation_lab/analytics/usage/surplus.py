@@ -1,0 +1,125 @@
+"""Finds the resources of a SimPy model at which no work waits, however long their queues are.
+
+A store has the role of a queue if the same processes keep taking from it. That is also true of the
+*parts* that a worker takes together with each job, and of the *signals* that only wake a process.
+And if a store of parts or goods overflows, the line that supplies it makes a *surplus*.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from typing import Final
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.usage.history import WITHOUT_SLOTS, Array, History
+from foundation_lab.recording.work.stores import stays_of
+from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING
+from foundation_lab.telemetry.store_facts import QUEUE, StoreFacts
+
+_LARGEST_BATCH: Final = 100
+"""A worker that fills a batch spends time only after its last item, so one in this many will do."""
+
+_LEAST_SURPLUS: Final = 0.05
+"""A store overflows if it keeps this share more than was taken from it, or if it blocks a put for
+this share of the time."""
+
+
+def without_surplus(
+    history: History, who: Array, is_of_job: Array, stores: Sequence[StoreFacts], last: float
+) -> History:
+    """Return a history in which the resources without work have no slots.
+
+    Args:
+        history: The history of `of_stores.ByRole`.
+        who: The requester of each span; negative if it is unknown.
+        is_of_job: Whether the requester of each span is a job.
+        stores: The stays of the items.
+        last: The end of the period.
+    """
+    has_parts = _named(history, _of_parts(history, who))
+    is_goods = has_parts | history.holds_goods()
+    is_surplus = is_goods & _overflows(history, last)
+    while (suppliers := _only_supply(history, who, is_of_job, is_surplus) & ~is_surplus).any():
+        is_surplus |= suppliers
+    has_no_work = has_parts | is_surplus | _named(history, _of_signals(stores))
+    resources = [
+        resource._replace(kind="other") if is_idle and resource.kind == "resource" else resource
+        for resource, is_idle in zip(history.resources, has_no_work, strict=True)
+    ]
+    return history._replace(resources=resources)
+
+
+def _named(history: History, names: Collection[str]) -> Array:
+    """Return a mask of the resources with some names; a pool or a queue is two resources."""
+    return np.isin([resource.name for resource in history.resources], list(names))
+
+
+def _overflows(history: History, last: float) -> Array:
+    """Return whether each store or container fills up for good, or keeps its puts waiting."""
+    steps, spans, numbers = history.steps, history.spans, np.arange(len(history.resources))
+    created = steps.time[steps.resource.searchsorted(numbers)]
+    falls = (steps.level - np.roll(steps.level, -1)).clip(0) * ~steps.is_last
+    taken = history.sums(steps.resource, falls)
+    lowest = np.full(len(numbers), np.inf)  # in the last quarter of the time
+    is_late = steps.lengths(last - (last - created.min()) / 4, last) > 0
+    np.minimum.at(lowest, steps.resource[is_late], steps.level[is_late])
+    gain = lowest - steps.level[steps.at(numbers, created)]
+    has_grown = history.having(*WITHOUT_SLOTS) & (taken > 0) & (gain > _LEAST_SURPLUS * taken)
+    blocked = history.sums(spans.resource, spans.lengths(-np.inf, last) * spans.is_put)
+    is_blocking = blocked > _LEAST_SURPLUS * (last - created)
+    names = [history.resources[index].name for index in np.flatnonzero(has_grown | is_blocking)]
+    return _named(history, names)
+
+
+def _only_supply(history: History, who: Array, is_of_job: Array, is_surplus: Array) -> Array:
+    """Return whether each resource is held mostly by those who deliver nothing but a surplus.
+
+    A job that leaves goods behind, such as waste, is still a job; one that ends as a part is not.
+    """
+    spans = history.spans
+    is_wasted = is_surplus[spans.resource] & (history.in_role(QUEUE)[spans.resource] | ~is_of_job)
+    suppliers = np.setdiff1d(who[spans.is_put & is_wasted], who[spans.is_put & ~is_wasted])
+    is_hold = (spans.phase == HOLDING) & (who >= 0)
+    holds = history.sums(spans.resource[is_hold])
+    of_others = history.sums(spans.resource[is_hold & ~np.isin(who, suppliers)])
+    return np.asarray(2 * of_others < holds)
+
+
+def _of_parts(history: History, who: Array) -> list[str]:
+    """Return the queues from which workers mostly take an item to go with one from another queue.
+
+    Of the queues that a worker takes from without working in between, the one with its jobs is that
+    for which it waits longest, or else that from which it takes first. The others have a surplus.
+    """
+    spans = history.spans
+    is_of_gets = history.in_role(QUEUE) & history.having("store")
+    rows = np.flatnonzero(is_of_gets[spans.resource] & (spans.phase == GRANTED) & (who >= 0))
+    rows = rows[np.lexsort((spans.request[rows], spans.start[rows], who[rows]))]
+    gets, size = spans.take(rows), len(history.resources)
+    follows_at_once = (gets.start == np.roll(gets.start, 1)) | (gets.start == np.roll(gets.end, 1))
+    begins_a_set = (np.diff(who[rows], prepend=-1) != 0) | ~follows_at_once
+
+    first_get = np.full(size, np.inf)
+    np.minimum.at(first_get, gets.resource, gets.request)
+    # At the start, every store is empty, so a wait counts for more the later it is.
+    starved = history.sums(gets.resource, gets.length * (gets.start - history.steps.time.min()))
+    ranks = np.lexsort((first_get, -starved)).argsort()
+    rank = ranks[gets.resource]
+    rank_of_job = np.minimum.reduceat(rank, np.flatnonzero(begins_a_set))
+    is_part = rank > rank_of_job[begins_a_set.cumsum() - 1]
+    has_parts = history.sums(gets.resource, np.where(is_part, 1, -1)) > 0
+    return [history.resources[index].name for index in np.flatnonzero(has_parts)]
+
+
+def _of_signals(stores: Sequence[StoreFacts]) -> list[str]:
+    """Return the queues whose items, if they had to wait, then took none of their taker's time."""
+    has_waited = (pl.col("left") > pl.col("entered")) & pl.col("left").is_finite()
+    took_time = has_waited & (pl.col("done") > pl.col("left"))
+    queues = (
+        stays_of([store for store in stores if store.role == QUEUE])
+        .group_by("resource")
+        .agg(is_work=took_time.sum() * _LARGEST_BATCH >= has_waited.sum().clip(1))
+    )
+    return queues.filter(~pl.col("is_work"))["resource"].to_list()

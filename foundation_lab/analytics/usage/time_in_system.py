@@ -1,0 +1,97 @@
+"""The total time that work spends in the system during a period, which waits are compared with.
+
+By Little's law it is the sum of the lengths of all work, so no work has to be followed in detail.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.usage.actors import Actors, Requesters
+from foundation_lab.analytics.usage.history import WITHOUT_SLOTS, Array, History
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, work_of
+
+
+class TimeInSystem(NamedTuple):
+    """The time of all work.
+
+    Attributes:
+        total: Its sum; it is too low if the recording does not say when work began and ended.
+        at_supplies: For each stock and container, the part that work spent waiting for it.
+    """
+
+    total: float = 0.0
+    at_supplies: Array | float = 0.0
+
+
+def time_in_system(history: History, period: tuple[float, float], actors: Actors) -> TimeInSystem:
+    """Return the time of all work.
+
+    A process that waits for a stock or a container, but is not a job, is an idle worker.
+    """
+    spans = history.spans
+    lengths = spans.lengths(*period)
+    if not actors.is_simpy_model:
+        of_messages = lengths[history.having("consumers")[spans.resource]].sum()
+        total = _of_clients(actors.recording, period) + of_messages
+    elif requesters := actors.requesters(spans):
+        total = _of_model(history, period, actors, requesters)
+        lengths *= actors.are_jobs(requesters.of_spans)
+    else:
+        return TimeInSystem()
+    return TimeInSystem(total, history.sums(spans.resource, lengths) * history.holds_goods())
+
+
+def _of_clients(run: Recording, period: tuple[float, float]) -> float:
+    """Return the time of the requests, or that of the sessions; one may be part of the other."""
+    totals = [0.0]
+    for work in work_of(run):
+        if work.kind.name in {REQUESTS.name, SESSIONS.name}:
+            end, duration = work.timings.select("time", "duration").to_numpy().T
+            of_open = _within(period, work.unfinished["start"].to_numpy(), np.inf)
+            totals.append(np.nansum(_within(period, end - duration, end)) + np.nansum(of_open))
+    return max(totals)
+
+
+def _of_model(
+    history: History, period: tuple[float, float], actors: Actors, requesters: Requesters
+) -> float:
+    """Return the time of the jobs of a SimPy model, and of its other waits and holds."""
+    spans, who, jobs = history.spans, requesters.of_spans, actors.jobs
+    begin = actors.recording.horizon[0]
+    first_request = np.full(max(who.max(initial=0), jobs.who.max(initial=0)) + 2, np.inf)
+    np.minimum.at(first_request, who, spans.start)
+    # A model may start all its jobs during the setup, and let each one sleep until it arrives.
+    arrived = np.where(jobs.start > begin, jobs.start, first_request[jobs.who]).clip(max=jobs.end)
+    has_asked = np.isfinite(first_request[jobs.who])
+    is_counted = ~history.having(*WITHOUT_SLOTS)[spans.resource] & (who >= 0)
+    is_counted[requesters.handed_over] = False  # they overlap the time of their carriers
+    # A machine that takes goods is at work on them between its requests, too.
+    takes_goods = history.holds_goods()[spans.resource] & ~spans.is_put & ~actors.are_jobs(who)
+    machines = np.intersect1d(who[takes_goods], who[is_counted])
+    of_requesters = _length_of_unions(
+        np.concatenate([who[is_counted], jobs.who[has_asked], machines]),
+        np.concatenate([spans.start[is_counted], arrived[has_asked], first_request[machines]]),
+        np.concatenate(
+            [spans.end[is_counted], jobs.end[has_asked], np.full(len(machines), np.inf)]
+        ),
+        period,
+    )
+    # Other jobs may be steps of a requester, so their time cannot be added, but is a lower limit.
+    of_kinds = np.bincount(jobs.kind, _within(period, arrived, jobs.end))
+    return float(of_kinds.max(initial=of_requesters))
+
+
+def _length_of_unions(owner: Array, start: Array, end: Array, period: tuple[float, float]) -> float:
+    """Return the sum over all owners of the time that at least one of their intervals covers."""
+    times, change = np.append(start, end).clip(*period), np.repeat([1, -1], len(owner))
+    order = np.lexsort((times, np.tile(owner, 2)))
+    is_covered = change[order].cumsum()[:-1] > 0
+    return float(np.diff(times[order])[is_covered].sum())
+
+
+def _within(period: tuple[float, float], start: Array, end: Array | float) -> Array:
+    return np.asarray(np.clip(end, *period) - start.clip(*period))
