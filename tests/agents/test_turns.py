@@ -185,9 +185,9 @@ def test_crash_frees_sessions_anywhere_in_the_queue_of_the_agent():
 
 
 def test_turn_comes_although_a_released_agent_is_still_at_its_own_work():
-    sim, chair = team(behaviour=lambda agent, _message: agent.sim.timeout(9))
+    sim, chair = team("abcde", behaviour=lambda agent, _message: agent.sim.timeout(9))
     chair.registry.get("b").send("a")
-    votes = [start(chair, "abc", YES, at=0.75) for _ in range(2)]
+    votes = [start(chair, panel, YES, at=0.75) for panel in ("abc", "ade")]
     sim.run()
     assert [each.duration for each in votes] == [1, 2]
 
