@@ -7,9 +7,13 @@ step is the number of a process, or the negative number of the put that brought 
 
 from __future__ import annotations
 
-from typing import Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Final, TypeAlias
 
-Path: TypeAlias = tuple[int, ...]
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+Path: TypeAlias = "int | tuple[int, Path]"
+"""A step and the path before it; or a process, which stands for itself and its starters."""
 
 _LONGEST_PATH: Final = 12
 """Enough for a dozen stages. Without a limit, a path would grow with the run in a model whose every
@@ -17,50 +21,38 @@ arrival starts the next one."""
 
 
 class Lineage:
-    """The paths of the living processes of one environment."""
+    """The paths of the processes of one environment, which are given by their numbers.
 
-    def __init__(self) -> None:
-        self._by_starts: dict[Any, Path] = {}
-        self._by_items: dict[Any, Path] = {}  # only of the processes whose path has an item
+    Args:
+        starters: For each process, the one that started it, or 0.
 
-    def started(self, process: Any, number: int, parent: Any) -> None:
-        """Note that a process has started another one."""
-        self._by_starts[process] = (number, *self._by_starts.get(parent, ()))[:_LONGEST_PATH]
-        if parent in self._by_items:
-            self._by_items[process] = (number, *self._by_items[parent])[:_LONGEST_PATH]
+    Attributes:
+        by_items: The paths of the living processes that work on an item, or were started for one.
+    """
 
-    def ended(self, process: Any) -> None:
-        """Forget a process."""
-        self._by_starts.pop(process, None)
-        self._by_items.pop(process, None)
+    def __init__(self, starters: Sequence[int]) -> None:
+        self._starters = starters
+        self.by_items: dict[int, Path] = {}
 
-    def path_of_item(self, process: Any, put: int) -> Path:
-        """Return the path of an item that a process puts into a store."""
-        return (-put, *(self._by_items.get(process) or self.ancestors(process)))
+    def steps(self, path: Path) -> list[int]:
+        """Return the steps of a path; for a process, itself, its starter, and so on."""
+        steps: list[int] = []
+        while path and len(steps) < _LONGEST_PATH:
+            step, path = (path, self._starters[path - 1]) if isinstance(path, int) else path
+            steps.append(step)
+        return steps
 
-    def took(self, process: Any, path_of_item: Path) -> None:
-        """Note that a process now works on an item."""
-        if path_of_item and process in self._by_starts:
-            self._by_items[process] = (self._by_starts[process][0], *path_of_item)[:_LONGEST_PATH]
+    def suppliers(self, process: int) -> list[int]:
+        """Return the steps by which the item that a process works on has come to it."""
+        return self.steps(self.by_items.get(process, 0))
 
-    def ancestors(self, process: Any) -> Path:
-        """Return the number of a process, that of the process that started it, and so on."""
-        return self._by_starts.get(process, ())
-
-    def suppliers(self, process: Any) -> Path:
-        """Return the path by which the item that a process works on has come to it."""
-        return self._by_items.get(process, ())
-
-    def since(self, origin: int, process: Any) -> Path:
+    def since(self, origin: int, process: int) -> list[int]:
         """Return the steps by which work went from one process to another; none if it did not."""
-        for path in (self.ancestors(process), self.suppliers(process)):
-            if origin in path:
-                return path[: path.index(origin)]
-        return ()
+        for steps in (self.steps(process), self.suppliers(process)):
+            if origin in steps:
+                return steps[: steps.index(origin)]
+        return []
 
-    def still_at_work(self) -> set[int]:
+    def still_at_work(self, living: Iterable[int]) -> set[int]:
         """Return the living processes, and those whose work a living process continues."""
-        return {
-            step for paths in (self._by_starts, self._by_items) for path in paths.values()
-            for step in path
-        }  # fmt: skip
+        return {step for path in (*living, *self.by_items.values()) for step in self.steps(path)}

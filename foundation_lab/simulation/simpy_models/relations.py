@@ -10,6 +10,7 @@ import weakref
 from array import array
 from typing import TYPE_CHECKING, Any, Final
 
+import msgspec
 from simpy import PriorityItem
 
 from foundation_lab.telemetry.entity_facts import EntityFacts
@@ -50,7 +51,7 @@ def is_remembered(memory: Any, item: Any) -> bool:
     return (memory() if type(memory) is _Reference else memory) is item
 
 
-class _Hand:
+class _Hand(msgspec.Struct):
     """The items that a process has taken from one store since it last put something.
 
     Attributes:
@@ -58,12 +59,11 @@ class _Hand:
         in_a_row: How many it has taken without starting a process in between.
     """
 
-    __slots__ = ("has_put", "has_started", "in_a_row", "latest", "objects")
-
-    def __init__(self) -> None:
-        self.objects: _Objects = {}
-        self.latest = self.in_a_row = 0
-        self.has_put = self.has_started = False
+    objects: _Objects
+    latest: int = 0
+    in_a_row: int = 0
+    has_put: bool = False
+    has_started: bool = False
 
 
 _NO_HANDS: Final[dict[object, _Hand]] = {}
@@ -74,6 +74,7 @@ class Relations:
 
     Attributes:
         starters, awaited, joined, askers, unattended, sleeps: See `EntityFacts`.
+        has_takers: Whether a process has taken an item yet.
         hands: By process and store, the items that it has taken; the store of the last take last.
         inherited: By process, the items that its starter had when it started it.
     """
@@ -81,6 +82,7 @@ class Relations:
     def __init__(self) -> None:
         self.starters, self.awaited, self.joined = array("i"), array("i"), array("i")
         self.askers, self.unattended, self.sleeps = array("i"), array("i"), array("d")
+        self.has_takers = False
         self.hands: dict[int, dict[object, _Hand]] = {}
         self.inherited: dict[int, list[_Objects]] = {}
         self._started_for, self._started_with = array("i"), array("i")
@@ -95,42 +97,42 @@ class Relations:
             starter: The process that starts it.
             principal: The process on whose behalf the starter acts.
         """
-        known = self.inherited.get(starter, [])[:_MOST_INHERITED]
+        known = self.inherited[starter][:_MOST_INHERITED] if starter in self.inherited else []
         for hand in self.hands.get(principal, _NO_HANDS).values():
-            self._started_for.extend((process, hand.latest))
+            self._started_for.fromlist([process, hand.latest])
             known.insert(0, hand.objects)
             hand.has_started = True
             if hand.in_a_row > 1:
                 for argument in gc.get_referents(generator):
                     for number in _numbers_in(argument, known[:1]):
                         self._started_with.extend((process, number))
-        if known:
-            self.inherited[process] = known
+        self.inherited[process] = known
 
     def took(self, taker: int, store: object, number: int, item: Any, memory: Any) -> None:
         """Note that a process has taken an item, which `memory` recognises."""
-        hands = self.hands.get(taker)
-        if hands is None:
-            hands = self.hands[taker] = {}
         if type(item) is PriorityItem:
             memory = remembered(item := item.item)
-        hand = hands[store] = hands.pop(store) if store in hands else _Hand()
-        hand.in_a_row = 1 if hand.has_started or hand.has_put else hand.in_a_row + 1
-        objects, key = hand.objects, id(item)
+        key, hands = id(item), self.hands.get(taker)
+        if hands is None:
+            self.has_takers, hand = True, _Hand({})
+            self.hands[taker] = {store: hand}
+        else:
+            hand = hands[store] = hands.pop(store) if store in hands else _Hand({})
+        objects = hand.objects
         # The processes that were started with the earlier items keep the earlier dictionary.
-        if (
-            hand.has_put
-            or len(objects) >= _LARGEST_HAND
-            or (hand.has_started and key in objects and is_remembered(objects[key][1], item))
-        ):
-            objects = hand.objects = {}
-        hand.has_put = hand.has_started = False
+        if hand.has_put or hand.has_started or len(objects) >= _LARGEST_HAND:
+            may_keep = not hand.has_put and len(objects) < _LARGEST_HAND
+            if not may_keep or (key in objects and is_remembered(objects[key][1], item)):
+                objects = hand.objects = {}
+            hand.has_put, hand.has_started, hand.in_a_row = False, False, 0
+        hand.in_a_row += 1
         hand.latest, objects[key] = number, (number, memory, True)
         if isinstance(item, _BUNDLES):
             for part in item:
-                is_shared = id(part) in objects and is_remembered(objects[id(part)][1], part)
-                is_shared = is_shared and objects[id(part)][0] != number
-                objects[id(part)] = 0 if is_shared else number, remembered(part), False
+                known = objects.get(id(part))
+                is_shared = known and known[0] != number and is_remembered(known[1], part)
+                memory = _Reference(part) if type(part).__weakrefoffset__ else part
+                objects[id(part)] = 0 if is_shared else number, memory, False
 
     def added(self, process: int) -> int:
         """Return the number of an item that a process has added without a put."""
@@ -139,15 +141,18 @@ class Relations:
 
     def offered(self, number: int, item: Any, store: object, process: int, principal: int) -> None:
         """Note the earlier items that an item continues, when a process puts it into a store."""
-        hands, known = self.hands.get(principal, _NO_HANDS), []
-        for hand in reversed(hands.values()):
-            known.append(hand.objects)
-            # Returning a tool to its own store says nothing about the items from other stores.
-            if store not in hands or hand is hands[store]:
+        hands, earlier = self.hands.get(principal, _NO_HANDS), None
+        for own, hand in hands.items():
+            # A tool that is returned says nothing about the items from other stores.
+            if own is store or store not in hands:
                 hand.has_put = True
-        known += self.inherited.get(process, ())
-        for earlier in _numbers_in(item, known):
-            self._passed_on.extend((number, earlier))
+            earlier = hand.objects.get(id(item))
+        if earlier and earlier[0] and is_remembered(earlier[1], item):  # the usual case
+            self._passed_on.fromlist([number, earlier[0]])
+            return
+        known = [hand.objects for hand in reversed(hands.values())] if hands else []
+        for each in _numbers_in(item, known + self.inherited.get(process, [])):
+            self._passed_on.fromlist([number, each])
 
     def facts(self, awaited_now: Iterable[int]) -> EntityFacts:
         """Return the relations so far, given the living processes that their starter waits for."""
@@ -171,8 +176,9 @@ def _numbers_in(thing: Any, known: list[_Objects]) -> Iterable[int]:
         thing = thing.item
     if number := _number_of(thing, known):
         return (number,)
-    parts = thing if isinstance(thing, _BUNDLES) else ()
-    return filter(None, dict.fromkeys(_number_of(part, known, is_part=True) for part in parts))
+    if not isinstance(thing, _BUNDLES):
+        return ()
+    return filter(None, dict.fromkeys(_number_of(part, known, is_part=True) for part in thing))
 
 
 def _number_of(thing: Any, known: list[_Objects], *, is_part: bool = False) -> int:

@@ -72,6 +72,7 @@ class Run:
         request_numbers: The numbers of further requests.
         requesters: See `Facts.requesters`.
         living: The name, number, start and callbacks of each process that has not ended.
+        ends: By the number of a process, the time at which it ended; infinite if it has not.
         lineage: How work has passed to these processes.
         relations: See `Facts.entities`.
     """
@@ -87,10 +88,9 @@ class Run:
         self.request_numbers = count(1)
         self.sim._facts_of_simpy_model = self._facts
         self.requesters = array("I")
-        self.lineage = Lineage()
         self.relations = Relations()
-        self._process_numbers = count(1)
-        self._ends = array("d", [math.inf])  # by the number of the process
+        self.lineage = Lineage(self.relations.starters)
+        self.ends = array("d", [math.inf])
         self._handovers = array("i")
         self._names = Names()
         self._first_functions: dict[str, str] = {}
@@ -174,7 +174,8 @@ class Run:
         """Note the process that ends a hold, and those between it and the one that began it."""
         releaser = self.number_of(process)
         if request and releaser and releaser != (requester := self.requesters[request - 1]):
-            for carrier in dict.fromkeys([releaser, *self.lineage.since(requester, process)]):
+            between = self.lineage.since(requester, self.own_number(process))
+            for carrier in dict.fromkeys([releaser, *between]):
                 self._handovers.extend((request, carrier))
 
     def priority_given(self, request: int, priority: object) -> None:
@@ -198,18 +199,26 @@ class Run:
         now = self.env._now
         if self._held_back and now != self._start:
             self.name_resources()
-        number = next(self._process_numbers)
-        starter, relations, callbacks = self.env._active_proc, self.relations, process.callbacks
-        self.living[process] = name, number, now, callbacks
-        self.lineage.started(process, number, starter)
-        started_by = self.living[starter][1] if starter in self.living else 0
-        relations.starters.append(started_by)
-        if relations.hands or relations.inherited:
-            relations.inherit(number, process._generator, started_by, self.number_of(starter))
-        self._ends.append(math.inf)
+        living, relations, starter = self.living, self.relations, self.env._active_proc
+        number, callbacks = len(self.ends), process.callbacks
+        living[process] = name, number, now, callbacks
+        relations.starters.append(started_by := living[starter][1] if starter in living else 0)
+        if relations.has_takers and started_by:
+            self._inherit(process, number, starter)
+        self.ends.append(math.inf)
         self.sim._now = now
         self._emit_process(name, "started", number, 0.0)
         callbacks.append(self._ended)
+
+    def _inherit(self, process: Any, number: int, starter: Any) -> None:
+        """Note the items that the starter of a new process works on."""
+        relations, paths = self.relations, self.lineage.by_items
+        _, started_by, _, callbacks = self.living[starter]
+        if started_by in paths:
+            paths[number] = number, paths[started_by]
+        principal = self.principal_of(starter) if len(callbacks) > 1 else started_by
+        if principal in relations.hands or started_by in relations.inherited:
+            relations.inherit(number, process._generator, started_by, principal)
 
     def own_number(self, process: Any) -> int:
         """Return the number of a process; 0 if it is not recorded."""
@@ -225,15 +234,19 @@ class Run:
     def requested_by_awaited(self, request: int, process: Any) -> int:
         """Note a request of a process that something waits for, and return its principal."""
         _, number, _, callbacks = self.living[process]
-        if self._is_awaited(number, callbacks):
-            self.relations.awaited.append(number)
-        if (principal := self.principal_of(process)) != number:
-            self.relations.askers.extend((request, number))
+        relations = self.relations
+        waiter = getattr(callbacks[1], "__self__", None)
+        caller = self.living.get(waiter) if isinstance(waiter, simpy.Process) else None
+        if caller and caller[1] == relations.starters[number - 1] and len(caller[3]) == 1:
+            principal = caller[1]  # the usual case: a call by a process that nothing waits for
+            relations.awaited.append(number)
+        else:
+            principal = self.principal_of(process)
+            if self._is_awaited(number, callbacks):
+                relations.awaited.append(number)
+        if principal != number:
+            relations.askers.fromlist([request, number])
         return principal
-
-    def end_of(self, number: int) -> float:
-        """Return the time at which a process ended; infinite if it has not."""
-        return self._ends[number]
 
     def principal_of(self, process: Any) -> int:
         """Return the number of the outermost process that waits for a process as for a call."""
@@ -256,10 +269,11 @@ class Run:
 
     def _is_awaited(self, number: int, callbacks: list[Any] | None) -> bool:
         """Return whether the starter of a process is behind some callbacks, or their conditions."""
-        for callback in callbacks or ():
+        for callback in reversed(callbacks or ()):
             waiter = getattr(callback, "__self__", None)
             if isinstance(waiter, simpy.Process):
-                if self.own_number(waiter) == self.relations.starters[number - 1] != 0:
+                known = self.living.get(waiter)
+                if known and known[1] == self.relations.starters[number - 1]:
                     return True
             elif isinstance(waiter, Condition) and waiter.callbacks is not callbacks:  # noqa: SIM102
                 if self._is_awaited(number, waiter.callbacks):
@@ -286,18 +300,19 @@ class Run:
             self._emit_wait(self.living[process][0], now - began)
 
     def _process_ended(self, process: Any) -> None:
-        self._woken.pop(process, None)
+        if self._woken:
+            self._woken.pop(process, None)
         if self._held_back:
             self.name_resources()
         name, number, began, callbacks = self.living.pop(process)
         relations = self.relations
         if len(callbacks) > 1 and self._is_awaited(number, callbacks):
             relations.joined.append(number)
-        if relations.hands or relations.inherited:
+        if relations.has_takers:
             relations.hands.pop(number, None)
             relations.inherited.pop(number, None)
-        now = self._ends[number] = self.sim._now = self.env._now
-        self.lineage.ended(process)
+            self.lineage.by_items.pop(number, None)
+        now = self.ends[number] = self.sim._now = self.env._now
         self._emit_process(name, "ended" if process._ok else "failed", number, now - began)
 
     # -- The run -------------------------------------------------------------------------------
@@ -369,7 +384,7 @@ class Run:
             for watch in self._watches.values()
             if isinstance(watch, StoreWatch) and watch.name and watch not in incomplete
         ]
-        at_work = self.lineage.still_at_work() if stores else set()
+        at_work = self.lineage.still_at_work(map(self.own_number, self.living)) if stores else set()
         return {
             "requesters": self.requesters.tobytes(),
             "stores": tuple(ledger.facts(name, at_work) for name, ledger in stores),

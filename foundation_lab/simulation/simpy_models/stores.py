@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import math
 from array import array
-from collections import Counter, defaultdict, deque
+from collections import Counter
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -24,6 +25,9 @@ if TYPE_CHECKING:
 _MOST_REMEMBERED: Final = 1_000
 """The taken items, beyond those of the start, whose return is awaited. The items of a queue never
 return."""
+
+_FORGOTTEN_AT_ONCE: Final = 50
+"""Finding the oldest key of a dictionary is slow after many deletions."""
 
 _TOKENS: Final = (str, bytes, int, float, tuple, type(None))
 """Values of these types are often constants, so that one object stands for many items."""
@@ -44,7 +48,7 @@ class _Stay(msgspec.Struct, eq=False, gc=False):
     entered: float
     put: int
     number: int
-    path: Path = ()
+    path: Path = 0
     left: float = math.inf
     key: int | None = None
     get: int = 0
@@ -56,8 +60,8 @@ class _Stay(msgspec.Struct, eq=False, gc=False):
 
 
 def _unlist(stays: dict[int, list[_Stay]], key: int, stay: _Stay) -> None:
-    stays[key].remove(stay)
-    if not stays[key]:
+    (own := stays[key]).remove(stay)
+    if not own:
         del stays[key]
 
 
@@ -67,9 +71,10 @@ class Ledger:
     def __init__(self, run: Run, store: Any) -> None:
         self._run, self._store, self._env = run, store, run.env
         self._created, self._relations = run.env._now, run.relations
-        self._added = array("i")
+        self._living, self._paths = run.living, run.lineage.by_items
+        self._requesters, self._added = run.requesters, array("i")
         self._stays: list[_Stay] = []
-        self._inside: dict[int, deque[_Stay]] = defaultdict(deque)  # by the id of the item
+        self._inside: dict[int, list[_Stay]] = {}  # by the id of the item
         self._level = 0
         self.aside: dict[_Stay, Any] = {}  # the items that a subclass keeps in another list
         self._founders: dict[int, Any] = {}  # the distinct items of the start, by their ids
@@ -83,19 +88,23 @@ class Ledger:
 
     # -- Changes -------------------------------------------------------------------------------
 
-    def asked(self, get: int) -> None:
-        """Note a request for an item."""
-        self._resume(self._run.requesters[get - 1])
+    def asked(self, taker: int) -> None:
+        """Note that a process is ready for another item; it is a worker if time has passed."""
+        earlier = self._last_take.pop(taker, None)
+        if earlier is not None:
+            now = earlier.resumed = self._env._now
+            if now > earlier.left:
+                self._workers.add(taker)
 
     def offered(self, item: Any, number: int, process: Any, putter: int) -> None:
         """Note that a process wants to put an item; the store may still be full."""
-        relations = self._relations
-        if relations.inherited or putter in relations.hands:
-            relations.offered(number, item, self, self._run.own_number(process), putter)
+        relations, own = self._relations, self._living[process][1] if process in self._living else 0
+        if putter in relations.hands or own in relations.inherited:
+            relations.offered(number, item, self, own, putter)
 
     def granted(self, request: Any, number: int, action: str) -> None:
         """Note a put or a get that has changed the items."""
-        requester = self._run.requesters[number - 1]
+        requester = self._requesters[number - 1]
         if action == "put":
             self._enter(getattr(request, "item", None), number, request.proc, requester)
         elif self._inside:
@@ -167,19 +176,23 @@ class Ledger:
             self.offered(item, stay.number, process, putter)
         if key in self._inside:  # the same object twice is a token, which identifies no item
             self._founders.pop(key, None)
-        if borrowed := self._returned_stay(item, process, putter):
+        may_return = self._first_items or key in self._outside_by_item
+        if may_return and (borrowed := self._returned_stay(item, process, putter)):
             borrowed.returned, borrowed.put_back = now, put
             self._forget(borrowed)
-            self._run.released(borrowed.get, process)
+            if putter != borrowed.taker:
+                self._run.released(borrowed.get, process)
         elif now == self._created and (process is None or not isinstance(item, _TOKENS)):
             self._first_items += 1
             if key not in self._inside:
                 self._founders[key] = remembered(item)
         else:
             self._newcomers += 1
-            stay.path = self._run.lineage.path_of_item(process, put) if put else ()
+            if put:
+                own = self._living[process][1] if process in self._living else 0
+                stay.path = -put, self._paths.get(own, own)
         self._stays.append(stay)
-        self._inside[key].append(stay)
+        self._inside.setdefault(key, []).append(stay)
         self._level += 1
 
     def _returned_stay(self, item: Any, process: Any, putter: int) -> _Stay | None:
@@ -187,10 +200,17 @@ class Ledger:
         if not self._outside:
             return None
         key = id(item)
-        same_item = self._stays_outside(item) if key in self._outside_by_item else []
+        same_item = self._outside_by_item.get(key, [])
+        # A freed item may have had the same id.
+        while same_item and not is_remembered(self._outside[same_item[0]], item):
+            _unlist(self._outside_by_item, key, freed := same_item[0])
+            freed.key = None
         if same_item and key in self._founders and is_remembered(self._founders[key], item):
             return same_item[0]  # any process can return one of the first items
-        for taker in (putter, *self._run.lineage.ancestors(process)):
+        if not same_item and not self._first_items:
+            return None
+        lineage, number = self._run.lineage, self._run.own_number(process)
+        for taker in (putter, *lineage.steps(number)):
             if held := self._outside_by_taker.get(taker):
                 own = (
                     [stay for stay in held if is_remembered(self._outside[stay], item)]
@@ -204,51 +224,38 @@ class Ledger:
         # A customer may pass the item on through other stores, as a bed goes to the cleaners. If a
         # worker does so, the item is a job that comes round again.
         if len(same_item) == 1 and (taker := same_item[0].taker) not in self._workers:
-            return same_item[0] if taker in self._run.lineage.suppliers(process) else None
+            return same_item[0] if taker in lineage.suppliers(number) else None
         return None
-
-    def _stays_outside(self, item: Any) -> list[_Stay]:
-        """Return the stays after which this very item was taken, the oldest first."""
-        stays = self._outside_by_item.get(id(item), [])
-        while stays and not is_remembered(
-            self._outside[stays[0]], item
-        ):  # a freed item had the same id
-            _unlist(self._outside_by_item, id(item), freed := stays[0])
-            freed.key = None
-        return stays
 
     def _leave(self, key: int, item: Any, get: int, process: Any, taker: int) -> None:
         self._lend(self._remove(key), item, get, process, taker)
 
     def _remove(self, key: int) -> _Stay:
-        stay = self._inside[key].popleft()
-        if not self._inside[key]:
+        stay = (same := self._inside[key]).pop(0)
+        if not same:
             del self._inside[key]
         self._level -= 1
         return stay
 
     def _lend(self, stay: _Stay, item: Any, get: int, process: Any, taker: int) -> None:
         if taker in self._last_take:
-            self._resume(taker)
+            self.asked(taker)
         stay.left, stay.get, stay.taker = self._env._now, get, taker
-        stay.kind_of_taker = getattr(process, "name", None)
         self._last_take[taker] = stay
-        self._run.lineage.took(process, stay.path)
-        stay.path = ()
-        stay.key, self._outside[stay] = id(item), (memory := remembered(item))
+        stay.kind_of_taker = getattr(process, "name", None)
+        if stay.path and process in self._living:
+            number = self._living[process][1]
+            self._paths[number] = number, stay.path
+        key = stay.key = id(item)
+        memory = self._outside[stay] = remembered(item)
+        stay.path = 0
         if taker:
             self._relations.took(taker, self, stay.number, item, memory)
-        self._outside_by_item.setdefault(id(item), []).append(stay)
+        self._outside_by_item.setdefault(key, []).append(stay)
         self._outside_by_taker.setdefault(taker, []).append(stay)
-        if len(self._outside) > self._first_items + _MOST_REMEMBERED:
-            self._forget(next(iter(self._outside)))
-
-    def _resume(self, taker: int) -> None:
-        """Note that a process is ready for another item; it is a worker if time has passed."""
-        if (earlier := self._last_take.pop(taker, None)) is not None:
-            earlier.resumed = self._env._now
-            if earlier.resumed > earlier.left:
-                self._workers.add(taker)
+        if len(self._outside) > self._first_items + _MOST_REMEMBERED + _FORGOTTEN_AT_ONCE:
+            for oldest in list(islice(self._outside, _FORGOTTEN_AT_ONCE)):
+                self._forget(oldest)
 
     def _forget(self, stay: _Stay) -> None:
         del self._outside[stay]
@@ -271,18 +278,19 @@ class Ledger:
         stated = getattr(self._store, "role", None)
         role = stated if isinstance(stated, str) and stated in ROLES else self._role(taken, at_work)
         borrowers = {stay.kind_of_taker for stay in gone if stay.returned < math.inf}
-        rows = array("d")
+        rows, ends = array("d"), self._run.ends
         for stay in self._stays:
             if role != POOL:
-                done = min(stay.resumed, self._run.end_of(stay.taker))
+                done = min(stay.resumed, ends[stay.taker])
             elif stay.returned < math.inf:
                 done = stay.returned
             else:
                 # Processes of a kind that returns nothing send the item home, as after a shift.
                 may_return = stay.kind_of_taker in borrowers or not borrowers
                 done = math.inf if may_return and stay.taker in at_work else stay.left
-            rows.extend((stay.entered, stay.left, done, stay.put, stay.get, stay.put_back))
-            rows.append(stay.taker)
+            rows.fromlist(
+                [stay.entered, stay.left, done, stay.put, stay.get, stay.put_back, stay.taker]
+            )
         return StoreFacts(name, role, rows.tobytes(), self._added.tobytes())
 
     def _role(self, taken: list[_Stay], at_work: set[int]) -> str:
@@ -295,7 +303,7 @@ class Ledger:
             return POOL
         of_workers = sum(stay.taker in self._workers for stay in taken)
         of_customers = sum(
-            stay.taker not in self._workers and self._run.end_of(stay.taker) < math.inf
+            stay.taker not in self._workers and self._run.ends[stay.taker] < math.inf
             for stay in taken
         )
         # The items of a store from which nothing is taken are finished goods, and wait for nothing.

@@ -274,7 +274,7 @@ class StoreWatch(Watch):
     def level(self) -> float:
         """Return the number of items, for an event."""
         level = self.last_level = len(self.resource.items)
-        return level + len(self.ledger.aside)
+        return level + len(self.ledger.aside) if self.ledger.aside else level
 
     @property
     def has_foreign_items(self) -> bool:
@@ -335,7 +335,7 @@ class StoreWatch(Watch):
             watched_append(request)
             number = waiting[request][0]
             if action == "get":
-                self.ledger.asked(number)
+                self.ledger.asked(requesters[number - 1])
             else:
                 item = getattr(request, "item", None)
                 self.ledger.offered(item, number, request.proc, requesters[number - 1])
@@ -349,11 +349,13 @@ class StoreWatch(Watch):
                 now = sim._now = env._now
                 if now != began and getattr(request.proc, "_target", None) is not request:
                     self._run.wait_ended(number, request)
+                ledger, level = self.ledger, len(store.items)
+                self.last_level = level
                 self.emit(
                     self.name, "granted", action, owner, number, now - began,
-                    self.level(), len(waiting), store._capacity,
+                    level + len(ledger.aside), len(waiting), store._capacity,
                 )  # fmt: skip
-                self.ledger.granted(request, number, action)
+                ledger.granted(request, number, action)
             return request
 
         queue.append, queue.pop = append, pop
