@@ -297,6 +297,8 @@ def other_work(recording: Recording) -> dict[str, str]:
             others["sessions of agents"] = "sessions"
         elif name not in {kinds.REQUESTS.name, kinds.AGENT_MESSAGES.name}:
             others[work.kind.plural] = f"work({name!r})"
+    if kinds.has_entities(recording) and not kinds.obstacle_to_derived_work(recording):
+        others["time in the system"] = f"work({kinds.JOURNEYS.name!r})"
     return others
 
 

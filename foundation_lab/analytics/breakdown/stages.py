@@ -54,13 +54,13 @@ class Stages(NamedTuple):
             how far journeys have come when they first reach the stage, from 0 to 1.
         is_sampled: Whether a band had too many journeys to follow all.
         older: The unfinished journeys that are already older than the slowest band's fastest.
-        count: The successful journeys.
+        successes: The successful journeys.
     """
 
     times: pl.DataFrame
     is_sampled: bool
     older: int
-    count: int
+    successes: int
 
 
 def examine(source: Source, names: Sequence[str]) -> dict[Label, Stages]:
@@ -85,7 +85,7 @@ def conclude(study: Study[dict[Label, Stages]]) -> Analysis:
         wording.on_unfinished(variant, label, older, count)
         for variant, label, seeds in streams
         if (older := sum(seed.older for seed in seeds))
-        > (count := sum(seed.count for seed in seeds)) * (1 - BANDS["slowest"][0])
+        > (count := sum(seed.successes for seed in seeds)) * (1 - BANDS["slowest"][0])
     ]
     return study.result(
         "breakdown",
@@ -165,7 +165,7 @@ def _means(steps: pl.DataFrame, journeys: pl.DataFrame) -> pl.DataFrame:
 
 def _rows(variant: Variant[Any], label: Label, seeds: Sequence[Stages]) -> Iterator[Row]:
     """Yield the means over the seeds in which any journey succeeded."""
-    count = sum(seed.count > 0 for seed in seeds)
+    count = sum(seed.successes > 0 for seed in seeds)
     times = (
         pl.concat(seed.times for seed in seeds)
         .group_by("stage", "phase", maintain_order=True)

@@ -16,7 +16,7 @@ from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.journeys import parts
 from foundation_lab.recording.journeys.background import calls_in
-from foundation_lab.recording.journeys.origins import NO_EVENT, origins_of
+from foundation_lab.recording.journeys.origins import ANSWERS, NO_EVENT, origins_of, publications_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -146,6 +146,11 @@ def _as_wait(node: Node) -> Node:
 
 def _as_nodes(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     """Return the calls as nodes. The stage of a consumer is its queue, as in `resource_usage`."""
+    answers, published = publications_of(recording, *ANSWERS)
+    publication = pl.col("sequence").replace_strict(
+        answers, published, default=None, return_dtype=pl.Int64
+    )
+    calls = calls.with_columns(parent=pl.coalesce(publication, "parent"))
     callers = calls.select(parent="sequence", caller="service")
     nesting = [part.kind.name for part in call_parts(recording).values() if part.place == "start"]
     is_consumer = has_role("consumer", recording) & pl.col("caller").is_not_null()

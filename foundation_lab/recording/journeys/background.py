@@ -56,7 +56,7 @@ def calls_in(recording: Recording, origins: Numbers) -> pl.DataFrame:
         part = of_events(recording, events)
         calls, numbers = part.calls, sequences_in_whole(part)
         calls = calls.with_columns(
-            numbers[calls[name]].alias(name) for name in ("sequence", "parent")
+            numbers.gather(calls[name]).alias(name) for name in ("sequence", "parent")
         )
     return parts.with_origins(recording, calls, "sequence")
 

@@ -24,15 +24,10 @@ if TYPE_CHECKING:
 
 NO_EVENT: Final = -1
 
-_AFTER_PUBLICATION: Final = (
-    queue.Delivered,
-    queue.Acknowledged,
-    queue.Rejected,
-    queue.Late,
-    queue.DeadLettered,
-    queue.Dropped,
-    queue.Redriven,
-)
+ANSWERS: Final = (queue.Acknowledged, queue.Rejected, queue.Late)
+"""These have the id and the cause of the answering process, which may hold other messages, too."""
+
+_ON_BEHALF_OF_MESSAGE: Final = (queue.Delivered, queue.DeadLettered, queue.Dropped, queue.Redriven)
 
 _FOUND: Final[WeakKeyDictionary[Recording, Origins]] = WeakKeyDictionary()
 
@@ -48,6 +43,16 @@ def sequences(recording: Recording, *events: EventName) -> Numbers:
     """Return the sequence numbers of the events with some names."""
     columns = (recording.frame(event, ["sequence"])["sequence"].to_numpy() for event in events)
     return np.concatenate([np.empty(0, np.int64), *columns])
+
+
+def publications_of(recording: Recording, *events: EventName) -> tuple[Numbers, Numbers]:
+    """Return the events with some names, and the event that published the message of each."""
+    if queue.Published.event_name not in recording.counts:
+        return sequences(recording), sequences(recording)
+    columns = ["sequence", "message_id"]
+    later = pl.concat(recording.frame(event, columns) for event in events)
+    pairs = later.join(recording.frame(queue.Published, columns), on="message_id")
+    return pairs["sequence"].to_numpy(), pairs["sequence_right"].to_numpy()
 
 
 class Origins:
@@ -67,6 +72,8 @@ class Origins:
         links[sessions] = self._outer_or_own(sessions, self._initiators(sessions))
         if len(unidentified) or len(sessions):
             self.of_events = _followed(links)[self.of_events]
+        answers, published = publications_of(recording, *ANSWERS)
+        self.of_events[answers] = self.of_events[published]
 
     @cached_property
     def causes(self) -> Numbers:
@@ -80,9 +87,9 @@ class Origins:
     def anchors_before(self, events: Numbers) -> Numbers:
         """Return the work that some events stem from.
 
-        That is the nearest of their causes which starts a request, or concerns a published message.
+        That is the nearest of their causes which starts a request, or delivers or moves a message.
         """
-        return self._anchors[self.causes[events]] if len(events) else events
+        return np.asarray(self._anchors[self.causes[events]]) if len(events) else events
 
     def anchor_of(self, event: int) -> int:
         """Return the same for one event, which may be such an anchor itself."""
@@ -96,7 +103,7 @@ class Origins:
 
     @cached_property
     def _anchors(self) -> Numbers:
-        anchors = sequences(self._run, request.Started, *_AFTER_PUBLICATION)
+        anchors = sequences(self._run, request.Started, *_ON_BEHALF_OF_MESSAGE)
         links = self.causes.copy()
         links[anchors] = anchors
         return _followed(links)
@@ -106,21 +113,19 @@ class Origins:
         messages = sequences(recording, queue.Published)
         messages = messages[self.of_events[messages] == NO_EVENT]
         if not len(messages):
-            return messages
-        columns = ["sequence", "message_id"]
-        later = pl.concat(recording.frame(event, columns) for event in _AFTER_PUBLICATION)
-        pairs = later.join(recording.frame(queue.Published, columns), on="message_id")
+            return np.asarray(messages)
+        later, published = publications_of(recording, *_ON_BEHALF_OF_MESSAGE)
         publications = np.full(len(self.of_events), NO_EVENT)
-        publications[pairs["sequence"].to_numpy()] = pairs["sequence_right"].to_numpy()
+        publications[later] = published
         inherited = publications[self._anchors]
         inherited[messages] = messages
         self.of_events = np.where(self.of_events == NO_EVENT, inherited, self.of_events)
-        return messages
+        return np.asarray(messages)
 
     def _first_events_of_sessions(self, recording: Recording) -> Numbers:
         """Return the first event with the id of each session, such as an agent becoming busy."""
         openings = sequences(recording, coordination.Started, coordination.Waited)
-        return np.unique(self.of_events[openings])
+        return np.asarray(np.unique(self.of_events[openings]))
 
     def _initiators(self, sessions: Numbers) -> Numbers:
         """Return an event of the work that began each session; that is never an earlier session."""

@@ -14,7 +14,7 @@ import polars as pl
 
 from foundation_lab.recording.journeys import parts
 from foundation_lab.recording.journeys.background import background_calls
-from foundation_lab.recording.journeys.origins import origins_of
+from foundation_lab.recording.journeys.origins import origins_of, sequences
 from foundation_lab.telemetry.events import queue, request
 
 if TYPE_CHECKING:
@@ -27,15 +27,17 @@ def journeys(recording: Recording) -> pl.DataFrame:
     main = pl.concat([requests, messages.drop("message_id")])
     sessions = parts.sessions(recording)
     firsts = pl.concat([main, sessions]).sort("opened").unique("origin", keep="first")
-    others = pl.concat([sessions, parts.agent_messages(recording)])
-    others = others.join(firsts, on="origin", how="semi", maintain_order="left")
-    stated = pl.concat([main, others])
+    to_agents = parts.agent_messages(recording).join(
+        firsts, "origin", "semi", maintain_order="left"
+    )
+    stated = pl.concat([main, sessions, to_agents])
     every = pl.concat([stated, background_calls(recording, stated)])
 
     failures = [
         _failed(firsts),
         _failed(messages.drop("message_id")).sort("sequence"),
-        _unhandled(recording, _failed(others), stated).sort("sequence"),
+        _unhandled(recording, _failed(sessions), stated),
+        _lost_for_good(to_agents, stated),
     ]
     first_failures = pl.concat(failures).unique("origin", keep="first")
     rows = (
@@ -59,13 +61,14 @@ def untraced_workers(recording: Recording) -> list[str]:
     """
     if request.Started.event_name not in recording.counts:
         return []
-    columns, has_id = ["process", "correlation_id"], pl.col("correlation_id").is_not_null()
-    published = recording.frame(queue.Published, columns)
-    if not published["correlation_id"].has_nulls():
+    published = recording.frame(queue.Published, ["message_id", "correlation_id"])
+    has_id = published["correlation_id"].is_not_null()
+    if has_id.all():
         return []
-    acknowledged = recording.frame(queue.Acknowledged, columns).filter(has_id)
-    untraced = published.filter(~has_id).join(acknowledged, on="process", how="semi")
-    return sorted(untraced["process"].unique())
+    publishers = recording.frame(queue.Published, ["process"]).to_series().filter(~has_id)
+    acknowledged = recording.frame(queue.Acknowledged, ["message_id", "process"])
+    untraced = acknowledged.join(published.filter(has_id), on="message_id", how="semi")
+    return sorted(set(untraced["process"].drop_nulls()) & set(publishers))
 
 
 def _failed(rows: pl.DataFrame) -> pl.DataFrame:
@@ -73,9 +76,9 @@ def _failed(rows: pl.DataFrame) -> pl.DataFrame:
 
 
 def _unhandled(recording: Recording, failed: pl.DataFrame, every: pl.DataFrame) -> pl.DataFrame:
-    """Return the failed parts to which nothing reacted.
+    """Return the failed sessions to which nothing reacted.
 
-    A failure is handled if the request or delivery that began the part outlasted it, and so states
+    A failure is handled if the request or delivery that began the session outlasted it, and states
     the outcome itself. It is also handled if that work began another part afterwards, as a retry.
     """
     if failed.is_empty():
@@ -86,17 +89,13 @@ def _unhandled(recording: Recording, failed: pl.DataFrame, every: pl.DataFrame) 
         return rows.with_columns(anchor=origins.anchors_before(rows["opened"].to_numpy()))
 
     related = with_anchors(every.join(failed, on="origin", how="semi"))
-    answers = pl.concat(
-        recording.frame(event, ["sequence", "cause"])
-        for event in (queue.Acknowledged, queue.Rejected)
-    )
+    answers = pl.DataFrame({"opened": sequences(recording, queue.Acknowledged, queue.Rejected)})
+    answers = with_anchors(parts.with_origins(recording, answers))
     reactions = pl.concat(
         [
             related.select("origin", "anchor", reaction="opened"),
             related.select("origin", anchor="opened", reaction="sequence"),
-            parts.with_origins(recording, answers, "sequence").select(
-                "origin", anchor="cause", reaction="sequence"
-            ),
+            answers.select("origin", "anchor", reaction="opened"),
         ]
     )
     keys = ["origin", "anchor"]
@@ -106,6 +105,24 @@ def _unhandled(recording: Recording, failed: pl.DataFrame, every: pl.DataFrame) 
         .join(last, on=keys, how="left", maintain_order="left")
         .filter(pl.col("reaction") <= pl.col("sequence"))
         .select(*parts.SCHEMA)
+    )
+
+
+def _lost_for_good(to_agents: pl.DataFrame, every: pl.DataFrame) -> pl.DataFrame:
+    """Return the lost messages after which no part started, and no other message was handled."""
+    handled = to_agents.filter(outcome="ok").select("origin", opened="sequence")
+    lost = _failed(to_agents)
+    if lost.is_empty():
+        return lost
+    last = (
+        pl.concat([every["origin", "opened"], handled])
+        .group_by("origin")
+        .agg(last=pl.max("opened"))
+    )
+    return (
+        lost.join(last, "origin", maintain_order="left")
+        .filter(pl.col("last") < pl.col("sequence"))
+        .drop("last")
     )
 
 

@@ -20,6 +20,7 @@ _PARTS: Final = {
 }
 
 _VERDICTS: Final = {"is_overdue": pl.Boolean, "is_too_long": pl.Boolean, "end": pl.Float64}
+_SCHEMA: Final = {"origin": pl.Int64, **_VERDICTS}
 
 
 def judged(unfinished: pl.DataFrame, of_parts: Sequence[Work]) -> pl.DataFrame:
@@ -29,7 +30,7 @@ def judged(unfinished: pl.DataFrame, of_parts: Sequence[Work]) -> pl.DataFrame:
     the look-ahead saw its last late part succeed, if it has one.
     """
     of_kinds = [_verdicts(work) for work in of_parts if work.kind.name in _PARTS]
-    verdicts = pl.concat([pl.DataFrame(schema={"origin": pl.Int64} | _VERDICTS), *of_kinds])
+    verdicts = pl.concat([pl.DataFrame(schema=_SCHEMA), *of_kinds])
     worst = verdicts.group_by("origin").agg(pl.col(*_VERDICTS).max())
     is_overdue = pl.col("is_overdue").fill_null(value=False)
     is_too_long = pl.col("is_too_long").fill_null(value=False) & ~is_overdue
@@ -53,7 +54,7 @@ def _verdicts(work: Work) -> pl.DataFrame:
         how="diagonal",
     )
     if verdicts.is_empty():
-        return pl.DataFrame(schema={"origin": pl.Int64} | _VERDICTS)
+        return pl.DataFrame(schema=_SCHEMA)
     still_open = _PARTS[work.kind.name](work.recording).filter(pl.col("sequence").is_null())
     # Of parts that started together, any can stand for the one that was judged.
     keys, tie = ["group", "start", "tie"], pl.int_range(pl.len()).over("group", "start")

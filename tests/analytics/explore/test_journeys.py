@@ -1,0 +1,209 @@
+"""The four analyses show journeys and SimPy entities wherever these add to the other streams."""
+
+import random
+from functools import cache
+
+import numpy as np
+import polars as pl
+import pytest
+import simpy
+
+import foundation_lab as fl
+from foundation_lab import analytics, lab
+from tests.recording.journeys.models import consumed, fail_after, requesting
+
+ORDERS = "orders (end to end)"
+
+
+@cache
+def delivery():
+    return lab.run("food_delivery", until=300)
+
+
+def streams(run, **options):
+    return set(lab.percentiles(run, **options).frame["stream"])
+
+
+def test_only_journeys_that_differ_are_shown_unless_they_are_named():
+    assert {name for name in streams(delivery()) if "end to end" in name} == {ORDERS}
+    menus = lab.percentiles(delivery(), stream=["menus", "menus (end to end)"]).frame
+    assert menus.drop("stream").n_unique() == 1 < len(menus)
+
+
+def test_percentiles_are_those_of_the_rows():
+    row = lab.percentiles(delivery(), stream=ORDERS).frame.row(0, named=True)
+    journeys = delivery().work(ORDERS)
+    assert row["count"] == len(journeys)
+    assert row["p99"] == pytest.approx(np.percentile(journeys.filter(outcome="ok")["duration"], 99))
+    from_rows = lab.percentiles(journeys).frame
+    assert from_rows["p99"].to_list() == pytest.approx([row["p99"]])
+
+
+def test_a_crash_behind_a_queue_is_found_among_the_orders():
+    for analysis in (lab.anomalies, lab.trends):
+        found = analysis(delivery()).frame.filter(pl.col("metric") != "error_rate", outcome="found")
+        assert found.filter(stream=ORDERS)["start"].to_list() == [pytest.approx(200, abs=5)]
+        assert found.filter(stream="orders").is_empty()
+
+
+def test_failures_of_journeys_trace_back_to_the_service_behind_the_queue():
+    sim = fl.Simulation(1)
+    db = fl.Backend(sim, "db", service_time=0.1, error_rate=0.5)
+    jobs = consumed(sim, "jobs", lambda message: db.request(), max_deliveries=1)
+    requesting(sim, lambda: jobs.publish(1), at=range(60))
+    sim.run(until=60)
+    rows = lab.correlations(sim.recording, stream="web (end to end)").frame.drop_nulls("failures")
+    dropped = sim.recording.counts["foundation.queue.dropped"]
+    assert rows["related", "failures"].rows() == [("db", dropped)]
+
+
+@pytest.mark.parametrize("how", ["waits", "fails"])
+def test_journeys_are_shown_if_they_only_wait_or_only_fail(how):
+    sim = fl.Simulation()
+    if how == "waits":
+        jobs = fl.Queue(sim, "jobs")
+    else:
+        jobs = consumed(sim, "jobs", lambda message: fail_after(sim, 0), max_deliveries=1)
+    requesting(sim, lambda: jobs.publish(1))
+    sim.run(until=5)
+    assert "web (end to end)" in streams(sim.recording)
+
+
+@cache
+def shop():
+    """Customers balk at a long queue. A clerk files one form for each of the others."""
+    stays = []
+
+    def customer():
+        arrival = env.now
+        if len(till.queue) < 2:
+            with till.request() as turn:
+                yield turn
+                yield env.process(pay())
+            forms.put(object())
+        stays.append(env.now - arrival)
+
+    def pay():
+        yield env.timeout(random.expovariate(1))
+
+    def clerk():
+        while True:
+            yield forms.get()
+            yield env.timeout(0.5)
+
+    def arrivals():
+        for _ in range(400):
+            yield env.timeout(random.expovariate(1))
+            env.process(customer())
+
+    with lab.record(seed=1) as runs:
+        env = simpy.Environment()
+        till, forms = simpy.Resource(env), simpy.Store(env)
+        env.process(arrivals())
+        env.process(clerk())
+        env.run()
+    return runs[0], stays
+
+
+def test_each_kind_of_entity_is_a_stream_with_those_that_balked():
+    run, stays = shop()
+    assert run.work("customer")["duration"].to_list() == pytest.approx(stays)
+    assert streams(run) == {"customer", "customer (end to end)", "pay", "till", "forms"}
+    row = lab.percentiles(run, stream="customer").frame.row(0, named=True)
+    assert (row["count"], row["error_rate"]) == (400, stays.count(0) / 400)
+    assert streams(run, stream="arrivals") == {"arrivals"}
+    assert f"{stays.count(0)} of 400" in run._repr_html_()
+
+
+def test_an_item_lasts_until_its_worker_is_done_but_released_rows_stay():
+    run, _ = shop()
+    assert lab.percentiles(run, stream="forms", q=0).frame["p0"][0] == pytest.approx(0.5)
+    assert run.work("forms")["duration"].min() == 0
+
+
+def test_resources_explain_entities_and_not_themselves():
+    run, _ = shop()
+    assert not {"till", "forms"} & set(lab.correlations(run).frame["stream"])
+    assert set(lab.correlations(run, stream="till").frame["stream"]) == {"till"}
+
+
+def test_a_period_has_the_entities_that_started_in_it():
+    run, _ = shop()
+    inside = run.work("customer").filter(pl.col("start").is_between(100, 200))
+    assert run.between(100, 200).work("customer").equals(inside)
+
+
+def preempted():
+    def machine():
+        for priority, work in ((1, 4), (1, 3)):
+            with crew.request(priority) as turn:
+                try:
+                    yield turn
+                    yield env.timeout(work)
+                except simpy.Interrupt:
+                    continue
+
+    def crew_call():
+        yield env.timeout(1)
+        with crew.request(0) as turn:
+            yield turn
+            yield env.timeout(2)
+
+    with lab.record() as runs:
+        env = simpy.Environment()
+        crew = simpy.PreemptiveResource(env)
+        crew.name = "machine"
+        env.process(machine())
+        env.process(crew_call())
+        env.run()
+    return runs[0]
+
+
+def test_preempted_work_that_resumes_has_not_failed():
+    frame = lab.percentiles(preempted(), q=1).frame
+    assert frame["stream", "count", "error_rate", "p100"].rows() == [("machine", 2, 0, 6)]
+
+
+def test_a_process_may_share_the_name_of_a_resource():
+    run = preempted()
+    assert len(run.work("machine")) == 3
+    assert run.work("machine (processes)")["duration"].to_list() == [6]
+    assert streams(run, stream="machine (processes)") == {"machine (processes)"}
+
+
+def test_entities_that_all_start_together_get_a_caution():
+    def car(arrival):
+        yield env.timeout(arrival)
+
+    with lab.record() as runs:
+        env = simpy.Environment()
+        for arrival in (1, 2, 3):
+            env.process(car(arrival))
+        env.run()
+    assert len(lab.percentiles(runs[0]).cautions) == 1
+    assert not lab.percentiles(shop()[0]).cautions
+
+
+@pytest.mark.parametrize("pause", [0, 150])
+def test_a_store_has_anomalies_only_if_its_worker_stalls(pause):
+    def clerk():
+        while True:
+            yield desk.get()
+            yield env.timeout(random.expovariate(2) + pause * (1000 < env.now < 1010))
+
+    def arrivals():
+        while True:
+            yield env.timeout(random.expovariate(1))
+            desk.put(env.now)
+
+    outcomes = set()
+    for seed in range(4):
+        with lab.record(seed=seed) as runs:
+            env = simpy.Environment()
+            desk = simpy.Store(env)
+            env.process(arrivals())
+            env.process(clerk())
+            env.run(until=2000)
+        outcomes |= {analytics.conclusion(analytics.anomalies(runs[0])).outcome}
+        outcomes |= {lab.anomalies(runs[0]).outcome}
+    assert outcomes == {"found" if pause else "not found"}
