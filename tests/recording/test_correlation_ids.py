@@ -26,3 +26,12 @@ def test_first_match_is_found_and_missing_ids_match_nothing(run):
 def test_nothing_matches_an_empty_frame(run):
     steps = run.frame("shop.step")
     assert first_with_same_id(run, steps, steps.clear()).to_list() == [None] * 7
+
+
+def test_ids_that_share_half_of_their_digits_are_told_apart():
+    ids = ["0" * 32, "0" * 31 + "1", "order", None, "1" + "0" * 31]
+    sim = Simulation()
+    for own in ids * 2:
+        with sim.telemetry.context(correlation_id=own):
+            sim.telemetry.emit("shop.sold", {}, {})
+    assert sim.recording._in_memory.first_of_each_id().tolist() == [0, 1, 2, -1, 4] * 2

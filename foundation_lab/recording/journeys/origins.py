@@ -14,7 +14,6 @@ from weakref import WeakKeyDictionary, ref
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.calls import first_with_same_id
 from foundation_lab.telemetry.events import coordination, queue, request
 
 if TYPE_CHECKING:
@@ -143,12 +142,11 @@ class Origins:
 
 def _first_of_each_id(recording: Recording) -> Numbers:
     """Return for each event the first one with its correlation id, or `NO_EVENT` if it has none."""
-    if recording._in_memory is None:
-        events = recording.lazy().select("sequence", "correlation_id").collect()
-    else:  # the recorder's columns identify ids without decoding them
-        events = pl.DataFrame({"sequence": np.arange(len(recording))})
-    firsts = first_with_same_id(recording, events, events)
-    return firsts.cast(pl.Int64).fill_null(NO_EVENT).to_numpy()
+    if (in_memory := recording._in_memory) is not None:
+        return in_memory.first_of_each_id()
+    key = pl.col("correlation_id")
+    first = pl.when(key.is_null()).then(NO_EVENT).otherwise(pl.min("sequence").over(key))
+    return recording.lazy().select(first).collect().to_series().to_numpy()
 
 
 def _followed(links: Numbers) -> Numbers:

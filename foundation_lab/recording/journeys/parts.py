@@ -7,10 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+import numpy as np
 import polars as pl
 
 from foundation_lab.recording.journeys.origins import origins_of
 from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.recording.traces.trees import or_null, rows_of
 from foundation_lab.recording.work.rows import unread_queues
 from foundation_lab.telemetry.events import coordination, queue, request
 
@@ -39,13 +41,13 @@ def requests(recording: Recording) -> pl.DataFrame:
         request.Finished, ["sequence", "time", "client", "duration", "outcome", "error"]
     )
     starts, ends = (with_origins(recording, rows, "sequence") for rows in (starts, ends))
-    keys = ["origin"]
-    if starts["origin"].is_duplicated().any():  # a request was made within another one
-        keys += ["client", "rank"]
-        rank = pl.int_range(pl.len()).over("origin", "client")
-        starts, ends = starts.with_columns(rank=rank), ends.with_columns(rank=rank)
     starts = starts.rename({"sequence": "opened", "time": "start"})
-    rows = starts.join(ends, on=keys, how="left", maintain_order="left")
+    if np.bincount(starts["origin"].to_numpy()).max(initial=0) <= 1:
+        rows = starts.hstack(aligned(ends.drop("client"), starts["origin"]))
+    else:  # a request was made within another one
+        rank, keys = pl.int_range(pl.len()).over("origin", "client"), ["origin", "client", "rank"]
+        starts, ends = starts.with_columns(rank=rank), ends.with_columns(rank=rank)
+        rows = starts.join(ends, on=keys, how="left", maintain_order="left")
     return rows.rename({"client": "name"}).select(*SCHEMA)
 
 
@@ -117,6 +119,12 @@ def with_origins(recording: Recording, rows: pl.DataFrame, event: str = "opened"
     """Return the rows that have an `origin`, given the column with an event of each."""
     origins = pl.Series("origin", origins_of(recording).of_events[rows[event].to_numpy()])
     return rows.with_columns(origins).filter(origins >= 0)
+
+
+def aligned(rows: pl.DataFrame, origins: pl.Series) -> pl.DataFrame:
+    """Return the other columns of the row with each origin, or nulls; a join takes much longer."""
+    positions = or_null(rows_of(origins.to_numpy(), rows["origin"].to_numpy()))
+    return rows.select(pl.exclude("origin").gather(positions))
 
 
 def _redriven(recording: Recording) -> pl.Series:

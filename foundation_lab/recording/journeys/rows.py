@@ -26,7 +26,7 @@ def journeys(recording: Recording) -> pl.DataFrame:
     requests, messages = parts.requests(recording), parts.messages(recording)
     main = pl.concat([requests, messages.drop("message_id")])
     sessions = parts.sessions(recording)
-    firsts = pl.concat([main, sessions]).sort("opened").unique("origin", keep="first")
+    firsts = _first_parts(recording, pl.concat([main, sessions]))
     to_agents = parts.agent_messages(recording).join(
         firsts, "origin", "semi", maintain_order="left"
     )
@@ -40,18 +40,15 @@ def journeys(recording: Recording) -> pl.DataFrame:
         _lost_for_good(to_agents, stated),
     ]
     first_failures = pl.concat(failures).unique("origin", keep="first")
-    rows = (
-        firsts.sort("opened")
-        .select("origin", "start", client="name", answered="sequence", response_time="duration")
-        .join(_last_parts(recording, every), on="origin", how="left", maintain_order="left")
-        .join(
-            first_failures.select("origin", "outcome", "error", failed_in="name"),
-            on="origin",
-            how="left",
-            maintain_order="left",
-        )
-    )
-    return _with_columns_of_work(recording, rows)
+    failed = first_failures.select("origin", "outcome", "error", failed_in="name")
+    columns = [
+        *firsts.select(
+            "origin", "start", client="name", answered="sequence", response_time="duration"
+        ),
+        *parts.aligned(_last_parts(recording, every), firsts["origin"]),
+        *parts.aligned(failed, firsts["origin"]),
+    ]
+    return _with_columns_of_work(recording, pl.DataFrame(columns))
 
 
 def untraced_workers(recording: Recording) -> list[str]:
@@ -126,6 +123,13 @@ def _lost_for_good(to_agents: pl.DataFrame, every: pl.DataFrame) -> pl.DataFrame
     )
 
 
+def _first_parts(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
+    origins, opened = rows["origin"].to_numpy(), rows["opened"].to_numpy()
+    first_events = np.full(len(recording), len(recording))
+    np.minimum.at(first_events, origins, opened)
+    return rows.filter(opened == first_events[origins]).sort("opened")
+
+
 def _last_parts(recording: Recording, every: pl.DataFrame) -> pl.DataFrame:
     """Return the `sequence` and `time` of the end of each journey that has no unfinished part."""
     never = len(recording)
@@ -134,7 +138,7 @@ def _last_parts(recording: Recording, every: pl.DataFrame) -> pl.DataFrame:
     np.maximum.at(last_events, origins, ends)
     last_events[_origins_at_work(recording)] = never
     is_last = (ends == last_events[origins]) & (ends < never)
-    return every.filter(is_last).select("origin", "sequence", "time").unique("origin")
+    return every["origin", "sequence", "time"].filter(is_last)
 
 
 def _origins_at_work(recording: Recording) -> np.ndarray:

@@ -127,6 +127,10 @@ class Rows:
         """Return the text that a code of `numbers` stands for."""
         return self._texts[code]
 
+    def has_text(self, text: str) -> bool:
+        """Return whether any event may have a text, such as the name of a client."""
+        return text in self._texts
+
     def events_of(self, correlation_ids: pl.Series, name: str) -> pl.DataFrame:
         """Return the rows of the spine that have one of these ids, or this event name."""
         require_threads()
@@ -146,6 +150,14 @@ class Rows:
         np.minimum.at(first, theirs, np.arange(len(others)))
         first[first == len(others)] = first[-1] = -1
         return np.asarray(first.take(own))
+
+    def first_of_each_id(self) -> Numbers:
+        """Return for each row the first one with its correlation id, or -1 if it has no id."""
+        ids = self._id_numbers.take(self._origin)
+        first = np.full(len(self._id_numbers) + 1, len(ids))
+        np.minimum.at(first, ids, np.arange(len(ids)))
+        first[-1] = -1
+        return np.asarray(first.take(ids))
 
     def without_same_emitter(self, name: str, other: str) -> pl.DataFrame:
         """Return the rows of the spine for the events whose emitter has none of another name."""
@@ -271,12 +283,12 @@ class Rows:
     @cached_property
     def _id_numbers(self) -> Numbers:
         """For each emitter, the first one with its correlation id; -1 if it has no id."""
-        require_threads()
-        ids = _decode(*self._correlation_ids).to_frame("id").with_row_index()
-        shared = ids.filter(pl.col("id").is_duplicated())  # grouping all takes much longer
-        numbers = np.arange(len(ids), dtype=np.int32)
-        numbers[shared["index"]] = shared.select(pl.min("index").over("id")).to_series()
-        return np.where(ids["id"].is_null(), -1, numbers)
+        # An id is its code and its 16 bytes, if it has any; decoding them takes much longer.
+        halves = np.zeros((2, len(self._correlation)), np.uint64)
+        random_ids = np.frombuffer(self._random_ids, np.uint64).reshape(-1, 2)
+        halves[:, self._correlation == RANDOM_ID] = random_ids.T
+        firsts = _first_equal_rows(halves[0] ^ self._correlation, halves[0], halves[1])
+        return np.where(self._correlation == NO_CODE, -1, firsts)
 
     def _fields(self, name: str, wanted: Sequence[str], rows: slice) -> dict[str, pl.Series]:
         columns = self._tables[name].columns.items()
@@ -330,6 +342,23 @@ def _distinct(codes: Numbers) -> list[tuple[int, int, int]]:
         return [(int(codes[0]), 0, len(codes))]
     rows = pl.DataFrame({"code": codes}).with_row_index()
     return rows.group_by("code").agg(pl.col("index").min(), pl.len()).rows()
+
+
+def _first_equal_rows(key: Numbers, *others: Numbers) -> Numbers:
+    """Return for each row the first one that equals it in all columns; `key` mostly decides."""
+
+    def changes(order: Numbers, *columns: Numbers) -> Numbers:
+        return np.asarray(np.logical_or.reduce([np.diff(each[order]) != 0 for each in columns]))
+
+    order = np.argsort(key)
+    is_new = changes(order, key)
+    if (changes(order, *others) & ~is_new).any():
+        order = np.lexsort((*others, key))
+        is_new = changes(order, key, *others)
+    starts = np.flatnonzero(np.append(len(key) > 0, is_new))
+    firsts = np.empty(len(key), np.int32)
+    firsts[order] = np.minimum.reduceat(order, starts).repeat(np.diff(starts, append=len(key)))
+    return firsts
 
 
 def _lists(codes: Numbers, texts: list[str]) -> pl.Series:

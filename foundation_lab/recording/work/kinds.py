@@ -304,6 +304,8 @@ def stream_named(recording: Recording, name: str) -> tuple[Work, str | None]:
     every = work_of(recording)
     if name in KINDS or any(name in {work.kind.name, work.kind.plural} for work in every):
         return work_named(recording, name), None
+    if name in DERIVED and recording._in_memory and not recording._in_memory.has_text(name):
+        return work_named(recording, name), None  # no stream has it, so none needs to be loaded
     streams = [(work, group) for work in every for group in work.groups]
     found = [(work, group) for work, group in streams if name in _names_of_stream(work.kind, group)]
     # An agent may be named after the queue that it reads; its mailbox is rarely what is meant.
