@@ -61,7 +61,8 @@ class Bottleneck(msgspec.Struct, frozen=True):
         resource: The name of the bottleneck; ``None`` if there is none.
         waits_for: Maps each resource whose queue is caused by another resource to that resource.
         clauses: Remarks for the reader; if `resource` is ``None``, the reason why it is unknown.
-        share: The share of the time in the system that is spent in the waits that it causes.
+        share: The share of the time in the system that is spent in the waits that it causes;
+            ``None`` if the recording does not say when work began and ended.
     """
 
     resource: str | None = None
@@ -101,10 +102,10 @@ def find_bottleneck(
     losses = _losses(history, is_short, period)
     if not (waited.any() or losses.any()):
         return Bottleneck()
-    held = history.integrals(steps.level, *period) * has_slots
-    total, at_supplies = time_in_system()
+    held = history.integrals(np.where(has_slots[steps.resource], steps.level, 0), *period)
+    of_work, at_supplies = time_in_system()
     waited = waited + at_supplies
-    total = max(total, waited.sum(), (waited + held).max())
+    total = max(of_work, waited.sum(), (waited + held).max())
     lost = losses * _mean_service(history, total - waited.sum(), period)
     queues = np.where(waited + lost >= NEGLIGIBLE * held, waited + lost, 0)
 
@@ -120,7 +121,7 @@ def find_bottleneck(
             if not has_slots.all():
                 supplies = links_of_supplies(history, period, who.of_spans, queues * has_slots)
                 causes |= {at: to for at, to in supplies.items() if to.utilisation >= _NEARLY_FULL}
-        elif np.count_nonzero(queues) > 1:
+        elif np.count_nonzero(queues) > 1 or not has_slots.all():
             clauses.append("the recording does not say whether its holders wait for another one")
     waits_for = {names[outer]: names[causes[outer].inner] for outer in causes if has_slots[outer]}
 
@@ -136,7 +137,7 @@ def find_bottleneck(
         clauses.append(clause if is_direct else f"{clause}, which {names[found]} holds up")
     if found not in causes:
         clauses += _second_limit(links.get(found, []), names, has_slots)
-    share = float(waited[(roots == found) & (queues > 0)].sum() / total)
+    share = float(waited[(roots == found) & (queues > 0)].sum() / total) if of_work else None
     return Bottleneck(names[found], waits_for, tuple(clauses), share)
 
 

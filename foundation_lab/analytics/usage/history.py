@@ -242,7 +242,8 @@ class History(NamedTuple):
 
     def integrals(self, values: Array, first: float, last: float) -> Array:
         """Return for each resource the integral over a period of a value for each step."""
-        return self.sums(self.steps.resource, values * self.steps.lengths(first, last))
+        lengths = self.steps.lengths(first, last)
+        return self.sums(self.steps.resource, np.where(lengths > 0, values, 0) * lengths)
 
     def followed_by(self, other: History) -> History:
         """Return a history with the resources of this one, and then those of the other."""

@@ -22,6 +22,9 @@ from foundation_lab.telemetry.resource_facts import HOLDING
 _SAMPLE_COUNT: Final = 200
 """A utilisation is sampled at this many instants, for a standard error of at most 3.5 points."""
 
+_LEAST_USE_OF_A_SUPPLY: Final = 0.75
+"""Holders that wait for a supply for the rest of their time are starved, even without a backlog."""
+
 _MOST_PAIRS: Final = 1_000_000
 """If there are more pairs of a hold and a wait than this, only a sample of the holds is used."""
 
@@ -87,11 +90,11 @@ def links_of_holders(
     outer, inner = np.divmod(keys, size)
     shares = ratio(np.bincount(link, blocked, len(keys)), history.sums(holders, held)[outer])
 
-    # A supply keeps up with its users at least for the time in which they have no backlog.
+    # A supply has something to spare only while its users have no backlog.
     backlog = history.integrals(steps.waiting > 0, *period) / (period[1] - period[0])
     utilisations = np.where(
         history.having(*WITHOUT_SLOTS)[inner],
-        backlog[outer],
+        backlog[outer].clip(min=_LEAST_USE_OF_A_SUPPLY),
         _inner_utilisations(history, weight, outer, inner),
     )
     found: dict[int, list[Link]] = {}

@@ -222,7 +222,7 @@ def _bottleneck_of(
         history = of_permits.with_loans(history, known.of_spans)
     if history.having(*WITHOUT_SLOTS).any() and (known := actors.requesters(history.spans)):
         who, stores = known.of_spans, recording.facts.stores
-        history = without_surplus(history, who, actors.are_jobs(who), stores, period[1])
+        history = without_surplus(history, who, actors.are_jobs(who), stores)
     if limiters is not None:
         history = of_permits.with_limiters(history, limiters)
     return find_bottleneck(

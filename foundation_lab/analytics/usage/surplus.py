@@ -27,7 +27,7 @@ this share of the time."""
 
 
 def without_surplus(
-    history: History, who: Array, is_of_job: Array, stores: Sequence[StoreFacts], last: float
+    history: History, who: Array, is_of_job: Array, stores: Sequence[StoreFacts]
 ) -> History:
     """Return a history in which the resources without work have no slots.
 
@@ -36,11 +36,10 @@ def without_surplus(
         who: The requester of each span; negative if it is unknown.
         is_of_job: Whether the requester of each span is a job.
         stores: The stays of the items.
-        last: The end of the period.
     """
     has_parts = _named(history, _of_parts(history, who))
     is_goods = has_parts | history.holds_goods()
-    is_surplus = is_goods & _overflows(history, last)
+    is_surplus = is_goods & _overflows(history)
     while (suppliers := _only_supply(history, who, is_of_job, is_surplus) & ~is_surplus).any():
         is_surplus |= suppliers
     has_no_work = has_parts | is_surplus | _named(history, _of_signals(stores))
@@ -56,16 +55,18 @@ def _named(history: History, names: Collection[str]) -> Array:
     return np.isin([resource.name for resource in history.resources], list(names))
 
 
-def _overflows(history: History, last: float) -> Array:
+def _overflows(history: History) -> Array:
     """Return whether each store or container fills up for good, or keeps its puts waiting."""
     steps, spans, numbers = history.steps, history.spans, np.arange(len(history.resources))
     created = steps.time[steps.resource.searchsorted(numbers)]
-    falls = (steps.level - np.roll(steps.level, -1)).clip(0) * ~steps.is_last
+    last = steps.time[np.isfinite(steps.time)].max()
+    level = np.nan_to_num(steps.level, posinf=0)
+    falls = (level - np.roll(level, -1)).clip(0) * ~steps.is_last
     taken = history.sums(steps.resource, falls)
     lowest = np.full(len(numbers), np.inf)  # in the last quarter of the time
     is_late = steps.lengths(last - (last - created.min()) / 4, last) > 0
-    np.minimum.at(lowest, steps.resource[is_late], steps.level[is_late])
-    gain = lowest - steps.level[steps.at(numbers, created)]
+    np.minimum.at(lowest, steps.resource[is_late], level[is_late])
+    gain = lowest - level[steps.at(numbers, created)]
     has_grown = history.having(*WITHOUT_SLOTS) & (taken > 0) & (gain > _LEAST_SURPLUS * taken)
     blocked = history.sums(spans.resource, spans.lengths(-np.inf, last) * spans.is_put)
     is_blocking = blocked > _LEAST_SURPLUS * (last - created)

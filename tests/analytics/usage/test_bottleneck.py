@@ -212,7 +212,9 @@ def test_waiting_matters_from_a_twentieth_of_the_time_at_the_resource(wait, expe
     assert found_in(*requests, capacities={"a": 2}, kinds={"a": "resource"}).resource == expected
 
 
-@pytest.mark.parametrize(("total", "expected"), [(1010, (None, None)), (800, ("a", 1 / 16))])
+@pytest.mark.parametrize(
+    ("total", "expected"), [(1010, (None, None)), (800, ("a", 1 / 16)), (0, ("a", None))]
+)
 def test_waiting_matters_from_a_twentieth_of_the_time_in_the_system(total, expected):
     found = found_in(visit(0, "a", 0, 0, 100), waiting(1, "a", 0, 50), total=total)
     assert (found.resource, found.share) == expected
@@ -276,12 +278,17 @@ def test_of_two_inner_resources_the_longer_wait_decides():
 
 @pytest.mark.parametrize(
     ("backlog", "starved", "is_starved"),
-    [(100, 4, False), (100, 6, True), (50, 24, False), (50, 26, True)],
+    [(100, 4, False), (100, 6, True), (20, 4.8, False), (20, 5.2, True)],
 )
 def test_less_starvation_counts_if_the_backlog_lasts_longer(backlog, starved, is_starved):
     queue = visit(0, "a", 0, 0, backlog) + refusal(1, "a", 0, backlog)
     found = found_in(queue, refusal(0, "b", 0, starved), kinds={"b": "store"})
     assert (found.resource, found.waits_for) == ((None, {"a": "b"}) if is_starved else ("a", {}))
+
+
+def test_unknown_requesters_matter_beside_a_store():
+    requests = visit(-1, "a", 0, 0, 100), waiting(-1, "a", 0, 50), waiting(-1, "b", 0, 50)
+    assert found_in(*requests, kinds={"b": "store"}).clauses
 
 
 @pytest.mark.parametrize(("wait", "doubts"), [(1, 0), (20, 1)])

@@ -1,5 +1,7 @@
 """What can be the bottleneck of small models, and what share of the time its waits take."""
 
+import math
+
 import pytest
 import simpy
 
@@ -81,6 +83,16 @@ def test_surplus_part_and_its_line_are_never_the_bottleneck(
         plant.worker([spoked], 1, wheels)
         plant.worker([painted, wheels][::order], fitting)
     assert plant.found.resource == expected
+
+
+def test_surplus_is_recognised_in_an_early_part_of_the_run():
+    with Plant() as plant:
+        frames, rims, wheels = map(plant.make, ["frames", "rims", "wheels"])
+        plant.fill(frames, 2)
+        plant.fill(rims, 0.2)
+        plant.worker([rims], 1.6, wheels)
+        plant.worker([frames, wheels], 1)
+    assert not analytics.resource_usage(plant.runs[0], end=30)["is_bottleneck"].any()
 
 
 def test_stock_of_consumables_is_not_the_queue_of_an_overloaded_worker():
@@ -197,6 +209,20 @@ def test_starved_resource_has_only_the_longest_queue():
     text, _ = finding(summarise(plant.runs[0]))
     assert "longest queue is at pump" in text
     assert "tank" in text
+
+
+@pytest.mark.filterwarnings("error")
+def test_endless_and_unused_containers_hide_no_bottleneck():
+    def job():
+        yield from plant.use(desk, 2)
+        yield well.get(1)
+
+    with Plant() as plant:
+        well = plant.make("well", simpy.Container, math.inf, math.inf)
+        plant.make("unused", simpy.Container)
+        desk = plant.make("desk", simpy.Resource)
+        plant.jobs(1, job)
+    assert plant.found.resource == "desk"
 
 
 def test_jobs_that_leave_waste_behind_are_still_work():
