@@ -23,6 +23,7 @@ nav:
       - analyses/run_tables.md
       - analyses/series.md
       - analyses/percentiles.md
+      - analyses/journeys.md
       - analyses/trends.md
       - analyses/correlations.md
       - analyses/anomalies.md

@@ -47,12 +47,14 @@ class Obstacle(NamedTuple):
         agent: The agent whose contribution it concerns.
         sequence: The event.
         text: The message or the agent, in words.
+        state: For the kind ``busy``, the state in which the agent could not join.
     """
 
     kind: str
     agent: str
     sequence: int
     text: str
+    state: str | None = None
 
 
 class Explanation(NamedTuple):
@@ -92,7 +94,7 @@ class Explanation(NamedTuple):
 
     def _has_failed_without_busy_agents(self) -> bool:
         has_failed = self.session["has_coordinator"] and self.session["error"] is not None
-        return has_failed and any(each.text == f"{each.agent} (busy)" for each in self.obstacles)
+        return has_failed and any(each.state == "busy" for each in self.obstacles)
 
 
 def session_named(recording: Recording, name: str, column: str = "session_id") -> Row | None:
@@ -340,5 +342,5 @@ def _silent(
         if agent in requests:
             obstacles.append(Obstacle("silent", agent, requests[agent], agent))
         elif agent not in asked and state != "idle":
-            obstacles.append(Obstacle("busy", agent, change, f"{agent} ({state})"))
+            obstacles.append(Obstacle("busy", agent, change, f"{agent} ({state})", state))
     return obstacles
