@@ -26,6 +26,7 @@ class EntityFacts(msgspec.Struct, frozen=True):
         passed_on: Pairs of an item and an earlier item that is the same object.
         sleeps: For each wait for a plain event, the process, the start and the end, as doubles. The
             end is infinite if the event can never occur.
+        looks: Pairs of an item and a time at which its taker found the store empty, as doubles.
     """
 
     starters: bytes = b""
@@ -38,3 +39,4 @@ class EntityFacts(msgspec.Struct, frozen=True):
     started_with: bytes = b""
     passed_on: bytes = b""
     sleeps: bytes = b""
+    looks: bytes = b""

@@ -1,8 +1,8 @@
 """When a worker is done with an item that it took from a queue.
 
 It is done when it passes the same object on. Otherwise it is done when it asks for the next item,
-with three corrections: it may collect a batch first, take turns between stores, or wait for
-something that only the next item needs.
+with three corrections: it may collect a batch first, take turns between stores, or be idle before
+it asks, because it polls or waits for a slot that the next item needs.
 """
 
 from __future__ import annotations
@@ -83,7 +83,6 @@ def handling_of(recording: Recording) -> Handling:
         no, none = np.zeros(size, bool), np.zeros(0, int)
         return Handling(items.left, no, no, none, none)
     asks = _asks_of(recording)
-    resumed = _without_idle_time(recording, asks, _resumed(recording, asks))
 
     def by_item(values: Array, defaults: Array) -> Array:
         found = np.append(defaults, defaults[:1])  # the last place is for the gets without an item
@@ -96,6 +95,8 @@ def handling_of(recording: Recording) -> Handling:
 
     process, item, is_latest = _started_for(recording)
     start = processes.start[process]
+    at_once = item[is_latest & (start == items.left[item]) & ~processes.is_awaited[process]]
+    resumed = np.minimum(_resumed(recording, asks), _found_empty(recording, at_once)[asks.item])
     # The first process for an item may start late: after the wait for a fuller batch is given up.
     is_first = smallest(size, item, start)[item] == start
     was_put_aside = by_item(resumed == asks.answered, np.zeros(size, bool))[item] & is_first
@@ -103,9 +104,10 @@ def handling_of(recording: Recording) -> Handling:
     handed = by_ask(largest(size, item[is_handed], start[is_handed]))
     passed_at = _passed_at(recording)
     passed, is_passed = by_ask(passed_at), passed_at > -np.inf
-    finished = np.where(passed > -np.inf, passed, np.maximum(resumed, handed))
-    is_final = (resumed > asks.answered) | (handed > -np.inf) | (passed == asks.answered)
-    last = _last_of_batches(recording, asks, is_final, is_kept=passed > resumed)
+    worked = _before_next_slot(recording, asks, resumed)
+    finished = np.where(passed > -np.inf, passed, np.maximum(worked, handed))
+    is_final = (worked > asks.answered) | (handed > -np.inf) | (passed == asks.answered)
+    last = _last_of_batches(recording, asks, is_final, passed, np.maximum(passed, handed) > resumed)
 
     done = np.where(is_passed, passed_at, by_item(finished[last], items.left))
     is_untouched = by_item(_only_waited(recording, asks, finished)[last], is_passed) & ~is_passed
@@ -176,13 +178,8 @@ def _has_next(asks: _Asks) -> Array:
 
 def _resumed(recording: Recording, asks: _Asks) -> Array:
     """Return when the taker was ready for another item after each ask."""
-    processes, sleeps = processes_of(recording), sleeps_of(recording)
-    for_ever = sleeps.end == np.inf
-    stopped = smallest(len(processes.end), sleeps.process[for_ever], sleeps.start[for_ever])
-    has_next = _has_next(asks)
-    resumed = np.where(
-        has_next, np.roll(asks.asked, -1), np.minimum(processes.end, stopped)[asks.taker]
-    )
+    processes, has_next = processes_of(recording), _has_next(asks)
+    resumed = np.where(has_next, np.roll(asks.asked, -1), _stopped(recording, asks))
     stores = np.bincount(asks.taker[~has_next], minlength=len(processes.end))
     for taker in np.flatnonzero((stores > 1) & roles_of(recording).is_worker[processes.kind]):
         own = np.arange(*asks.taker.searchsorted([taker, taker + 1]))
@@ -192,37 +189,58 @@ def _resumed(recording: Recording, asks: _Asks) -> Array:
     return np.where(asks.taker > 0, np.maximum(resumed, asks.answered), asks.answered)
 
 
+def _stopped(recording: Recording, asks: _Asks) -> Array:
+    """Return when each ask's taker ended, or began to wait for something that never comes."""
+    processes, requests, sleeps = (
+        processes_of(recording),
+        requests_of(recording),
+        sleeps_of(recording),
+    )
+    size, for_ever, is_get = len(processes.end), sleeps.end == np.inf, requests.action == GET
+    stopped = smallest(size, sleeps.process[for_ever], sleeps.start[for_ever])
+    is_fed = marked(len(requests.names), items_of(recording).store) | (requests.roles == "")
+    in_vain = is_get & (requests.answered == np.inf) & ~is_fed[requests.resource]
+    starved = smallest(size, requests.principal[in_vain], requests.asked[in_vain])[asks.taker]
+    starved[starved <= asks.answered] = np.inf  # it still lacks a part
+    found: Array = np.minimum(np.minimum(processes.end, stopped)[asks.taker], starved)
+    return found
+
+
 def _next_turns(asks: _Asks) -> Array:
     """Return when a worker of several stores came back to any of them, after some work."""
-    order, periods = asks.store, range(2, min(len(asks.store) // 2, _LONGEST_RECIPE) + 1)
-    has_recipe = any((order[period:] == order[:-period]).all() for period in periods)
-    if has_recipe and (asks.answered > asks.asked).any():  # it needs an item from each store
-        return np.full(len(order), np.inf)
+    stores, size = asks.store, len(asks.store)
+    lengths = range(2, min(size // 2, _LONGEST_RECIPE) + 1)
+    recipe = next((each for each in lengths if (stores[each:] == stores[:-each]).all()), None)
+    if recipe and (asks.answered > asks.asked).any():  # it needs all these items for one product
+        next_product = (np.arange(size) // recipe + 1) * recipe
+        return np.append(asks.asked, np.inf)[next_product.clip(max=size)]
     next_ask = np.append(asks.asked[1:], np.inf)
     after_work = np.where(next_ask > np.maximum.accumulate(asks.answered), next_ask, np.inf)
     return np.minimum.accumulate(after_work[::-1])[::-1]
 
 
-def _without_idle_time(recording: Recording, asks: _Asks, resumed: Array) -> Array:
-    """Return when the work ended, if the taker then waited for a slot or for a wake-up call."""
-    requests, items, sleeps = requests_of(recording), items_of(recording), sleeps_of(recording)
+def _found_empty(recording: Recording, dispatched: Array) -> Array:
+    """Return for each item, and for position -1, when its worker polled the store in vain."""
+    items, size = items_of(recording), len(items_of(recording).left) + 1
+    numbers, times = np.frombuffer(relations_of(recording).looks).reshape(-1, 2).T
+    item = items.positions(numbers.astype(int))
+    # A look at the instant of the take comes before the work, unless the item was dispatched.
+    is_after = (item >= 0) & ((times > items.left[item]) | marked(size, dispatched)[item])
+    return smallest(size, item[is_after], times[is_after])
+
+
+def _before_next_slot(recording: Recording, asks: _Asks, resumed: Array) -> Array:
+    """Return when the work ended, if the taker then waited for a slot with which it asked again."""
+    requests = requests_of(recording)
     is_kept = (requests.asked < requests.answered) & (requests.answered < requests.released)
     kept = np.flatnonzero((requests.action == SLOT) & requests.is_granted & is_kept)
     slot = Timeline(requests.principal[kept], requests.answered[kept], kept).at(asks.taker, resumed)
-    idle_from = np.where(slot >= 0, requests.asked[slot], resumed)
-    if len(sleeps.end) > 1:
-        by_end = Timeline(sleeps.process, sleeps.end)
-        sleep = by_end.at(asks.taker, np.minimum(resumed, recording.facts.until))
-        taken = np.flatnonzero(items.is_queued & (items.entered == items.left))
-        is_woken = Timeline(items.taker[taken], items.left[taken]).at(asks.taker, resumed) >= 0
-        is_woken &= sleep >= 0
-        is_woken |= np.isin(asks.taker, asks.taker[is_woken]) & (resumed == np.inf) & (sleep >= 0)
-        idle_from = np.where(is_woken, sleeps.start[sleep], idle_from)
-    return np.where(idle_from >= asks.answered, idle_from, resumed)
+    is_for_next = (slot >= 0) & (requests.asked[slot] >= asks.answered)
+    return np.where(is_for_next, requests.asked[slot], resumed)
 
 
 def _last_of_batches(
-    recording: Recording, asks: _Asks, is_final: Array, *, is_kept: Array
+    recording: Recording, asks: _Asks, is_final: Array, passed: Array, is_kept: Array
 ) -> Array:
     """Return for each ask the last one of its batch; itself if its worker collects no batches.
 
@@ -233,7 +251,8 @@ def _last_of_batches(
         recording: The recording.
         asks: Its asks.
         is_final: Whether the worker did something before it asked again.
-        is_kept: Whether it passed the item on after it had asked again, which proves a batch.
+        passed: When it passed the item on; minus infinity if it did not.
+        is_kept: Whether it handed the item on after it had asked again, which proves a batch.
     """
     places = np.arange(len(is_final))
     is_last = is_final | ~_has_next(asks)
@@ -251,22 +270,20 @@ def _last_of_batches(
     waits_for_more = marked(crews, crew[batch[is_later]])
     is_explained = (sizes == full[crew]) | (asks.item[lasts] < 0)
     is_explained |= asks.was_last[lasts] & ~waits_for_more[crew]
+    is_explained &= passed[lasts] == -np.inf  # otherwise it would pass the others on, too
     has_batches = (full > 0) & ~marked(crews, crew[is_complete & ~is_explained])
-    has_batches |= marked(crews, crew[batch[is_kept & ~is_last]])
+    has_batches |= marked(crews, crew[batch[is_kept]])
     return np.where(has_batches[crew[batch]], lasts[batch], places)
 
 
 def _only_waited(recording: Recording, asks: _Asks, finished: Array) -> Array:
     """Return whether no time passed after each ask, other than in one wait."""
     requests = requests_of(recording)
-    slow = np.flatnonzero((requests.answered > requests.asked) & (requests.action >= 0))
-    wait = Timeline(requests.principal[slow], requests.asked[slow], slow).at(
-        asks.taker, asks.answered
-    )
-    found: Array = (finished == asks.answered) | (
-        (wait >= 0) & (requests.answered[wait] == finished)
-    )
-    return found
+    is_wait = (requests.answered > requests.asked) & requests.is_attended & (requests.action >= 0)
+    waits = np.flatnonzero(is_wait)
+    by_start = Timeline(requests.principal[waits], requests.asked[waits], waits)
+    wait = by_start.at(asks.taker, asks.answered)
+    return finished <= np.where(wait >= 0, requests.answered[wait], asks.answered)
 
 
 def _for_batches(

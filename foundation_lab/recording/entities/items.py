@@ -83,9 +83,11 @@ def ends_of_items(recording: Recording) -> Ends:
     """Return the ends of the items of a recording."""
     items, processes = items_of(recording), processes_of(recording)
     handling = handling_of(recording)
-    has_crashed = processes.has_failed[items.taker] & (processes.end[items.taker] == handling.done)
+    workers = np.array([items.taker, requests_of(recording).process[items.get]])
+    has_crashed = (processes.has_failed[workers] & (processes.end[workers] == handling.done)).any(0)
+    is_lost = ~items.is_taken | (processes.end[items.taker] < items.left)  # to an abandoned get
     own_ending = np.select(
-        [items.entered == np.inf, ~items.is_taken, has_crashed & ~handling.is_passed],
+        [items.entered == np.inf, is_lost, has_crashed & ~handling.is_passed],
         [WITHDRAWN, REMOVED, ERROR],
         OK,
     )

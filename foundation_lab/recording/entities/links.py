@@ -57,8 +57,9 @@ def links_of(recording: Recording) -> Links:
     processes, items = processes_of(recording), items_of(recording)
     handling, first_item = handling_of(recording), len(processes.kind)
     is_carrier, parent, child = _links_to_processes(recording)
+    from_item = parent >= first_item
     is_for_item = spread(
-        marked(first_item, child[parent >= first_item]), *_among(parent, child, first_item)
+        marked(first_item, child[from_item]), parent[~from_item], child[~from_item]
     )
     earlier, later = _links_to_items(recording, is_carrier & ~is_for_item)
     parent, child = np.append(parent, earlier), np.append(child, later)
@@ -81,10 +82,6 @@ def links_of(recording: Recording) -> Links:
         child=child[order],
     )
     return _in_laps(links)
-
-
-def _among(parent: Array, child: Array, first_item: int) -> tuple[Array, Array]:
-    return parent[parent < first_item], child[parent < first_item]
 
 
 def _links_to_processes(recording: Recording) -> tuple[Array, Array, Array]:
@@ -115,12 +112,13 @@ def _continuing_kinds(recording: Recording, has_parent: Array, has_item: Array) 
     They ask for something, put into a queue, or mostly start when their parent ends. Timers and
     monitors do none of this, and a process that only refills a stock serves later entities.
     """
-    processes, requests = processes_of(recording), requests_of(recording)
-    items, handling = items_of(recording), handling_of(recording)
+    processes, items, handling = (
+        processes_of(recording),
+        items_of(recording),
+        handling_of(recording),
+    )
     is_last_act = has_parent & (processes.start == processes.end[processes.starter])
-    is_consumed = marked(len(requests.names), requests.resource[requests.action != PUT][1:])
-    refills = requests.process[(requests.action == PUT) & is_consumed[requests.resource]]
-    is_last_act &= ~(processes.count_by_kind(refills) > 0)[processes.kind]
+    is_last_act &= ~_refilling_kinds(recording)[processes.kind]
     item, process = handling.item, handling.process
     is_handed = (processes.start[process] == handling.done[item]) & ~handling.is_passed[item]
     is_last_act |= has_item & marked(len(has_item), process[is_handed])
@@ -131,6 +129,16 @@ def _continuing_kinds(recording: Recording, has_parent: Array, has_item: Array) 
     enqueues = processes.count_by_kind(items.putter[items.is_queued]) > 0
     found: Array = waits_of(recording).is_customer | enqueues | (2 * last_acts > decided)
     return found
+
+
+def _refilling_kinds(recording: Recording) -> Array:
+    """Return the kinds that put into a pool, stock or container from which their starters take."""
+    processes, requests = processes_of(recording), requests_of(recording)
+    is_put, width = requests.action == PUT, len(requests.names)
+    takes = (processes.kind[requests.process] * width + requests.resource)[~is_put]
+    putters = requests.process[is_put]
+    for_starters = processes.kind[processes.starter[putters]] * width + requests.resource[is_put]
+    return processes.count_by_kind(putters[np.isin(for_starters, takes)]) > 0
 
 
 def _links_to_items(recording: Recording, is_entity: Array) -> tuple[Array, Array]:
@@ -149,9 +157,8 @@ def _in_laps(links: Links) -> Links:
     roots = np.flatnonzero(links.is_root)
     has_left = marked(len(links.names), links.label[roots[links.reach[roots] < np.inf]])
     reached = marked(len(links.names), links.label[links.child])
-    for label in dict.fromkeys(
-        links.label[roots[(reached & ~has_left)[links.label[roots]]]].tolist()
-    ):
+    may_be_closed = (reached & ~has_left)[links.label[roots]]
+    for label in dict.fromkeys(links.label[roots[may_be_closed]].tolist()):
         is_first = links.is_root & (links.label == label)
         follows = spread(is_first, links.parent[::-1], links.child[::-1])
         is_return = follows[links.parent] & (links.label[links.child] == label)

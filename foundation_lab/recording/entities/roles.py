@@ -8,12 +8,15 @@ import numpy as np
 
 from foundation_lab.recording.entities.arrays import Array, keys, largest, smallest
 from foundation_lab.recording.entities.tables import (
+    PUT,
+    Processes,
     items_of,
     once_per_recording,
     processes_of,
     requests_of,
 )
 from foundation_lab.recording.entities.waits import waits_of
+from foundation_lab.telemetry.store_facts import QUEUE
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -44,6 +47,9 @@ def roles_of(recording: Recording) -> Roles:
     ends = processes.count_by_kind(np.flatnonzero(processes.end < np.inf))
     is_worker = _workers(recording, ends)
     is_part = (ends > 0) & ~is_worker & ~_sources(recording)
+    # A process that starts a worker and asks for nothing is a shift.
+    employs = processes.count_by_kind(processes.starter[is_worker[processes.kind]]) > 0
+    is_part &= ~employs | waits_of(recording).is_customer
     return Roles(is_worker, is_part, is_part & (ends > 1))
 
 
@@ -53,8 +59,7 @@ def _workers(recording: Recording, ends: Array) -> Array:
     takes = processes.count_by_kind(items.taker[taken])
     takers = np.flatnonzero(np.bincount(items.taker[taken]))
     staff = processes.count_by_kind(takers)
-    of_takers = len(ends), processes.kind[takers], processes.start[takers]
-    began_together = smallest(*of_takers) == largest(*of_takers)
+    began_together = _began_together(processes, takers)
     is_worker = (takes > 0) & (
         (ends <= 1) | (takes >= MANY * staff) | (began_together & (takes > staff))
     )
@@ -67,22 +72,40 @@ def _workers(recording: Recording, ends: Array) -> Array:
 
 def _sources(recording: Recording) -> Array:
     """Return the kinds that hand on work again and again, without waiting for it."""
-    processes, items, waits = processes_of(recording), items_of(recording), waits_of(recording)
+    processes, requests = processes_of(recording), requests_of(recording)
+    items, waits = items_of(recording), waits_of(recording)
     children = np.flatnonzero(~processes.is_awaited & (processes.starter > 0))
-    put = np.flatnonzero(items.is_queued & (items.putter > 0) & (waits.awaited_until == -np.inf))
-    owner = np.append(processes.starter[children], items.putter[put])
-    time = np.append(processes.start[children], items.start[put])
-    target = np.append(processes.kind[children], len(processes.names) + items.store[put])
+    queued = np.flatnonzero(items.is_queued & (waits.awaited_until == -np.inf))
+    stocked = np.flatnonzero(
+        (requests.action == PUT) & (requests.roles != QUEUE)[requests.resource]
+    )
+    owner = np.concatenate(
+        [processes.starter[children], items.putter[queued], requests.process[stocked]]
+    )
+    time = np.concatenate([processes.start[children], items.start[queued], requests.asked[stocked]])
+    stores = np.append(items.store[queued], requests.resource[stocked])
+    target = np.append(processes.kind[children], len(processes.names) + stores)
 
-    def instants_reach(least: int, groups: Array) -> Array:
-        """Return the kinds with at least so many instants for each process and group."""
+    def mean_instants(groups: Array, chosen: slice) -> Array:
+        """Return for each kind the mean number of instants of one process and group."""
         width = groups.max(initial=0) + 1
-        instants = np.unique(keys(owner * width + groups, time)).real.astype(int)
-        all_instants = processes.count_by_kind(instants // width)
+        instants = np.unique(keys(owner * width + groups, time)[chosen]).real.astype(int)
         in_groups = processes.count_by_kind(np.unique(instants) // width)
-        return (all_instants > 0) & (all_instants >= least * in_groups)
+        return processes.count_by_kind(instants // width) / in_groups.clip(1)
 
-    is_chained = processes.count_by_kind(owner[processes.kind[owner] == target]) > 0
-    only_generates = ~waits.is_customer & (is_chained | instants_reach(2, target))
-    found: Array = only_generates | instants_reach(MANY, np.zeros_like(target))
+    repeats = mean_instants(target, slice(None))
+    began_together = _began_together(processes, np.arange(len(processes.kind)))
+    successors = np.flatnonzero(processes.kind[processes.starter] == processes.kind)
+    generates = (repeats >= 2) | (began_together & (repeats > 1))
+    generates |= processes.count_by_kind(successors) > 0
+    of_work = slice(len(children) + len(queued))  # a customer may return many things
+    is_prolific = mean_instants(np.zeros_like(target), of_work) >= MANY
+    found: Array = (generates & ~waits.is_customer) | is_prolific
+    return found
+
+
+def _began_together(processes: Processes, some: Array) -> Array:
+    """Return the kinds of which some processes all started at one instant, unlike arrivals."""
+    starts = len(processes.names), processes.kind[some], processes.start[some]
+    found: Array = smallest(*starts) == largest(*starts)
     return found

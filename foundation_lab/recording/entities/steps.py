@@ -153,7 +153,8 @@ class _Paths:
             worker = processes.starter[worker]
         held = [_Hold(left, items.get[item], inf, store)]
         done = min(max(self._links.end[part], taken), end)
-        yield from self._of_process(worker, taken, done, held, depth, since=left)
+        asked = min(self._requests.asked[items.get[item]], left)
+        yield from self._of_process(worker, taken, done, held, depth, since=asked)
         yield _Step(store, done, end)
 
     def _of_process(
@@ -172,6 +173,8 @@ class _Paths:
         holds = outer + self._holds(process, since, end, depth)
         kind = self._processes.names[self._processes.kind[process]]
         for delay in self._critical_delays(process, since, end, depth):
+            if since > -inf and delay.start < start and delay.end > end:
+                continue  # a worker has left a get open at another store
             began, ended = max(delay.start, start), min(delay.end, end)
             if ended <= began:
                 continue

@@ -18,7 +18,7 @@ from foundation_lab.telemetry.entity_facts import EntityFacts
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-_LARGEST_HAND: Final = 10_000
+_LARGEST_HAND: Final = 1_000
 """The most items that are remembered for a process that takes them, and passes none on."""
 
 _MOST_INHERITED: Final = 8
@@ -73,7 +73,7 @@ class Relations:
     """The relations between the processes and items of one environment.
 
     Attributes:
-        starters, awaited, joined, askers, unattended, sleeps: See `EntityFacts`.
+        starters, awaited, joined, askers, unattended, sleeps, looks: See `EntityFacts`.
         has_takers: Whether a process has taken an item yet.
         hands: By process and store, the items that it has taken; the store of the last take last.
         inherited: By process, the items that its starter had when it started it.
@@ -81,7 +81,8 @@ class Relations:
 
     def __init__(self) -> None:
         self.starters, self.awaited, self.joined = array("i"), array("i"), array("i")
-        self.askers, self.unattended, self.sleeps = array("i"), array("i"), array("d")
+        self.askers, self.unattended = array("i"), array("i")
+        self.sleeps, self.looks = array("d"), array("d")
         self.has_takers = False
         self.hands: dict[int, dict[object, _Hand]] = {}
         self.inherited: dict[int, list[_Objects]] = {}
@@ -167,6 +168,7 @@ class Relations:
             started_with=self._started_with.tobytes(),
             passed_on=self._passed_on.tobytes(),
             sleeps=self.sleeps.tobytes(),
+            looks=self.looks.tobytes(),
         )
 
 

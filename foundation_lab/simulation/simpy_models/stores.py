@@ -43,6 +43,7 @@ class _Stay(msgspec.Struct, eq=False, gc=False):
         kind_of_taker: The name of the process that took it.
         returned: The time at which it came back.
         resumed: The time at which its taker asked again.
+        looked: The time at which its taker found the store empty.
     """
 
     entered: float
@@ -57,6 +58,7 @@ class _Stay(msgspec.Struct, eq=False, gc=False):
     returned: float = math.inf
     put_back: int = 0
     resumed: float = math.inf
+    looked: float = -math.inf
 
 
 def _unlist(stays: dict[int, list[_Stay]], key: int, stay: _Stay) -> None:
@@ -86,6 +88,11 @@ class Ledger:
         self._last_take: dict[int, _Stay] = {}  # of each process that has not asked again
         self._workers: set[int] = set()
 
+    @property
+    def takers(self) -> int:
+        """The number of processes that have taken an item, and not asked again."""
+        return len(self._last_take)
+
     # -- Changes -------------------------------------------------------------------------------
 
     def asked(self, taker: int) -> None:
@@ -95,6 +102,13 @@ class Ledger:
             now = earlier.resumed = self._env._now
             if now > earlier.left:
                 self._workers.add(taker)
+
+    def seen_empty(self) -> None:
+        """Note that the running process has found the store empty, as one that polls does."""
+        stay = self._last_take.get(self._run.number_of(self._env._active_proc) or -1)
+        if stay is not None and stay.looked <= stay.left and stay.looked != self._env._now:
+            stay.looked = self._env._now
+            self._relations.looks.fromlist([stay.number, stay.looked])
 
     def offered(self, item: Any, number: int, process: Any, putter: int) -> None:
         """Note that a process wants to put an item; the store may still be full."""

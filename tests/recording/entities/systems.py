@@ -98,7 +98,7 @@ class System:
         job.end, job.outcome = self.env.now, outcome or ("ok", None)
         return None if outcome or self.finished is None else self.finished.put
 
-    def _station(self, place, kind):
+    def _station(self, place, kind):  # noqa: C901
         env, draw = self.env, self.random
         choices = OF_PROCESSES if kind in {"process", "dispatcher"} else ANYWHERE
         tasks = [self._task(draw.choice(choices)) for _ in range(draw.randint(1, 3))]
