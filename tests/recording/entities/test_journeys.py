@@ -174,7 +174,7 @@ def test_a_delivery_to_a_stock_of_other_customers_is_part_of_the_journey():
     with model() as env:
         silo = simpy.Container(env)
         arrive(env, [1, 2], harvest)
-        arrive(env, [20], lambda: silo.get(1))
+        arrive(env, [20], lambda: (yield silo.get(1)))
     assert rows(journeys(env.result)) == [(1, 7), (2, 8)]
 
 
