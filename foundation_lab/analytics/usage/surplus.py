@@ -13,7 +13,7 @@ from typing import Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.usage.history import WITHOUT_SLOTS, Array, History
+from foundation_lab.analytics.usage.history import Array, History, ratio
 from foundation_lab.recording.work.stores import stays_of
 from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING
 from foundation_lab.telemetry.store_facts import QUEUE, StoreFacts
@@ -22,8 +22,8 @@ _LARGEST_BATCH: Final = 100
 """A worker that fills a batch spends time only after its last item, so one in this many will do."""
 
 _LEAST_SURPLUS: Final = 0.05
-"""A store overflows if it keeps this share more than was taken from it, or if it blocks a put for
-this share of the time."""
+"""A smaller excess may be a remainder that is too small to ship. Likewise, puts may be blocked for
+a smaller share of the time by chance."""
 
 
 def without_surplus(
@@ -37,9 +37,9 @@ def without_surplus(
         is_of_job: Whether the requester of each span is a job.
         stores: The stays of the items.
     """
-    has_parts = _named(history, _of_parts(history, who))
-    is_goods = has_parts | history.holds_goods()
-    is_surplus = is_goods & _overflows(history)
+    excess = _excess(history)
+    has_parts = _named(history, _of_parts(history, who, excess))
+    is_surplus = (has_parts & (excess > 0)) | (history.holds_goods() & (excess > _LEAST_SURPLUS))
     while (suppliers := _only_supply(history, who, is_of_job, is_surplus) & ~is_surplus).any():
         is_surplus |= suppliers
     has_no_work = has_parts | is_surplus | _named(history, _of_signals(stores))
@@ -55,23 +55,32 @@ def _named(history: History, names: Collection[str]) -> Array:
     return np.isin([resource.name for resource in history.resources], list(names))
 
 
-def _overflows(history: History) -> Array:
-    """Return whether each store or container fills up for good, or keeps its puts waiting."""
+def _excess(history: History) -> Array:
+    """Return how much each store or container has gained for good, as a share of what was taken.
+
+    That is infinite if it keeps its puts waiting, and NaN if nothing was taken.
+    """
     steps, spans, numbers = history.steps, history.spans, np.arange(len(history.resources))
+    first, last = _settled(history)
     created = steps.time[steps.resource.searchsorted(numbers)]
-    last = steps.time[np.isfinite(steps.time)].max()
     level = np.nan_to_num(steps.level, posinf=0)
-    falls = (level - np.roll(level, -1)).clip(0) * ~steps.is_last
-    taken = history.sums(steps.resource, falls)
-    lowest = np.full(len(numbers), np.inf)  # in the last quarter of the time
-    is_late = steps.lengths(last - (last - created.min()) / 4, last) > 0
+    taken = history.sums(steps.resource, (level - np.roll(level, -1)).clip(0) * ~steps.is_last)
+    lowest = np.full(len(numbers), np.inf)
+    is_late = steps.lengths(first, last) > 0
     np.minimum.at(lowest, steps.resource[is_late], level[is_late])
-    gain = lowest - level[steps.at(numbers, created)]
-    has_grown = history.having(*WITHOUT_SLOTS) & (taken > 0) & (gain > _LEAST_SURPLUS * taken)
+    gain = ratio(lowest - level[steps.at(numbers, created)], taken)
     blocked = history.sums(spans.resource, spans.lengths(-np.inf, last) * spans.is_put)
     is_blocking = blocked > _LEAST_SURPLUS * (last - created)
-    names = [history.resources[index].name for index in np.flatnonzero(has_grown | is_blocking)]
-    return _named(history, names)
+    # The level of a queue is that of its first resource, and its puts wait at the second.
+    names = [each.name for each in history.resources]
+    _, originals, store = np.unique(names, return_index=True, return_inverse=True)
+    return np.where(np.bincount(store, is_blocking)[store] > 0, np.inf, gain[originals][store])
+
+
+def _settled(history: History) -> tuple[float, float]:
+    """Return the last quarter of the run, in which the start no longer shows."""
+    times = history.steps.time[np.isfinite(history.steps.time)]
+    return times.max() - np.ptp(times) / 4, times.max()
 
 
 def _only_supply(history: History, who: Array, is_of_job: Array, is_surplus: Array) -> Array:
@@ -88,11 +97,12 @@ def _only_supply(history: History, who: Array, is_of_job: Array, is_surplus: Arr
     return np.asarray(2 * of_others < holds)
 
 
-def _of_parts(history: History, who: Array) -> list[str]:
+def _of_parts(history: History, who: Array, excess: Array) -> list[str]:
     """Return the queues from which workers mostly take an item to go with one from another queue.
 
     Of the queues that a worker takes from without working in between, the one with its jobs is that
-    for which it waits longest, or else that from which it takes first. The others have a surplus.
+    for which it waits longest. A worker that is too busy to wait has its jobs in the queue that
+    grows most slowly, or else in that from which it takes first.
     """
     spans = history.spans
     is_of_gets = history.in_role(QUEUE) & history.having("store")
@@ -104,9 +114,9 @@ def _of_parts(history: History, who: Array) -> list[str]:
 
     first_get = np.full(size, np.inf)
     np.minimum.at(first_get, gets.resource, gets.request)
-    # At the start, every store is empty, so a wait counts for more the later it is.
-    starved = history.sums(gets.resource, gets.length * (gets.start - history.steps.time.min()))
-    ranks = np.lexsort((first_get, -starved)).argsort()
+    starved = history.sums(spans.resource, spans.lengths(*_settled(history)))
+    growth = np.where(excess > 0, excess, np.inf)
+    ranks = np.lexsort((first_get, growth, -starved)).argsort()
     rank = ranks[gets.resource]
     rank_of_job = np.minimum.reduceat(rank, np.flatnonzero(begins_a_set))
     is_part = rank > rank_of_job[begins_a_set.cumsum() - 1]

@@ -85,6 +85,29 @@ def test_surplus_part_and_its_line_are_never_the_bottleneck(
     assert plant.found.resource == expected
 
 
+def test_overloaded_worker_has_its_jobs_in_the_queue_that_grows_more_slowly():
+    def late_supplier():
+        yield plant.env.timeout(10)
+        plant.fill(wheels, 0.5)
+
+    with Plant() as plant:
+        frames, wheels = plant.make("frames"), plant.make("wheels")
+        plant.fill(frames, 1)
+        plant.env.process(late_supplier())
+        plant.worker([wheels, frames], 2)
+    assert plant.found.resource == "frames"
+
+
+def test_line_of_a_part_that_is_barely_in_surplus_is_not_the_bottleneck():
+    with Plant(until=400) as plant:
+        frames, rims, wheels = map(plant.make, ["frames", "rims", "wheels"])
+        plant.fill(frames, 2)
+        plant.fill(rims, 1)
+        plant.worker([rims], 1.94, wheels)
+        plant.worker([frames, wheels], 1)
+    assert plant.found.resource is None
+
+
 def test_surplus_is_recognised_in_an_early_part_of_the_run():
     with Plant() as plant:
         frames, rims, wheels = map(plant.make, ["frames", "rims", "wheels"])
