@@ -236,3 +236,67 @@ def test_items_fail_if_they_are_removed_refused_or_crash_their_worker():
         (3, 4, "withdrawn"),
     ]
     assert rows(store_items(env.result), "outcome")[3] == (7, 12, "error")
+
+
+def test_a_worker_that_gives_up_on_another_store_is_still_at_work():
+    def server(env, jobs, hints):
+        for _ in range(2):
+            yield jobs.get()
+            yield env.timeout(1)
+        with hints.get() as get:
+            yield get | env.timeout(1)
+        yield env.timeout(1)
+
+    assert served_by(server, [1, 10]) == [(1, 2), (10, 13)]
+
+
+def test_a_get_that_stays_open_at_another_store_is_no_wait_of_the_item():
+    def server():
+        alarm = alarms.get()
+        while True:
+            get = jobs.get()
+            if alarm in (yield get | alarm):
+                get.cancel()
+                alarm = alarms.get()
+            yield env.timeout(2)
+
+    with model() as env:
+        jobs, alarms = simpy.Store(env), simpy.Store(env)
+        env.process(server())
+        feed(env, [1, 10], jobs)
+        feed(env, [20], alarms)
+    assert path(env.result, store_items(env.result), 1) == ["jobs 1-3"]
+
+
+@pytest.mark.parametrize("appends", [False, True])
+def test_a_worker_that_does_not_wait_for_room_is_done_at_its_put(appends):
+    def server():
+        while True:
+            job = yield jobs.get()
+            yield env.timeout(1)
+            (outbox.items.append if appends else outbox.put)(job)
+            yield env.timeout(0.5)
+
+    with model() as env:
+        jobs, outbox = simpy.Store(env), simpy.Store(env, capacity=9 if appends else 1)
+        env.process(server())
+        feed(env, [1, 3], jobs)
+        arrive(env, [50], outbox.get)
+    assert rows(store_items(env.result), service="jobs") == [(1, 2), (3, 4)]
+
+
+def test_a_chore_of_an_idle_dispatcher_is_not_for_its_last_item():
+    def handle():
+        yield env.timeout(2)
+
+    def dispatcher():
+        while True:
+            with jobs.get() as get:
+                yield get | env.timeout(30)
+            env.process(handle())
+
+    with model() as env:
+        jobs = simpy.Store(env)
+        env.process(dispatcher())
+        feed(env, [1, 5], jobs)
+    assert rows(store_items(env.result)) == [(1, 3), (5, 7)]

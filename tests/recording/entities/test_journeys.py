@@ -395,3 +395,13 @@ def test_an_old_recording_does_not_guess_what_other_processes_did(find):
         feed(env, [1, 2], jobs)
     with pytest.raises(ValueError, match="record the model again"):
         find(as_of_version_6(env.result))
+
+
+def test_an_old_recording_knows_the_items_that_a_process_removed():
+    with model() as env:
+        jobs = simpy.Store(env)
+        env.process(worker(env, jobs, 5))
+        feed(env, [1, 2], jobs)
+        arrive(env, [3], lambda: jobs.items.pop() and use(env, simpy.Resource(env), 1))
+    old = as_of_version_6(env.result)
+    assert rows(store_items(old), "error") == [(1, 6, None), (2, 3, "removed")]

@@ -268,3 +268,41 @@ def test_a_customer_that_picks_a_few_items_or_hands_on_twice_is_an_entity():
         env.process(worker(env, receipts, 1))
         arrive(env, [10, 20], picker)
     assert entity_kinds(env.result) == ["picker"]
+
+
+def test_a_preempted_job_that_moves_to_another_machine_has_two_visits():
+    def job():
+        try:
+            yield from use(env, fast, 4, priority=1)
+        except simpy.Interrupt:
+            yield from use(env, slow, 3)
+
+    def urgent():
+        yield env.timeout(1)
+        yield from use(env, fast, 5, priority=0)
+
+    with model() as env:
+        fast, slow = simpy.PreemptiveResource(env), simpy.Resource(env)
+        env.process(urgent())
+        env.process(job())
+    assert rows(resource_visits(env.result), "resource", "error") == [
+        (0, 1, "fast", "preempted"), (1, 4, "slow", None), (1, 6, "fast", None),
+    ]  # fmt: skip
+    assert results(env, "job") == [(0, 4, None, 0, True)]
+
+
+@pytest.mark.parametrize("is_referred", [False, True])
+def test_a_customer_that_is_referred_elsewhere_has_not_balked(is_referred):
+    def grumble():
+        yield env.timeout(1)
+
+    def customer():
+        if desk.count:
+            env.process(use(env, backup, 1) if is_referred else grumble())
+        else:
+            yield from use(env, desk, 5)
+
+    with model() as env:
+        desk, backup = simpy.Resource(env), simpy.Resource(env)
+        arrive(env, [0, 1], customer)
+    assert results(env, "customer")[1] == (1, 1, None if is_referred else "balked", 0, False)
