@@ -1,7 +1,7 @@
 """The entities of a SimPy model: its processes, the items of its queues, and their journeys.
 
 Start with `journeys`, which joins the rows of `processes` and of `items` into each entity's time in
-the system; `steps` says where that time went. `visits` gives the uses of resources across
+the system; `steps` says where that time went. `work.visits` gives the uses of resources across
 preemptions.
 
 They build on the arrays of `tables`, and on four decisions: `waits` finds what each process waited

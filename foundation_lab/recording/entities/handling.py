@@ -213,7 +213,8 @@ def _next_turns(asks: _Asks) -> Array:
     recipe = next((each for each in lengths if (stores[each:] == stores[:-each]).all()), None)
     if recipe and (asks.answered > asks.asked).any():  # it needs all these items for one product
         next_product = (np.arange(size) // recipe + 1) * recipe
-        return np.append(asks.asked, np.inf)[next_product.clip(max=size)]
+        asked_again: Array = np.append(asks.asked, np.inf)[next_product.clip(max=size)]
+        return asked_again
     next_ask = np.append(asks.asked[1:], np.inf)
     after_work = np.where(next_ask > np.maximum.accumulate(asks.answered), next_ask, np.inf)
     return np.minimum.accumulate(after_work[::-1])[::-1]

@@ -91,7 +91,8 @@ def _sources(recording: Recording) -> Array:
         width = groups.max(initial=0) + 1
         instants = np.unique(keys(owner * width + groups, time)[chosen]).real.astype(int)
         in_groups = processes.count_by_kind(np.unique(instants) // width)
-        return processes.count_by_kind(instants // width) / in_groups.clip(1)
+        means: Array = processes.count_by_kind(instants // width) / in_groups.clip(1)
+        return means
 
     repeats = mean_instants(target, slice(None))
     began_together = _began_together(processes, np.arange(len(processes.kind)))

@@ -10,7 +10,7 @@ from foundation_lab.recording.entities.items import store_items
 from foundation_lab.recording.entities.journeys import has_journeys, journeys
 from foundation_lab.recording.entities.processes import entity_kinds, processes
 from foundation_lab.recording.entities.steps import steps
-from foundation_lab.recording.entities.visits import resource_visits
+from foundation_lab.recording.work.visits import resource_visits
 from tests.recording.entities.models import Job, arrive, feed, model, path, rows, use, worker
 
 FRAMES = (processes, store_items, resource_visits, journeys)
