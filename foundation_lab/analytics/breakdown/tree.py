@@ -14,9 +14,14 @@ import polars as pl
 from foundation_lab.analytics.breakdown.waits import waits_of
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.recording.call_roles import call_parts, has_role
-from foundation_lab.recording.journeys import parts
-from foundation_lab.recording.journeys.background import calls_in
-from foundation_lab.recording.journeys.origins import ANSWERS, NO_EVENT, origins_of, publications_of
+from foundation_lab.recording.work.journeys import parts
+from foundation_lab.recording.work.journeys.background import calls_in
+from foundation_lab.recording.work.journeys.origins import (
+    ANSWERS,
+    NO_EVENT,
+    origins_of,
+    publications_of,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

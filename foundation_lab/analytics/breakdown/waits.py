@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import polars as pl
 
 from foundation_lab.analytics.usage.reading import Usage
-from foundation_lab.recording.journeys.parts import with_origins
+from foundation_lab.recording.work.journeys.parts import with_origins
 from foundation_lab.telemetry.events import coordination, rate_limiter, retry
 from foundation_lab.telemetry.resource_facts import HOLDING
 

@@ -12,8 +12,8 @@ from foundation_lab.analytics.metrics.streams import Stream, by_group, streams_o
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.entities.processes import entity_kinds
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.journeys.rows import untraced_workers
 from foundation_lab.recording.work import kinds
+from foundation_lab.recording.work.journeys.rows import untraced_workers
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Kind
 
 if TYPE_CHECKING:

@@ -24,7 +24,6 @@ from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.dataframes import with_facts_of
 from foundation_lab.recording.entities import items, journeys as entity_journeys, processes
 from foundation_lab.recording.excerpt import whole_run
-from foundation_lab.recording.journeys import rows as journey_rows, verdicts
 from foundation_lab.recording.sessions.table import (
     are_sessions,
     sessions_of,
@@ -32,6 +31,7 @@ from foundation_lab.recording.sessions.table import (
 )
 from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.recording.work import fates, own_events, rows, stores, traced_messages, visits
+from foundation_lab.recording.work.journeys import rows as journey_rows, verdicts
 from foundation_lab.recording.work.overdue import Ended, OpenWork, judge, together
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.events import coordination, model, queue, request, simpy

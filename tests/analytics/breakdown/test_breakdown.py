@@ -12,7 +12,7 @@ from foundation_lab import lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.errors import UnknownName
 from foundation_lab.reporting.report import render
-from tests.recording.journeys.models import consumed, fail_after, requesting
+from tests.recording.work.journeys.models import consumed, fail_after, requesting
 
 
 def slowest(sim, until=100):

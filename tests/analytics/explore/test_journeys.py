@@ -10,7 +10,7 @@ import simpy
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
-from tests.recording.journeys.models import consumed, fail_after, requesting
+from tests.recording.work.journeys.models import consumed, fail_after, requesting
 
 ORDERS = "orders (end to end)"
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.recording.journeys import parts
+from foundation_lab.recording.work.journeys import parts
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -10,7 +10,7 @@ import foundation_lab as fl
 from foundation_lab import formats, lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.recording.work.kinds import work_named
-from tests.recording.journeys.models import consumed, fail_after, requesting
+from tests.recording.work.journeys.models import consumed, fail_after, requesting
 
 
 def ended(sim, until=100, columns=("duration", "outcome")):

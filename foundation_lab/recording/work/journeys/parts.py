@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.journeys.origins import origins_of
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.recording.traces.trees import or_null, rows_of
+from foundation_lab.recording.work.journeys.origins import origins_of
 from foundation_lab.recording.work.rows import unread_queues
 from foundation_lab.telemetry.events import coordination, queue, request
 

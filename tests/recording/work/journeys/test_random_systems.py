@@ -8,7 +8,7 @@ import pytest
 
 from foundation_lab.analytics.breakdown.steps import steps
 from foundation_lab.recording.work.kinds import work_named
-from tests.recording.journeys.systems import System
+from tests.recording.work.journeys.systems import System
 
 FIRST, LAST = map(int, os.environ.get("RANDOM_JOURNEYS", "0:12").split(":"))
 

@@ -13,9 +13,9 @@ import polars as pl
 
 from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.excerpt import of_events, sequences_in_whole
-from foundation_lab.recording.journeys import parts
-from foundation_lab.recording.journeys.origins import origins_of, sequences
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents
+from foundation_lab.recording.work.journeys import parts
+from foundation_lab.recording.work.journeys.origins import origins_of, sequences
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.journeys import parts
-from foundation_lab.recording.journeys.background import background_calls
-from foundation_lab.recording.journeys.origins import origins_of, sequences
+from foundation_lab.recording.work.journeys import parts
+from foundation_lab.recording.work.journeys.background import background_calls
+from foundation_lab.recording.work.journeys.origins import origins_of, sequences
 from foundation_lab.telemetry.events import queue, request
 
 if TYPE_CHECKING:
