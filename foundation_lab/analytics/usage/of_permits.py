@@ -110,7 +110,6 @@ def _requests_for_permits(recording: Recording) -> pl.DataFrame:
         ),
         on=["sequence", "service_id"],
         how="left",
-        maintain_order="left",
     ).select(
         "sequence",
         "service_id",

@@ -193,7 +193,7 @@ def test_empty_shelf_passes_the_blame_to_a_busy_oven():
     assert found.share > 0.95
 
 
-@pytest.mark.parametrize(("baking", "rest"), [(0.5, 0), (30, 90)], ids=["surplus", "slow_bakers"])
+@pytest.mark.parametrize(("baking", "rest"), [(0.9, 0), (30, 90)], ids=["surplus", "slow_bakers"])
 def test_oven_is_not_the_bottleneck_if_more_of_it_would_not_help(baking, rest):
     assert bakery(baking, rest).resource is None
 
@@ -332,11 +332,14 @@ def test_waits_are_compared_with_the_whole_life_of_a_job(travel, expected, is_ow
             yield from plant.use(desk, 1)
 
     with Plant(until=190) as plant:
+        plant.make("tank", simpy.Container)
         desk = plant.make("desk", simpy.Resource)
         plant.jobs(50, visitor)
         plant.jobs(50, visitor)
     assert plant.found.resource == expected
-    if expected and not is_own_process:
+    if not expected:
+        assert "longest queue is at desk" in analytics.resource_usage(plant.runs[0])._repr_html_()
+    elif not is_own_process:
         assert plant.found.share == pytest.approx(1 / (3 + 4))
 
 
@@ -419,7 +422,7 @@ def test_rate_limiter_that_is_the_bottleneck_has_a_row(use, until, figures):
     columns = "requests", "mean_queue", "mean_wait", "rejected", "withdrawn", "still_waiting"
     assert usage[columns].row(1) == pytest.approx(figures)
     assert usage["capacity", "utilisation", "mean_level"].row(1) == (None, None, None)
-    assert among_services(summarise(run)).startswith("limiter ")
+    assert among_services(summarise(run)).startswith("limiter (a rate limiter)")
     assert [row["resource"] for row in Usage.of(run).rows] == ["db"]  # the metrics of sweeps
 
 
