@@ -58,9 +58,12 @@ _CALLS: Final = {
     "run.periods, which has each stream before, during and after each fault": (
         "phases phase during before_after by_period streams"
     ),
-    "analytics.critical_path(run) for the slowest request, or analytics.self_times(run) for the "
-    "time that each call spent outside its inner calls; both need requests that wait for calls": (
+    "lab.breakdown(run) for the time that each stream spends in each stage, or "
+    "analytics.critical_path(run) for the slowest request": (
         "breakdown time_spent profile slowest"
+    ),
+    'run.work("journeys"), which has the end-to-end duration of each request or SimPy entity': (
+        "end_to_end time_in_system sojourn lead_time"
     ),
     "lab.impact(run), which repeats the run without each fault": "recovery harm damage",
     "analytics.agent_activity(run), which has a row for each agent": "agents",

@@ -2,7 +2,7 @@
 
 from foundation_lab.alerting import AlertHistory as AlertHistory, backtest as backtest
 from foundation_lab.analytics import Investigation as Investigation, investigate as investigate
-from foundation_lab.analytics.breakdown.api import breakdown as breakdown
+from foundation_lab.analytics.breakdowns.api import breakdown as breakdown
 from foundation_lab.analytics.explore.api import (
     anomalies as anomalies,
     correlations as correlations,

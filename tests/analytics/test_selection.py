@@ -72,7 +72,8 @@ def test_no_sibling_has_only_another_word_for_an_idea(word):
         if parameters(function).keys() & OTHER_WORDS[word]
         and word not in parameters(function)
         and name not in OF_ONE_EVENT
-        and function.__module__ != lab.percentiles.__module__  # their `stream` may be a queue
+        # Their `stream` may be a queue.
+        and function.__module__ not in {lab.percentiles.__module__, lab.breakdown.__module__}
     ]
     assert odd == []
 

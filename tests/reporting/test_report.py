@@ -394,6 +394,7 @@ def test_page_of_agents_or_of_resources_opens_with_their_own_picture() -> None:
         "answer",
         "resources-over-time",
         "evidence",
+        "breakdown",
         "model_resources",
     ]
 

@@ -15,6 +15,7 @@ from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.journeys.rows import untraced_workers
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Kind
+from foundation_lab.telemetry.events import queue, simpy
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -51,7 +52,7 @@ def until_done(stream: Stream) -> Stream:
 
 def process_streams(run: Recording, named: Collection[str] = ()) -> list[Stream]:
     """Return the kinds of processes that are the entities of a SimPy model, or are `named`."""
-    if run.facts.entities is None:
+    if run.facts.entities is None or kinds.obstacle_to_derived_work(run, PROCESSES):
         return []
     shown = entity_kinds(whole_run(run)) if kinds.has_entities(run) else []
     taken = {stream.group for stream in streams_of(run)}
@@ -75,6 +76,12 @@ def longer_journeys(run: Recording) -> list[Stream]:
 
 def cautions_on_journeys(run: Recording, streams: Sequence[Stream]) -> list[str]:
     """Return the reasons why the durations of a run may not be those that its author measures."""
+    if obstacle := kinds.obstacle_to_derived_work(run):
+        has_parts = run.counts.keys() & {
+            queue.Published.event_name,
+            simpy.ProcessChanged.event_name,
+        }
+        return [Note("end-to-end latency is not shown", obstacle)] if has_parts else []
     cautions: list[str] = [
         Note(
             f"{code(worker)} publishes without a correlation id, so journeys end there",

@@ -14,7 +14,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab import analytics
-from foundation_lab.analytics.breakdown.api import breakdown
+from foundation_lab.analytics.breakdowns.api import breakdown
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.investigation.result import Requests
 from foundation_lab.analytics.investigation.survey import is_large

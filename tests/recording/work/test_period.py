@@ -23,6 +23,7 @@ from foundation_lab import (
     lab,
     timestamps,
 )
+from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts, summarise
 
@@ -104,9 +105,13 @@ def test_periods_have_the_metrics_of_the_run_and_add_up_to_it(model, tmp_path):
         events += len(period)
         expected = lab.percentiles(run, start=start, end=end).frame.filter(pl.col("count") > 0)
         saved = Recording.load(period.save(tmp_path / str(start)))
-        for found in (period, saved, run.between(start).between(end=end)):
-            assert found.horizon == (start, end)
+        for found in (period, run.between(start).between(end=end)):
+            assert found.horizon == saved.horizon == (start, end)
             assert_frame_equal(lab.percentiles(found).frame, expected)
+        # Journeys and entities need the whole run.
+        of_saved, usual = lab.percentiles(saved), [stream.name for stream in streams_of(run)]
+        assert_frame_equal(of_saved.frame, expected.filter(pl.col("stream").is_in(usual)))
+        assert of_saved.cautions or len(of_saved.frame) == len(expected)
     assert events == len(run)
 
 

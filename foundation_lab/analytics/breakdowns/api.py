@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any
 
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.analytics.breakdown import stages
+from foundation_lab.analytics.breakdowns import stages
 from foundation_lab.analytics.explore.dispatch import study_of
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.explore.source import Query

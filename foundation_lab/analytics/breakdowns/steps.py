@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.breakdown.tree import Node, Tree
+from foundation_lab.analytics.breakdowns.tree import Node, Tree
 from foundation_lab.analytics.calls.call_trees import path_steps
 from foundation_lab.analytics.calls.groups import balancers
 from foundation_lab.analytics.metrics.ledger import ROUNDING

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import polars as pl
 
-from foundation_lab.analytics.breakdown.waits import waits_of
+from foundation_lab.analytics.breakdowns.waits import waits_of
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.work.journeys import parts

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.breakdown import steps as of_services
+from foundation_lab.analytics.breakdowns import steps as of_services
 from foundation_lab.analytics.explore import subjects
 from foundation_lab.analytics.explore.study import Row
 from foundation_lab.analytics.metrics.end_to_end import journey_streams, process_streams
