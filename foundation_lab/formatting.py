@@ -154,7 +154,16 @@ def count_text(count: int, noun: str) -> str:
     >>> count_text(1, "call"), count_text(1200, "call")
     ('1 call', '1,200 calls')
     """
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+    return f"{count:,} {noun if count == 1 else plural(noun)}"
+
+
+def plural(noun: str) -> str:
+    """Return the plural of a regular noun.
+
+    >>> plural("call"), plural("process")
+    ('calls', 'processes')
+    """
+    return f"{noun}es" if noun.endswith("ss") else f"{noun}s"
 
 
 def joined(texts: Sequence[str], last: str = " and ") -> str:

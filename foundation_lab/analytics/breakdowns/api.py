@@ -13,6 +13,7 @@ from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.explore.source import Query
 from foundation_lab.analytics.runs import Runs, Sweep
 from foundation_lab.clock import Moment
+from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
 
 
@@ -44,6 +45,7 @@ def breakdown(
 
     Raises:
         ValueError: A name is unknown, or the run has no journeys, as an import does not.
+        TypeError: The argument is a dataframe, or the aggregates of a run.
 
     Examples:
         >>> from foundation_lab import lab
@@ -51,6 +53,8 @@ def breakdown(
         >>> stages.sort("slowest")["stage", "phase"].row(-1)
         ('dispatch_jobs', 'waiting')
     """
+    if isinstance(run, Aggregates):
+        raise TypeError("a breakdown needs the events of a run; use lab.run, not lab.aggregate")
     names = (stream,) if isinstance(stream, str) else tuple(stream or ())
     examine = partial(stages.examine, names=names)
     return stages.conclude(study_of(run, Query(start=start, end=end), examine))

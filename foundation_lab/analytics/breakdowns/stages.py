@@ -11,7 +11,11 @@ import polars as pl
 from foundation_lab.analytics.breakdowns import steps as of_services
 from foundation_lab.analytics.explore import subjects
 from foundation_lab.analytics.explore.study import Row
-from foundation_lab.analytics.metrics.end_to_end import journey_streams, process_streams
+from foundation_lab.analytics.metrics.end_to_end import (
+    journey_streams,
+    process_streams,
+    with_all_journeys,
+)
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.wording import breakdown as wording
 from foundation_lab.errors import UnknownName
@@ -53,12 +57,14 @@ class Stages(NamedTuple):
         times: For each `stage` and `phase`, the mean time in each band, and the `position`:
             how far journeys have come when they first reach the stage, from 0 to 1.
         is_sampled: Whether a band had too many journeys to follow all.
-        older: The unfinished journeys that are already older than the slowest band's fastest.
+        unfinished: The journeys in flight.
+        older: Those of them that are already older than the slowest band's fastest.
         successes: The successful journeys.
     """
 
     times: pl.DataFrame
     is_sampled: bool
+    unfinished: int
     older: int
     successes: int
 
@@ -81,12 +87,7 @@ def conclude(study: Study[dict[Label, Stages]]) -> Analysis:
     tables = [list(_rows(variant, label, seeds)) for variant, label, seeds in streams]
     tables.sort(key=lambda rows: -sum(row.values["slowest"] for row in rows))
     every = [stages for _, _, seeds in streams for stages in seeds]
-    cautions = [
-        wording.on_unfinished(variant, label, older, count)
-        for variant, label, seeds in streams
-        if (older := sum(seed.older for seed in seeds))
-        > (count := sum(seed.successes for seed in seeds)) * (1 - BANDS["slowest"][0])
-    ]
+    cautions = [text for stream in streams for text in _cautions(*stream)]
     return study.result(
         "breakdown",
         wording.headline(tables[0] if tables else []),
@@ -97,9 +98,18 @@ def conclude(study: Study[dict[Label, Stages]]) -> Analysis:
     )
 
 
+def _cautions(variant: Variant[Any], label: Label, seeds: Sequence[Stages]) -> Iterator[str]:
+    """Yield a caution if the unfinished journeys alone would fill the slowest band."""
+    successes = sum(seed.successes for seed in seeds)
+    if sum(seed.older for seed in seeds) > successes * (1 - BANDS["slowest"][0]):
+        unfinished = sum(seed.unfinished for seed in seeds)
+        yield wording.on_unfinished(variant, label, unfinished, successes)
+
+
 def _chosen(run: Recording, names: Sequence[str]) -> list[Stream]:
     if obstacle := obstacle_to_derived_work(run):
         raise ValueError(f"a breakdown needs journeys, which are unknown: {obstacle}")
+    names = with_all_journeys(run, names)
     streams, processes = journey_streams(run), process_streams(run, names)
     if not streams and not processes:
         raise ValueError(
@@ -127,7 +137,7 @@ def _stages(stream: Stream, source: Source) -> Stages:
     run = whole_run(stream.recording)
     is_of_services = stream.kind == JOURNEYS and not has_entities(run)
     steps = (of_services if is_of_services else of_entities).steps(run, chosen)
-    return Stages(_means(steps, chosen), is_sampled, older, len(journeys))
+    return Stages(_means(steps, chosen), is_sampled, len(ages), older, len(journeys))
 
 
 def _ranks(count: int, low: float, high: float) -> np.ndarray:

@@ -12,10 +12,11 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import group_columns, require_numbers
 from foundation_lab.analytics.explore import subjects
+from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys
 from foundation_lab.analytics.explore.subjects import Label, Subject
 from foundation_lab.analytics.frames import Timed, as_polars, holds_seconds, time_column
 from foundation_lab.analytics.metrics.definitions import LATENCY
-from foundation_lab.analytics.metrics.end_to_end import cautions_on_journeys, explored_streams
+from foundation_lab.analytics.metrics.end_to_end import explored_streams, with_all_journeys
 from foundation_lab.analytics.metrics.streams import Stream
 from foundation_lab.analytics.named_series.table import holds_series, values_in
 from foundation_lab.analytics.subjects import refuse_several, require_calls, unmixed
@@ -153,7 +154,10 @@ def _selected(source: Source) -> Source:
 
 
 def _of_run(run: Recording, query: Query) -> Source:
+    query = replace(query, streams=with_all_journeys(run, query.streams))
     streams = explored_streams(run, query.streams)
+    if not streams and (reasons := list(cautions_on_journeys(run, streams))):
+        raise ValueError(f"this run has no work to analyse: {reasons[0]}")
     if not streams:
         require_calls(run)
     omitted = _stuck_work(streams)

@@ -9,13 +9,10 @@ import polars as pl
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING, pieces_of
 from foundation_lab.analytics.metrics.streams import Stream, by_group, streams_of
-from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.entities.processes import entity_kinds
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work import kinds
-from foundation_lab.recording.work.journeys.rows import untraced_workers
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Kind
-from foundation_lab.telemetry.events import queue, simpy
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -74,28 +71,12 @@ def longer_journeys(run: Recording) -> list[Stream]:
     return [stream for stream in journey_streams(run) if _outlasts_response(stream)]
 
 
-def cautions_on_journeys(run: Recording, streams: Sequence[Stream]) -> list[str]:
-    """Return the reasons why the durations of a run may not be those that its author measures."""
-    if obstacle := kinds.obstacle_to_derived_work(run):
-        has_parts = run.counts.keys() & {
-            queue.Published.event_name,
-            simpy.ProcessChanged.event_name,
-        }
-        return [Note("end-to-end latency is not shown", obstacle)] if has_parts else []
-    cautions: list[str] = [
-        Note(
-            f"{code(worker)} publishes without a correlation id, so journeys end there",
-            "publish within `with delivery.context():`",
-        )
-        for worker in untraced_workers(run)
-    ]
-    return cautions + [
-        f"all {code(stream.group)} processes start together, so their durations include any delay "
-        "before they arrive"
-        for stream in streams
-        if stream.kind == PROCESSES and len(stream.pieces) > 1
-        if stream.pieces.start[0] == stream.pieces.start[-1]
-    ]
+def with_all_journeys(run: Recording, names: Sequence[str]) -> tuple[str, ...]:
+    """Replace ``journeys`` among the names of some streams with those of all journeys."""
+    if JOURNEYS.name not in names or JOURNEYS.name in {one.name for one in streams_of(run)}:
+        return tuple(names)
+    journeys = [stream.name for stream in journey_streams(run)] or [JOURNEYS.name]
+    return (*(name for name in names if name != JOURNEYS.name), *journeys)
 
 
 def _streams_of_kind(run: Recording, kind: Kind) -> dict[str, Stream]:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.wording.phrases import metric_name, moved, with_variant
-from foundation_lab.formatting import count_text, first_few, share_text
+from foundation_lab.formatting import count_text, first_few, plural, share_text
 from foundation_lab.presentation.prose import Note, code, statement_of
 from foundation_lab.presentation.values import SECONDS, Formatter
 
@@ -100,7 +100,7 @@ def subject_metric(label: Label, metric: str) -> str:
 
 def pool_name(noun: str) -> str:
     """Return the name for all streams of one kind together."""
-    return f"all {noun}s"
+    return f"all {plural(noun)}"
 
 
 def footer(verdict: Verdict) -> list[str]:

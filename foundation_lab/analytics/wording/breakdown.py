@@ -34,8 +34,8 @@ def footer(sample_size: int | None) -> list[str]:
     return [bands if sample_size is None else f"{bands}; up to {sample_size} are sampled from each"]
 
 
-def on_unfinished(variant: Variant[Any], label: Label, older: int, count: int) -> str:
+def on_unfinished(variant: Variant[Any], label: Label, unfinished: int, count: int) -> str:
     """Return the caution for a stream whose slowest journeys had not finished."""
-    journeys = count_text(older, f"{code(label.name)} journey")
+    journeys = count_text(unfinished, f"{code(label.name)} journey")
     effect = "the slowest times are understated" if count else "none succeeded"
     return with_variant(variant.phrase, f"{journeys} did not finish, and {effect}")

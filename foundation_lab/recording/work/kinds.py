@@ -19,6 +19,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.errors import UnknownName
+from foundation_lab.formatting import plural
 from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.dataframes import with_facts_of
@@ -62,7 +63,7 @@ class Kind(NamedTuple):
     @property
     def plural(self) -> str:
         """The word for several pieces of the work."""
-        return f"{self.noun}es" if self.noun.endswith("s") else f"{self.noun}s"
+        return plural(self.noun)
 
     def counted(self, count: int) -> str:
         """Return a number with the noun, such as ``1,200 messages``."""
@@ -321,10 +322,9 @@ def stream_named(recording: Recording, name: str) -> tuple[Work, str | None]:
     if is_event or name in DERIVED or not (every or _process_names(recording)):
         return work_named(recording, name), None  # unless derived, it raises with the remedy
     groups = [group for work, group in streams if work.kind != AGENT_MESSAGES]
-    known = dict.fromkeys(
-        [*(work.kind.name for work in every), *groups, *_process_names(recording)]
-    )
-    raise UnknownName.among("kind of work", name, list(known))
+    known = [*(work.kind.name for work in every), *groups, *_process_names(recording)]
+    known += [] if obstacle_to_derived_work(recording) else [JOURNEYS.name]
+    raise UnknownName.among("kind of work", name, list(dict.fromkeys(known)))
 
 
 def words_for(kind: Kind, group: str | None) -> str:

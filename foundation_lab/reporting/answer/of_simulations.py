@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.explore import api
+from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys
 from foundation_lab.analytics.metrics.definitions import measure
 from foundation_lab.analytics.metrics.end_to_end import journey_streams
 from foundation_lab.analytics.metrics.ledger import pieces_of
@@ -72,6 +73,8 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
         card = _without_faults(evidence)
     elif evidence.has_entities:
         card = evidence.analysis(api.percentiles)._card.without_advice()
+    else:
+        card = Card("", cautions=list(cautions_on_journeys(run, ()))).without_advice()
     if faults.harms:
         lines = [*defects, card.headline, *trouble, *remarks]
     elif faults.findings:

@@ -1,4 +1,4 @@
-"""Which requests still have a process working for them; no event says so."""
+"""Which requests still have a process or a task working for them; no event says so."""
 
 from __future__ import annotations
 
@@ -7,24 +7,37 @@ from typing import TYPE_CHECKING
 from foundation_lab.simulation.watching.names import is_of_model
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
+    from foundation_lab.telemetry.context import Context
 
 
 def busy_ids(sim: Simulation) -> tuple[str, ...]:
-    """Return the correlation ids of the living processes that run in the background.
+    """Return the correlation ids of the living processes and tasks that run in the background.
 
     A process with a caller is awaited, or was abandoned. Those of workloads and the daemons of
     services may keep an id after their work for it is done.
     """
     workloads = {name for kind, name in sim.components if kind == "workload"}
-    ids = (
-        process.context.correlation_id
+    contexts = [
+        process.context
         for process in sim.living()
         if process.name not in workloads and process.caller is None
         if not process.daemon or _runs_model_code(process)
-    )
+    ]
+    ids = (context.correlation_id for context in (*contexts, *_contexts_of_tasks(sim)))
     return tuple(dict.fromkeys(filter(None, ids)))
+
+
+def _contexts_of_tasks(sim: Simulation) -> Iterator[Context]:
+    """Yield those of the tasks that are not calls; an agent's task keeps its last message's id."""
+    loop = sim._coroutines.loop
+    for task in () if loop is None else loop.pending_tasks():
+        emitter = getattr(task, "emitter", None)
+        if emitter is not None and not emitter.is_call and emitter.context.owner is None:
+            yield emitter.context
 
 
 def _runs_model_code(process: Process) -> bool:

@@ -251,7 +251,8 @@ def test_a_backlog_is_pointed_out():
         sim.run(until=99.2)
         return lab.breakdown(sim.recording).cautions
 
-    assert (len(cautions(0.5)), len(cautions(3))) == (0, 1)
+    assert not cautions(0.5)
+    assert [text.split()[0] for text in cautions(3)] == ["67"]
 
 
 def queue_model(seed=1, service_time=1):
@@ -322,6 +323,8 @@ def test_other_input_is_refused():
         lab.breakdown(delivery(), stream="order")
     with pytest.raises(TypeError):
         lab.breakdown(delivery().requests)
+    with pytest.raises(TypeError, match="events"):
+        lab.breakdown(lab.aggregate("first_run", until=1))
     sim = fl.Simulation()
     sim.run(sim.process(fl.Backend(sim, "db", service_time=1).request()))
     with pytest.raises(ValueError, match="no journeys"):

@@ -30,6 +30,13 @@ def test_only_journeys_that_differ_are_shown_unless_they_are_named():
     assert menus.drop("stream").n_unique() == 1 < len(menus)
 
 
+def test_the_name_of_the_kind_selects_all_journeys():
+    assert streams(delivery(), stream="journeys") == {ORDERS, "menus (end to end)"}
+    assert lab.breakdown(delivery(), stream="journeys").frame.equals(
+        lab.breakdown(delivery()).frame
+    )
+
+
 def test_percentiles_are_those_of_the_rows():
     row = lab.percentiles(delivery(), stream=ORDERS).frame.row(0, named=True)
     journeys = delivery().work(ORDERS)
@@ -169,6 +176,57 @@ def test_a_process_may_share_the_name_of_a_resource():
     assert len(run.work("machine")) == 3
     assert run.work("machine (processes)")["duration"].to_list() == [6]
     assert streams(run, stream="machine (processes)") == {"machine (processes)"}
+
+
+@pytest.mark.parametrize(("every", "cautions"), [(1, 0), (2, 1), (99, 0)])
+def test_entities_that_take_time_but_use_nothing_are_counted(every, cautions):
+    def car(number):
+        yield env.timeout(0.1)
+        if number % every == 0:
+            with bay.request() as turn:
+                yield turn
+
+    def arrivals():
+        for number in range(1, 11):
+            env.process(car(number))
+            yield env.timeout(1)
+
+    with lab.record() as runs:
+        env = simpy.Environment()
+        bay = simpy.Resource(env)
+        env.process(arrivals())
+        env.run()
+    found = lab.percentiles(runs[0]).cautions
+    assert [text.startswith("5 of 10") for text in found] == [True] * cautions
+
+
+def test_a_store_behind_requests_is_pointed_out():
+    def worker():
+        while True:
+            yield inbox.get()
+            yield sim.timeout(0.5)
+
+    with lab.record() as runs:
+        sim = fl.Simulation()
+        inbox = simpy.Store(sim)
+        sim.process(worker())
+        requesting(sim, lambda: inbox.put(object()), at=range(5))
+        sim.run(until=10)
+    assert ["inbox" in text for text in lab.percentiles(runs[0]).cautions] == [True]
+
+
+def test_a_store_of_an_unknown_class_is_pointed_out():
+    class Chute(simpy.resources.base.BaseResource):
+        def _do_put(self, event):
+            event.succeed()
+
+    with lab.record() as runs:
+        env = simpy.Environment()
+        chute = Chute(env, 1)
+        chute.put()
+        env.run(until=1)
+    with pytest.raises(ValueError, match="chute"):
+        lab.percentiles(runs[0])
 
 
 def test_entities_that_all_start_together_get_a_caution():

@@ -1,5 +1,6 @@
 """What belongs to a journey, when it ends, and whether it failed."""
 
+import asyncio
 import gc
 import weakref
 
@@ -180,6 +181,37 @@ def test_a_background_call_counts_once_it_has_ended():
     requesting(sim, api)
     assert (ended(sim, until=4), in_flight(sim)) == ([], [0])
     assert ended(sim) == [(5, "ok")]
+
+
+def test_a_sleeping_task_keeps_its_journey_in_flight():
+    sim = fl.Simulation()
+    db, tasks = fl.Backend(sim, "db", service_time=2), []
+
+    async def later():
+        await asyncio.sleep(10)
+        await sim.do(db.request())
+
+    async def order():
+        tasks.append(asyncio.create_task(later()))
+
+    requesting(sim, order)
+    assert (ended(sim, until=5), in_flight(sim)) == ([], [0])
+    assert ended(sim) == [(12, "ok")]
+
+
+def test_an_idle_coroutine_agent_keeps_no_journey_in_flight():
+    sim = fl.Simulation()
+    network = Network(sim, latency=1)
+    desk = AgentRegistry(sim, network=network).register("desk")
+
+    async def file(mailbox):
+        async for _ in mailbox:
+            await asyncio.sleep(2)
+
+    network.mailbox("clerk", main=file)
+    requesting(sim, lambda: desk.send("clerk") and None, at=[1])
+    assert ended(sim) == [(3, "ok")]
+    sim.event_loop().close()
 
 
 def test_abandoned_work_does_not_count():

@@ -1,0 +1,64 @@
+"""The reasons why journeys may differ from what the author of a model would measure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from foundation_lab.formatting import count_text, first_few
+from foundation_lab.presentation.prose import Note, code
+from foundation_lab.recording.work import kinds
+from foundation_lab.recording.work.journeys.rows import untraced_workers
+from foundation_lab.telemetry.events import queue, simpy
+from foundation_lab.telemetry.store_facts import QUEUE
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from foundation_lab.analytics.metrics.streams import Stream
+    from foundation_lab.recording.recording import Recording
+
+
+def cautions_on_journeys(run: Recording, streams: Sequence[Stream]) -> Iterator[str]:
+    """Yield the cautions for a run, given the streams that an analysis shows."""
+    if obstacle := kinds.obstacle_to_derived_work(run):
+        if run.counts.keys() & {queue.Published.event_name, simpy.ProcessChanged.event_name}:
+            yield Note("end-to-end latency is not shown", obstacle)
+        return
+    for worker in untraced_workers(run):
+        yield Note(
+            f"{code(worker)} publishes without a correlation id, so journeys end there",
+            "publish within `with delivery.context():`",
+        )
+    if names := _unfollowed_stores(run):
+        yield f"the time that items spend in {first_few(map(code, names), 3)} is in no journey"
+    for stream in streams:
+        if stream.kind == kinds.PROCESSES and len(stream.pieces) > 1:
+            yield from _on_processes(stream)
+
+
+def _unfollowed_stores(run: Recording) -> list[str]:
+    """Return the resources of the model's own classes; beside requests, also SimPy's queues."""
+    if simpy.ResourceChanged.event_name not in run.counts:
+        return []
+    changes = run.frame(simpy.ResourceChanged, ["resource", "change", "action"])
+    names = changes.filter(change="created", action="other")["resource"].to_list()
+    if kinds.has_clients(run):
+        names += [store.name for store in run.facts.stores if store.role == QUEUE]
+    return names
+
+
+def _on_processes(stream: Stream) -> Iterator[str]:
+    name, starts = code(stream.group), stream.pieces.start
+    if starts[0] == starts[-1]:
+        yield (
+            f"all {name} processes start together, so their durations include any delay before "
+            "they arrive"
+        )
+    successes = stream.ended.filter(outcome="ok")
+    unserved = len(successes.filter(served=False))
+    if 0 < unserved < len(successes):
+        total = count_text(len(successes), f"successful {name} process")
+        yield Note(
+            f"{unserved:,} of {total} used no resource, and may have left without service",
+            f"see the column `served` of `run.work({stream.name!r})`",
+        )
