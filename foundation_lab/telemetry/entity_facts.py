@@ -24,8 +24,9 @@ class EntityFacts(msgspec.Struct, frozen=True):
         started_with: Pairs of a process and an item among its arguments, if its starter had taken
             several in a row.
         passed_on: Pairs of an item and an earlier item that is the same object.
-        sleeps: For each wait for a plain event, the process, the start and the end, as doubles. The
-            end is infinite if the event can never occur.
+        sleeps: For each wait for a plain event, as doubles: the process, the start, the end, the
+            number of the event, and whether the wait lasted until it occurred or the recording
+            ended. The end is infinite if the event can never occur.
         looks: Pairs of an item and a time at which its taker found the store empty, as doubles.
     """
 

@@ -66,6 +66,11 @@ class Timeline:
         places = self._keys.searchsorted(sought)
         return np.where(self._keys[places] == sought, self._records[places], -1)
 
+    def before(self, owners: Array, times: Array) -> Array:
+        """Return the last record of each owner that is earlier than a time; -1 if there is none."""
+        places = self._keys.searchsorted(keys(owners, times)) - 1
+        return np.where(self._keys[places].real == owners, self._records[places], -1)
+
     def time_after(self, owners: Array, times: Array) -> Array:
         """Return the next time of each owner that is later than a time; infinity if it has none."""
         found = self._keys[self._keys.searchsorted(keys(owners, times), "right")]

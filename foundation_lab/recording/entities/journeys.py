@@ -76,7 +76,7 @@ def _endings(recording: Recording) -> Array:
     parent, child = links.parent, links.child
     ending = np.append(waits.ending, ends_of_items(recording).own_ending)
     # A part that is awaited, or that ends first, leaves the outcome to its parent.
-    is_awaited = np.append(processes_of(recording).is_awaited, np.zeros(len(items.start), bool))
+    is_awaited = np.append(processes_of(recording).is_awaited, waits.awaited_until > -np.inf)
     is_minor = is_awaited[child] | (links.end[child] < links.end[parent])
     ending[child[is_minor]] = OK
     # Giving up is not final if the entity goes on to be served elsewhere.

@@ -70,7 +70,8 @@ def links_of(recording: Recording) -> Links:
     needed = largest(first_item, handling.process[helps], handling.done[handling.item[helps]])
     end[:first_item] = np.where(needed > -np.inf, np.minimum(processes.end, needed), processes.end)
     order = np.lexsort((-child, -start[child]))
-    is_root = np.append(is_carrier, items.is_queued) & ~marked(len(start), child)
+    is_work = items.is_queued & ~waits_of(recording).is_reply[items.get]
+    is_root = np.append(is_carrier, is_work) & ~marked(len(start), child)
     links = Links(
         names=[*processes.names, *requests_of(recording).names],
         label=np.append(processes.kind, len(processes.names) + items.store),

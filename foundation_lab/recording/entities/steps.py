@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from itertools import pairwise
 from math import inf
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -20,6 +21,7 @@ from foundation_lab.recording.entities.tables import (
     requests_of,
 )
 from foundation_lab.recording.entities.waits import waits_of
+from foundation_lab.telemetry.events import simpy
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -98,8 +100,8 @@ class _Paths:
         self._items = items = items_of(recording)
         self._waits = waits = waits_of(recording)
         self._links = links = links_of(recording)
-        self._first_item = len(processes.kind)
-        made = np.flatnonzero(requests.action >= 0)
+        self._first_item, self._stages = len(processes.kind), _stages_of(recording)
+        made = np.flatnonzero((requests.action >= 0) & ~waits.is_reply)
         self._made = Timeline(requests.process[made], waits.start[made], made)
         awaited = np.flatnonzero(processes.is_awaited)
         put = np.flatnonzero(waits.awaited_until > -inf)
@@ -145,7 +147,7 @@ class _Paths:
             yield from self._of_process(part, start, end, self._holds_around(part), depth)
             return
         items, processes, item = self._items, self._processes, part - self._first_item
-        store, left = self._requests.names[items.store[item]], items.left[item]
+        store, left = self._stages[items.store[item]], items.left[item]
         taken = min(max(left, start), end)
         yield _Step(store, start, taken, is_waiting=True)
         worker = self._requests.process[items.get[item]] or items.taker[item]
@@ -180,7 +182,7 @@ class _Paths:
                 continue
             yield from _service(holds, kind, start, began)
             if delay.request:
-                stage = self._requests.names[self._requests.resource[delay.request]]
+                stage = self._stages[self._requests.resource[delay.request]]
                 yield _Step(stage, began, ended, is_waiting=True)
             elif delay.part < self._first_item:
                 inherited = [hold for hold in holds if hold.start <= began < hold.end]
@@ -243,7 +245,7 @@ class _Paths:
                 requests.answered[each],
                 each,
                 requests.released[each],
-                requests.names[requests.resource[each]],
+                self._stages[requests.resource[each]],
             )
             for each in numbers
             if requests.action[each] == SLOT and requests.is_granted[each]
@@ -251,6 +253,19 @@ class _Paths:
 
 
 _paths_of = once_per_recording(_Paths)
+
+
+def _stages_of(recording: Recording) -> list[str]:
+    """Return the stage of each resource: its name, or ``box`` for a ``box #7`` made in the run."""
+    names = requests_of(recording).names
+    events = recording.frame(simpy.ResourceChanged, ["time", "resource", "change", "duration"])
+    is_late = pl.col("duration") < pl.col("time") - recording.facts.since  # its age
+    late, known = set(events.filter(is_late, change="created")["resource"]), set(names)
+    firsts = (re.sub(r" #\d+$", "", name) for name in names)
+    return [
+        first if name in late and first in known else name
+        for name, first in zip(names, firsts, strict=True)
+    ]
 
 
 def _service(holds: list[_Hold], kind: str, start: float, end: float) -> Iterator[_Step]:

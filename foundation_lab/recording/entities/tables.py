@@ -271,18 +271,20 @@ def items_of(recording: Recording) -> Items:
 
 
 class Sleeps(NamedTuple):
-    """The waits for plain events; the last one is a placeholder, for position -1."""
+    """The waits for plain events; see `EntityFacts.sleeps`."""
 
     process: Array
     start: Array
     end: Array
+    event: Array
+    has_occurred: Array
 
 
 def sleeps_of(recording: Recording) -> Sleeps:
     """Return the waits for plain events in a recording."""
-    packed = np.append(np.frombuffer(relations_of(recording).sleeps), [0, np.inf, np.inf])
-    process, start, end = packed.reshape(-1, 3).T
-    return Sleeps(process.astype(int), start, end)
+    packed = np.frombuffer(relations_of(recording).sleeps).reshape(-1, len(Sleeps._fields))
+    process, start, end, event, has_occurred = packed.T
+    return Sleeps(process.astype(int), start, end, event.astype(int), has_occurred > 0)
 
 
 def _fields(stays: bytes) -> dict[str, Array]:

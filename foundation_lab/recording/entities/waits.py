@@ -16,6 +16,7 @@ from foundation_lab.recording.entities.arrays import (
     spread,
 )
 from foundation_lab.recording.entities.frames import BALKED, ERROR, OK, PREEMPTED, WITHDRAWN
+from foundation_lab.recording.entities.replies import Replies, replies_in
 from foundation_lab.recording.entities.tables import (
     PUT,
     Processes,
@@ -25,7 +26,6 @@ from foundation_lab.recording.entities.tables import (
     processes_of,
     relations_of,
     requests_of,
-    sleeps_of,
 )
 from foundation_lab.telemetry.store_facts import QUEUE, STOCK
 
@@ -40,8 +40,9 @@ class Waits(NamedTuple):
         start, end: For each request, the time for which it held its process up. After a preemption,
             the wait for the resumption starts at once.
         joined_until: For each process, until when its starter waited for it.
-        awaited_until: For each item, until when its putter waited for a plain event after the put;
-            minus infinity if it did not.
+        awaited_until: For each item, until when its putter waited for a reply; minus infinity if it
+            did not.
+        is_reply: For each request, whether it gets a reply. Its wait then counts for the item.
         total: For each process, its time in queues.
         is_served: For each process, whether it was granted something.
         ending: For each process, how it ended.
@@ -52,6 +53,7 @@ class Waits(NamedTuple):
     end: Array
     joined_until: Array
     awaited_until: Array
+    is_reply: Array
     total: Array
     is_served: Array
     ending: Array
@@ -98,9 +100,10 @@ def waits_of(recording: Recording) -> Waits:
     processes, requests = processes_of(recording), requests_of(recording)
     size, until = len(processes.kind), recording.facts.until
     start, end = _starts_of_waits(requests), _ends_of_waits(requests, processes)
-    joined_until, awaited_until = _joined_until(processes, requests), _awaited_until(recording)
-    own = _of_requests(recording, start, end, awaited_until)
-    levels = [own.until(processes.end[own.owner]), _of_items(recording, awaited_until)]
+    joined_until, replies = _joined_until(processes, requests), replies_in(recording, end)
+    is_reply = marked(len(start), replies.gets)
+    own = _of_requests(recording, start, end, replies.until, is_reply)
+    levels = [own.until(processes.end[own.owner]), _of_items(recording, replies)]
     level = _joined(levels)
     while len((level := level.take(processes.is_awaited[level.owner])).owner):
         level = level.until(joined_until[level.owner])
@@ -122,7 +125,9 @@ def waits_of(recording: Recording) -> Waits:
         OK,
     )
     total = covered(size, owner, claims.start, np.minimum(claims.end, until))
-    return Waits(start, end, joined_until, awaited_until, total, is_served, ending, is_customer)
+    return Waits(
+        start, end, joined_until, replies.until, is_reply, total, is_served, ending, is_customer
+    )
 
 
 def _is_entity_like(processes: Processes, claimants: Array) -> Array:
@@ -155,7 +160,8 @@ def _ends_of_waits(requests: Requests, processes: Processes) -> Array:
     is_left = ~requests.is_attended | (requests.answered > process_end)
     if (left := np.flatnonzero(is_left & (requests.action >= 0))).size:
         # The loser of an any-of waited until the winner was granted.
-        won = np.flatnonzero(requests.is_granted & requests.is_attended & (requests.action >= 0))
+        can_win = (requests.action >= 0) & (requests.action != PUT)
+        won = np.flatnonzero(requests.is_granted & requests.is_attended & can_win)
         winners = Timeline(requests.process[won], requests.asked[won], won)
         winner = winners.at(requests.process[left], requests.asked[left])
         is_put = requests.action[left] == PUT
@@ -179,14 +185,9 @@ def _joined_until(processes: Processes, requests: Requests) -> Array:
     return until
 
 
-def _awaited_until(recording: Recording) -> Array:
-    items, sleeps = items_of(recording), sleeps_of(recording)
-    sleep = Timeline(sleeps.process, sleeps.start).at(items.putter, items.entered)
-    is_awaited = items.is_queued & (items.putter > 0) & (sleeps.end[sleep] < np.inf)
-    return np.where(is_awaited, sleeps.end[sleep], -np.inf)
-
-
-def _of_requests(recording: Recording, start: Array, end: Array, awaited_until: Array) -> _Claims:
+def _of_requests(
+    recording: Recording, start: Array, end: Array, awaited_until: Array, is_reply: Array
+) -> _Claims:
     requests, items = requests_of(recording), items_of(recording)
     is_put = requests.action == PUT
     # Nobody takes from a store of results, such as a log of lost customers.
@@ -198,7 +199,7 @@ def _of_requests(recording: Recording, start: Array, end: Array, awaited_until: 
     claims = _Claims(
         owner=requests.process,
         start=start,
-        end=np.where(is_late & (requests.answered == np.inf), np.inf, end),
+        end=np.select([is_reply, is_late & (requests.answered == np.inf)], [start, np.inf], end),
         served=np.where(requests.is_granted & ~is_result & ~is_awaited, requests.answered, -np.inf),
         is_put=is_put,
         is_deposit=is_put & (requests.roles != QUEUE)[requests.resource],
@@ -208,9 +209,9 @@ def _of_requests(recording: Recording, start: Array, end: Array, awaited_until: 
     return claims.take((requests.action >= 0) & (requests.process > 0))
 
 
-def _of_items(recording: Recording, awaited_until: Array) -> _Claims:
+def _of_items(recording: Recording, replies: Replies) -> _Claims:
     """Return the stays in queues of the items that a process put and then waited for."""
-    items = items_of(recording)
+    items, awaited_until = items_of(recording), replies.until
     origin = np.where(awaited_until > -np.inf, np.arange(len(awaited_until)), -1)
     if (origin >= 0).any():
         later, earlier = map(items.positions, pairs(relations_of(recording).passed_on))
@@ -218,6 +219,8 @@ def _of_items(recording: Recording, awaited_until: Array) -> _Claims:
         origin = spread(origin, earlier[is_known], later[is_known])
     chosen = np.flatnonzero((origin >= 0) & items.is_queued)
     left, is_taken, no = items.left[chosen], items.is_taken[chosen], np.zeros(len(chosen), bool)
+    until = awaited_until[origin[chosen]]
+    is_given_up = np.where(left <= until, ~is_taken, ~replies.has_come[origin[chosen]])
     claims = _Claims(
         owner=items.putter[origin[chosen]],
         start=items.start[chosen],
@@ -225,10 +228,10 @@ def _of_items(recording: Recording, awaited_until: Array) -> _Claims:
         served=np.where(is_taken, left, -np.inf),
         is_put=~no,
         is_deposit=no,
-        excused_from=np.where(~is_taken & (left <= awaited_until[origin[chosen]]), left, -np.inf),
+        excused_from=np.where(is_given_up, np.minimum(left, until), -np.inf),
         preempted=np.full(len(chosen), -np.inf),
     )
-    return claims.until(awaited_until[origin[chosen]])
+    return claims.until(until)
 
 
 def _joined(levels: list[_Claims]) -> _Claims:

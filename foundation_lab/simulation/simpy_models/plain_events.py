@@ -6,6 +6,7 @@ adds itself, and when it is iterated, sees each wait without an additional callb
 
 from __future__ import annotations
 
+import math
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
@@ -32,17 +33,13 @@ class Waiters(list[Any]):
         run_of: Returns the run of an environment by its id, while that is recorded.
     """
 
-    __slots__ = ("_env", "_run_of", "_waits")
+    __slots__ = ("_env", "_number", "_run_of", "_waits")
 
     def __init__(self, env: Any, run_of: Callable[[int], Run | None]) -> None:
         self._env = env
+        self._number = 0
         self._run_of = run_of
         self._waits: dict[int, tuple[Any, float]] = {}
-
-    @property
-    def starts(self) -> list[float]:
-        """The times at which the current waits began."""
-        return [float(began) for _, began in self._waits.values()]
 
     def append(self, callback: Any) -> None:
         """Add a callback; the running process waits from now on."""
@@ -54,13 +51,28 @@ class Waiters(list[Any]):
 
     def remove(self, callback: Any) -> None:
         """Remove a callback. Its process went on for another reason, so it may not have waited."""
-        self._waits.pop(id(self.pop(self.index(callback))), None)
+        wait = self._waits.pop(id(self.pop(self.index(callback))), None)
+        if wait is not None and (run := self._run_of(id(self._env))) is not None:
+            self._note(run, *wait, self._env._now)
 
     def end_waits(self, run: Run) -> None:
-        """Record the waits for the event as ending now."""
+        """Record the waits for the event as ending now, with the event or with the recording."""
         waits, self._waits = self._waits, {}
         for process, began in waits.values():
+            self._note(run, process, began, self._env._now, has_occurred=True)
             run.process_waited(process, began)
+
+    def wait_for_ever(self, run: Run) -> None:
+        """Record that the waits for the event can never end."""
+        for process, began in self._waits.values():
+            self._note(run, process, began, math.inf)
+
+    def _note(
+        self, run: Run, process: Any, began: float, end: float, *, has_occurred: bool = False
+    ) -> None:
+        if end > began and (number := run.own_number(process)):
+            self._number = self._number or next(run.event_numbers)
+            run.relations.sleeps.fromlist([number, began, end, self._number, has_occurred])
 
     def __iter__(self) -> Iterator[Any]:
         run = self._run_of(id(self._env))

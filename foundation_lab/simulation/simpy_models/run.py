@@ -69,7 +69,7 @@ class Run:
     Attributes:
         env: The environment of the model.
         sim: The simulation that records: the environment itself, if it is one.
-        request_numbers: The numbers of further requests.
+        request_numbers, event_numbers: The numbers of further requests and plain events.
         requesters: See `Facts.requesters`.
         living: The name, number, start and callbacks of each process that has not ended.
         ends: By the number of a process, the time at which it ended; infinite if it has not.
@@ -85,7 +85,7 @@ class Run:
             env if is_simulation else Simulation(seed, name=name, initial_time=self._start)
         )
         self.sim.warm_up = warm_up
-        self.request_numbers = count(1)
+        self.request_numbers, self.event_numbers = count(1), count(1)
         self.sim._facts_of_simpy_model = self._facts
         self.requesters = array("I")
         self.relations = Relations()
@@ -296,7 +296,6 @@ class Run:
             if self._held_back:
                 self.name_resources()
             self._woken[process] = self.sim._now = now
-            self.relations.sleeps.extend((self.living[process][1], began, now))
             self._emit_wait(self.living[process][0], now - began)
 
     def _process_ended(self, process: Any) -> None:
@@ -410,8 +409,7 @@ class Run:
             if other_references(vars(process), "_target"):
                 waiters.end_waits(self)
             else:
-                for began in waiters.starts:
-                    self.relations.sleeps.extend((self.own_number(process), began, math.inf))
+                waiters.wait_for_ever(self)
 
     def _losses(self) -> list[tuple[list[Watch], str, str]]:
         """Return the resources whose changes were missed, what was missed, and why."""
