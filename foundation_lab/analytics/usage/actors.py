@@ -39,12 +39,14 @@ class Jobs(NamedTuple):
         who: The number of each as a requester.
         kind: The number of its kind.
         start, end: Its life; the end is infinite if it has not come.
+        is_step: Whether another process may have waited for it, and so includes its time.
     """
 
     who: Array
     kind: Array
     start: Array
     end: Array
+    is_step: Array
 
 
 @dataclass(frozen=True)
@@ -73,7 +75,8 @@ class Actors:
         """The jobs of a SimPy model."""
         processes = processes_of(self.recording)
         numbers = np.flatnonzero(roles_of(self.recording).is_entity[processes.kind])
-        columns = processes.kind, processes.start, processes.end
+        is_step = processes.is_awaited | (self.recording.facts.entities is None)
+        columns = processes.kind, processes.start, processes.end, is_step
         return Jobs(numbers - 1, *(column[numbers] for column in columns))
 
     @cached_property

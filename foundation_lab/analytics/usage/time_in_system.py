@@ -80,8 +80,8 @@ def _of_model(
         ),
         period,
     )
-    # Other jobs may be steps of a requester, so their time cannot be added, but is a lower limit.
-    of_kinds = np.bincount(jobs.kind, _within(period, arrived, jobs.end))
+    # Jobs without requests may overlap the others, so the time of each kind is only a lower limit.
+    of_kinds = np.bincount(jobs.kind, _within(period, arrived, jobs.end) * ~jobs.is_step)
     return float(of_kinds.max(initial=of_requesters))
 
 

@@ -343,6 +343,23 @@ def test_waits_are_compared_with_the_whole_life_of_a_job(travel, expected, is_ow
         assert plant.found.share == pytest.approx(1 / (3 + 4))
 
 
+def test_nested_processes_of_a_job_count_once():
+    def step(depth):
+        if depth:
+            yield plant.env.process(step(depth - 1))
+        else:
+            yield from plant.use(desk, 1)
+
+    def visitor():
+        yield plant.env.process(step(3))
+
+    with Plant(until=190) as plant:
+        desk = plant.make("desk", simpy.Resource)
+        plant.jobs(50, visitor)
+        plant.jobs(50, visitor)
+    assert plant.found.share == pytest.approx(1 / (1 + 2))
+
+
 def test_sleep_of_a_job_before_it_arrives_is_no_time_in_the_system():
     def visitor():
         yield plant.env.timeout(100)
