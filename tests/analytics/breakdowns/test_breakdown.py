@@ -230,6 +230,11 @@ def test_the_parts_add_up_to_the_mean_of_each_band(stream):
     assert frame["typical_share", "slowest_share"].sum().row(0) == pytest.approx((1, 1))
 
 
+def test_the_footer_states_the_size_of_a_sample():
+    footers = [lab.breakdown(delivery(), stream=name).footer for name in ("orders", "menus")]
+    assert ["250" in footer for footer in footers] == [False, True]
+
+
 def test_the_slowest_stream_is_first_and_replicas_are_one_stage():
     frame = lab.breakdown(delivery()).frame
     assert frame["stream"].unique(maintain_order=True).to_list() == ["orders", "menus"]

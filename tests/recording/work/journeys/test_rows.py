@@ -306,6 +306,16 @@ def test_a_lost_message_that_is_sent_again_is_no_failure():
     assert sim.recording.work("agent_messages")["outcome"].to_list() == ["error", "ok"]
 
 
+def test_a_lost_message_is_no_failure_if_another_is_handled_later():
+    sim = fl.Simulation()
+    agents = AgentRegistry(sim, network=Network(sim, latency=1))
+    desk, absent = agents.register("desk"), agents.register("absent")
+    agents.register("clerk", behaviour=lambda agent, message: sim.sleep(2))
+    sim.call_in(0.5, absent.kill)
+    requesting(sim, lambda: desk.send("clerk") and desk.send("absent") and None, at=[1])
+    assert ended(sim) == [(3, "ok")]
+
+
 def test_messages_without_requests_are_followed_by_their_causes():
     sim = fl.Simulation()
     vote, second = voting(sim), consumed(sim, "second", 2)
