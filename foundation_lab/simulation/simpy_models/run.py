@@ -202,23 +202,21 @@ class Run:
         living, relations, starter = self.living, self.relations, self.env._active_proc
         number, callbacks = len(self.ends), process.callbacks
         living[process] = name, number, now, callbacks
-        relations.starters.append(started_by := living[starter][1] if starter in living else 0)
-        if relations.has_takers and started_by:
-            self._inherit(process, number, starter)
+        if starter in living:
+            _, started_by, _, waiters = living[starter]
+            relations.starters.append(started_by)
+            if relations.has_takers:
+                if started_by in (paths := self.lineage.by_items):
+                    paths[number] = number, paths[started_by]
+                principal = self.principal_of(starter) if len(waiters) > 1 else started_by
+                if principal in relations.hands or started_by in relations.inherited:
+                    relations.inherit(number, process._generator, started_by, principal)
+        else:
+            relations.starters.append(0)
         self.ends.append(math.inf)
         self.sim._now = now
         self._emit_process(name, "started", number, 0.0)
         callbacks.append(self._ended)
-
-    def _inherit(self, process: Any, number: int, starter: Any) -> None:
-        """Note the items that the starter of a new process works on."""
-        relations, paths = self.relations, self.lineage.by_items
-        _, started_by, _, callbacks = self.living[starter]
-        if started_by in paths:
-            paths[number] = number, paths[started_by]
-        principal = self.principal_of(starter) if len(callbacks) > 1 else started_by
-        if principal in relations.hands or started_by in relations.inherited:
-            relations.inherit(number, process._generator, started_by, principal)
 
     def own_number(self, process: Any) -> int:
         """Return the number of a process; 0 if it is not recorded."""

@@ -112,7 +112,8 @@ class Ledger:
 
     def offered(self, item: Any, number: int, process: Any, putter: int) -> None:
         """Note that a process wants to put an item; the store may still be full."""
-        relations, own = self._relations, self._living[process][1] if process in self._living else 0
+        relations, known = self._relations, self._living.get(process)
+        own = known[1] if known else 0
         if putter in relations.hands or own in relations.inherited:
             relations.offered(number, item, self, own, putter)
 
@@ -188,9 +189,10 @@ class Ledger:
         if not put:
             self._added.append(stay.number)
             self.offered(item, stay.number, process, putter)
-        if key in self._inside:  # the same object twice is a token, which identifies no item
+        same = self._inside.get(key)
+        if same:  # the same object twice is a token, which identifies no item
             self._founders.pop(key, None)
-        may_return = self._first_items or key in self._outside_by_item
+        may_return = (self._first_items and self._outside) or key in self._outside_by_item
         if may_return and (borrowed := self._returned_stay(item, process, putter)):
             borrowed.returned, borrowed.put_back = now, put
             self._forget(borrowed)
@@ -198,7 +200,7 @@ class Ledger:
                 self._run.released(borrowed.get, process)
         elif now == self._created and (process is None or not isinstance(item, _TOKENS)):
             self._first_items += 1
-            if key not in self._inside:
+            if not same:
                 self._founders[key] = remembered(item)
         else:
             self._newcomers += 1
@@ -206,15 +208,16 @@ class Ledger:
                 own = self._living[process][1] if process in self._living else 0
                 stay.path = -put, self._paths.get(own, own)
         self._stays.append(stay)
-        self._inside.setdefault(key, []).append(stay)
+        if same:
+            same.append(stay)
+        else:
+            self._inside[key] = [stay]
         self._level += 1
 
     def _returned_stay(self, item: Any, process: Any, putter: int) -> _Stay | None:
         """Return the earlier stay of an item that comes back; ``None`` if the item is new."""
-        if not self._outside:
-            return None
         key = id(item)
-        same_item = self._outside_by_item.get(key, [])
+        same_item = self._outside_by_item.get(key, ())
         # A freed item may have had the same id.
         while same_item and not is_remembered(self._outside[same_item[0]], item):
             _unlist(self._outside_by_item, key, freed := same_item[0])
@@ -308,17 +311,15 @@ class Ledger:
         return StoreFacts(name, role, rows.tobytes(), self._added.tobytes())
 
     def _role(self, taken: list[_Stay], at_work: set[int]) -> str:
-        kept = [stay for stay in taken if stay.returned == math.inf]
+        kept = [stay.taker for stay in taken if stay.returned == math.inf]
         returns = len(taken) - len(kept)
-        still_borrowed = len({stay.taker for stay in kept} & at_work)
+        still_borrowed = len(at_work.intersection(kept))
         # Jobs may be put back for their next turn, too, but they outnumber their workers.
-        is_closed = self._newcomers <= len({stay.taker for stay in taken})
-        if returns > len(kept) - still_borrowed and is_closed:
+        takers = [stay.taker for stay in taken]
+        if returns > len(kept) - still_borrowed and self._newcomers <= len(set(takers)):
             return POOL
-        of_workers = sum(stay.taker in self._workers for stay in taken)
-        of_customers = sum(
-            stay.taker not in self._workers and self._run.ends[stay.taker] < math.inf
-            for stay in taken
-        )
+        takes, workers, ends = Counter(takers), self._workers, self._run.ends
+        of_workers = sum(takes[taker] for taker in workers)
+        of_customers = sum(takes[each] for each in takes.keys() - workers if ends[each] < math.inf)
         # The items of a store from which nothing is taken are finished goods, and wait for nothing.
         return QUEUE if taken and of_workers >= of_customers else STOCK

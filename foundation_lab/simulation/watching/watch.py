@@ -341,16 +341,16 @@ class StoreWatch(Watch):
         env, sim, store, waiting = self._env, self._sim, self.resource, self._waiting
         requesters = self._run.requesters
 
-        def append(request: Any) -> None:
+        def append_get(request: Any) -> None:
             watched_append(request)
-            number = waiting[request][0]
-            if action == "get":
-                self.ledger.asked(requesters[number - 1])
-                if self._may_be_polled:
-                    self._notice_polls()
-            else:
-                item = getattr(request, "item", None)
-                self.ledger.offered(item, number, request.proc, requesters[number - 1])
+            self.ledger.asked(requesters[waiting[request][0] - 1])
+            if self._may_be_polled:
+                self._notice_polls()
+
+        def append_put(request: Any) -> None:
+            watched_append(request)
+            number, item = waiting[request][0], getattr(request, "item", None)
+            self.ledger.offered(item, number, request.proc, requesters[number - 1])
 
         def pop(index: int = -1) -> Any:
             request = plain_pop(index)
@@ -370,7 +370,7 @@ class StoreWatch(Watch):
                 ledger.granted(request, number, action)
             return request
 
-        queue.append, queue.pop = append, pop
+        queue.append, queue.pop = append_get if action == "get" else append_put, pop
 
     def _replace_lists(self) -> None:
         super()._replace_lists()
