@@ -100,7 +100,7 @@ class Events:
     def pieces(self, kind: str, group: str | None = None) -> list[Piece]:
         """Return each piece of work of one kind that began, or only those of one stream."""
         if kind not in self._pieces:
-            self._pieces[kind] = self._paired(kind)
+            self._pieces[kind] = self._journeys() if kind == "journeys" else self._paired(kind)
         return [piece for piece in self._pieces[kind] if group in {None, piece.group}]
 
     @cached_property
@@ -120,6 +120,20 @@ class Events:
             rows = self._recording.frame(name).to_dicts()
             self._tables[name] = [row | {"event": name} for row in rows]
         return self._tables[name]
+
+    def _journeys(self) -> list[Piece]:
+        """Return each request until the end of the last message with its correlation id."""
+        messages = defaultdict(list)
+        for message in self.pieces("messages"):
+            messages[message.first["correlation_id"]].append(message)
+        journeys = []
+        for request in self.pieces("requests"):
+            parts = [request, *messages[request.first["correlation_id"]]]
+            end = None if any(part.end is None for part in parts) else max(p.end for p in parts)
+            late = [part.start + part.late - request.start for part in parts if part.late]
+            age, ok = (self.until if end is None else end) - request.start, all(p.ok for p in parts)
+            journeys.append(replace(request, end=end, ok=ok, age=age, late=max(late, default=None)))
+        return journeys
 
     def _paired(self, kind: str) -> list[Piece]:
         key, starts, ends, failures = EVENTS[kind]

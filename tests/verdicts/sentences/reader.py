@@ -97,6 +97,8 @@ class Scene:
         return {Work(kind, piece.group) for kind in EVENTS for piece in self.run.pieces(kind)}
 
     def stream(self, name: str) -> Work:
+        if name.endswith(" (end to end)"):
+            return Work("journeys", self.stream(name.removesuffix(" (end to end)")).group)
         named = [work for work in self.streams if work.group == name]
         require(named, f"there is no stream {name}")
         return named[0]
