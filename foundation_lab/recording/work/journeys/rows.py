@@ -146,8 +146,8 @@ def _origins_at_work(recording: Recording) -> np.ndarray:
     if not recording.facts.busy_ids:
         return np.empty(0, np.int64)
     is_busy = pl.col("correlation_id").is_in(recording.facts.busy_ids)
-    events = recording.lazy().filter(is_busy).select("sequence").collect().to_series()
-    return np.asarray(origins_of(recording).of_events[events.to_numpy()])
+    firsts = recording.lazy().filter(is_busy).group_by("correlation_id").agg(pl.min("sequence"))
+    return np.asarray(origins_of(recording).of_events[firsts.collect()["sequence"].to_numpy()])
 
 
 def _with_columns_of_work(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
