@@ -130,7 +130,7 @@ def _served(summary: Summary) -> list[ModelResource]:
 
 def _reasons(found: Bottleneck) -> list[str]:
     """Return the clauses that follow the figures of the bottleneck."""
-    share = f"waiting for it accounts for {share_text(found.share)} of the time in the system"
+    share = f"the waits that it causes make up {share_text(found.share)} of the time in the system"
     return [share, *found.clauses] if found.share else list(found.clauses)
 
 

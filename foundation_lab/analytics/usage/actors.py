@@ -14,6 +14,8 @@ from foundation_lab.recording.entities.roles import roles_of
 from foundation_lab.recording.entities.tables import processes_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
+from foundation_lab.recording.work.journeys.origins import origins_of, sequences
+from foundation_lab.telemetry.events import queue
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.resource_facts import HOLDING
 
@@ -107,18 +109,19 @@ def _requesting_processes(spans: Spans, facts: Facts) -> Requesters | None:
 def _request_numbers(recording: Recording) -> Array:
     """Return for each event a number that it shares with the other events of its request.
 
-    An event without a correlation id belongs to the same request as its cause if both come from the
-    same process, or if that cause has no other effect.
+    Each delivery of a message is a request of its own, because neither the publisher nor the other
+    consumers wait for it. An event outside of journeys belongs to the same request as its cause if
+    both come from the same process, or if that cause has no other effect.
     """
-    own, cause = pl.col("sequence"), pl.col("cause")
-    earlier = pl.when(cause.is_between(0, own, closed="left")).then(cause)
-    continues = pl.col("process").eq_missing(pl.col("process").gather(earlier)) | cause.is_unique()
-    of_request = pl.when(pl.col("correlation_id").is_not_null()).then(
-        own.min().over("correlation_id")
-    )
-    events = recording.lazy().select("sequence", "cause", "process", "correlation_id").collect()
-    links = events.select(pl.coalesce(of_request, pl.when(continues).then(earlier), own))
-    roots = links.to_series().to_numpy()
+    origins, own = origins_of(recording), np.arange(len(recording))
+    origin, cause = origins.of_events[:-1], origins.causes[:-1]
+    process, earlier = pl.col("process"), pl.lit(pl.Series(cause.clip(0)))
+    is_next = process.eq_missing(process.gather(earlier)) | pl.col("cause").is_unique()
+    follows = recording.lazy().select(is_next).collect().to_series().to_numpy() & (cause >= 0)
+    continues = np.where(origin < 0, follows, origins.of_events[cause] == origin)
+    roots = np.where(continues, cause, np.where(origin < 0, own, origin))
+    deliveries = sequences(recording, queue.Delivered)
+    roots[deliveries] = deliveries
     # Follow the links to their roots by pointer jumping, which halves each path in every round.
     while not np.array_equal(further := roots[roots], roots):
         roots = further

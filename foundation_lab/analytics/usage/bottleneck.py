@@ -9,7 +9,8 @@ queue, the charge goes on to a nearly full resource that its suppliers need. Wha
 largest charge is the bottleneck, provided that it has slots to add, and that the charge is a real
 share of the time that work spends in the system.
 
-`links` measures *b* and *u*, and `time_in_system` that time.
+`links` measures *b* and *u*, and `time_in_system` that time. `other_waits` adds the waits that show
+at no resource, as those for a supply without suppliers.
 """
 
 from __future__ import annotations
@@ -111,7 +112,7 @@ def find_bottleneck(
 
     links: dict[int, list[Link]] = {}
     causes: dict[int, Link] = {}
-    clauses = []
+    clauses, who = [], None
     may_be_blocked = (queues > 0) & ~history.having(*_LEAF_KINDS)
     if may_be_blocked.any() and len(names) > 1:
         who = requesters()
@@ -135,8 +136,8 @@ def find_bottleneck(
         clause = _cause_text(names[outer], causes[outer], names)
         is_direct = causes[outer].inner == found
         clauses.append(clause if is_direct else f"{clause}, which {names[found]} holds up")
-    if found not in causes:
-        clauses += _second_limit(links.get(found, []), names, has_slots)
+    if who is not None and found not in causes:
+        clauses += _second_limit(history, period, who, found, links.get(found, []))
     share = float(waited[(roots == found) & (queues > 0)].sum() / total) if of_work else None
     return Bottleneck(names[found], waits_for, tuple(clauses), share)
 
@@ -188,11 +189,21 @@ def _cause_text(name: str, link: Link, names: list[str]) -> str:
     )
 
 
-def _second_limit(links: list[Link], names: list[str], has_slots: Array) -> list[str]:
-    """Return a clause on a resource that would limit the gain from enlarging the bottleneck."""
+def _second_limit(
+    history: History, period: tuple[float, float], who: Requesters, found: int, links: list[Link]
+) -> list[str]:
+    """Return a clause on a resource that would limit the gain from enlarging the bottleneck.
+
+    One whose own holders wait for the bottleneck is busy only because of that.
+    """
+    has_slots = ~history.having(*WITHOUT_SLOTS)
+    busy = [link for link in links if has_slots[link.inner] and link.utilisation >= _NEARLY_FULL]
+    is_busy = np.isin(np.arange(len(has_slots)), [link.inner for link in busy])
+    may_wait = is_busy & ~history.having(*_LEAF_KINDS)
+    theirs = links_of_holders(history, period, who, may_wait) if may_wait.any() else {}
     return [
-        f"its holders also need {names[link.inner]}, "
+        f"its holders also need {history.resources[link.inner].name}, "
         f"which is {share_text(link.utilisation)} busy then, so enlarge both"
-        for link in links
-        if has_slots[link.inner] and link.utilisation >= _NEARLY_FULL
+        for link in busy
+        if not any(back.inner == found and back.blocked for back in theirs.get(link.inner, []))
     ][:1]

@@ -18,6 +18,7 @@ from foundation_lab.analytics.usage.history import (
     rounding_error,
 )
 from foundation_lab.telemetry.resource_facts import HOLDING
+from foundation_lab.telemetry.store_facts import QUEUE
 
 _SAMPLE_COUNT: Final = 200
 """A utilisation is sampled at this many instants, for a standard error of at most 3.5 points."""
@@ -65,7 +66,9 @@ def links_of_holders(
     """
     who = requesters.of_spans
     steps, spans, size = history.steps, history.spans, len(history.resources)
-    weight = Integral(steps, lacks_slots(history) * np.maximum(steps.waiting, 1), *period)
+    # Others may turn requests away, but the workers of an empty queue are idle, whatever they do.
+    least = ~history.in_role(QUEUE)[steps.resource]
+    weight = Integral(steps, lacks_slots(history) * np.maximum(steps.waiting, least), *period)
     holds = np.flatnonzero((spans.phase == HOLDING) & may_be_blocked[spans.resource] & (who >= 0))
     # A request on shared cores waits for a part of its hold. Publishers do not wait for consumers.
     is_shared = np.array([each.is_shared for each in history.resources])

@@ -25,6 +25,7 @@ from foundation_lab.analytics.usage.history import WITHOUT_SLOTS, Array, History
 from foundation_lab.analytics.usage.of_services import history_of_services
 from foundation_lab.analytics.usage.of_simpy import COLUMNS, has_first_states, history_of_changes
 from foundation_lab.analytics.usage.of_stores import ByRole, by_role, with_roles
+from foundation_lab.analytics.usage.other_waits import with_other_waits
 from foundation_lab.analytics.usage.surplus import without_surplus
 from foundation_lab.analytics.usage.time_in_system import TimeInSystem, time_in_system
 from foundation_lab.analytics.usage.totals import rows_of_totals
@@ -225,6 +226,7 @@ def _bottleneck_of(
         history = without_surplus(history, who, actors.are_jobs(who), stores)
     if limiters is not None:
         history = of_permits.with_limiters(history, limiters)
+    history = with_other_waits(history, recording)
     return find_bottleneck(
         history,
         period,

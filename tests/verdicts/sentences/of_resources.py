@@ -84,7 +84,7 @@ def rate_limiter(scene, name):
     require(scene.services[name]["kind"] == "rate_limiter", f"{name} is no rate limiter")
 
 
-@reads("waiting for it accounts for {share} of the time in the system")
+@reads("the waits that it causes make up {share} of the time in the system")
 def share_of_the_time(scene, share):
     """No event says which waits it causes, but they are at most all waits."""
     until, requests = scene.run.until, scene.run.pieces("requests")

@@ -1,0 +1,115 @@
+"""The waits that show at no resource: for busy agents, plain events and replies.
+
+They keep a holder from working, too. So they join a history as the waits at a resource without
+slots, which can take the blame for a queue but cannot be the bottleneck.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.usage.history import (
+    WITHOUT_SLOTS,
+    Array,
+    Capacities,
+    History,
+    Resource,
+    Spans,
+    Steps,
+)
+from foundation_lab.recording.entities.arrays import Timeline, marked
+from foundation_lab.recording.entities.replies import replies_in
+from foundation_lab.recording.entities.tables import items_of, processes_of, requests_of, sleeps_of
+from foundation_lab.recording.recording import Recording
+from foundation_lab.telemetry.events import coordination
+from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.telemetry.resource_facts import GRANTED, HOLDING, WAITING
+
+_AGENTS: Final = "busy agents"
+_PROCESSES: Final = "other processes"
+
+
+def with_other_waits(history: History, recording: Recording) -> History:
+    """Return a history that includes the waits that show at no resource."""
+    if coordination.Waited.event_name in recording.counts:
+        began = pl.col("time") - pl.col("duration")
+        waits = recording.frame(coordination.Waited, ["sequence", "time", "duration"])
+        event, end, start = (
+            each.to_numpy() for each in waits.select("sequence", "time", start=began)
+        )
+        return _with_waits_for(_AGENTS, history, start, end, event=event)
+    if is_simpy_model(recording.counts) and recording.facts.entities is not None:
+        return _with_replies(_with_signals(history, recording), recording)
+    return history
+
+
+def _with_waits_for(name: str, history: History, start: Array, end: Array, **who: Array) -> History:
+    if not len(start):
+        return history
+    spans = Spans.of(np.zeros(len(start), np.int64), WAITING, start, end, **who)
+    created = Capacities(np.zeros(1, np.int64), start.min(keepdims=True), np.ones(1))
+    added = History([Resource(name, "other", name)], spans, Steps.of(spans, created))
+    return history.followed_by(added)
+
+
+def _with_signals(history: History, recording: Recording) -> History:
+    """Add the waits for plain events, and move there those at stores that are used only once."""
+    processes, requests = processes_of(recording), requests_of(recording)
+    sleeps, spans = sleeps_of(recording), history.spans
+    # A span knows its process from a request. Before its first one, a process holds nothing.
+    has_asked, sleeper = marked(len(processes.kind), requests.principal), sleeps.process
+    while (is_step := processes.is_awaited[sleeper] & ~has_asked[sleeper]).any():
+        sleeper = np.where(is_step, processes.starter[sleeper], sleeper)
+    request = Timeline(requests.principal, requests.asked).before(sleeper, _after(sleeps.start))
+    is_known = request > 0
+
+    is_get = history.having("store")[spans.resource] & ~spans.is_put
+    is_only_get = is_get & (history.sums(spans.resource, is_get) == 1)[spans.resource]
+    is_signal = is_only_get & (spans.phase == GRANTED)
+    return _with_waits_for(
+        _PROCESSES,
+        history._replace(spans=spans.take(~is_signal)),
+        np.append(sleeps.start[is_known], spans.start[is_signal]),
+        np.append(sleeps.end[is_known], spans.end[is_signal]),
+        request=np.append(request[is_known], spans.request[is_signal]),
+    )
+
+
+def _with_replies(history: History, recording: Recording) -> History:
+    """Let a process that awaits the reply to an item wait in the queue of that item instead.
+
+    It is then served until the worker is done, unless that has to wait, too. Only the rest remains
+    a wait for the reply.
+    """
+    requests, items, spans = requests_of(recording), items_of(recording), history.spans
+    until = replies_in(recording, requests.answered).until
+    is_awaited = (items.put > 0) & (until >= items.left.clip(max=recording.facts.until))
+    if not is_awaited.any():
+        return history
+    put, get, entered, left, until = (
+        each[is_awaited] for each in (items.put, items.get, items.entered, items.left, until)
+    )
+    who, is_hold = requests.principal[spans.request.clip(0)], spans.phase == HOLDING
+    is_wait = ~is_hold & (spans.request > 0) & (spans.length > 0)
+    done = np.full(len(requests.asked), -np.inf)
+    done[spans.request[is_hold]] = spans.end[is_hold]
+    last_wait = Timeline(who[is_wait], spans.start[is_wait], np.flatnonzero(is_wait)).before(
+        requests.principal[get], done[get]
+    )
+    was_held_up = (last_wait >= 0) & (spans.start[last_wait] >= left)
+    served = np.where(was_held_up, left, np.maximum(left, done[get]))
+
+    item = Timeline(requests.principal[put], entered).before(who, _after(spans.start))
+    is_for_reply = is_wait & history.having(*WITHOUT_SLOTS)[spans.resource] & (item >= 0)
+    is_for_reply &= spans.start < until[item]
+    start = np.where(is_for_reply, np.maximum(spans.start, served[item]), spans.start)
+    request = np.where(np.isin(-spans.request, put), -spans.request, spans.request)
+    spans = spans._replace(start=start, request=request).take(~is_for_reply | (start < spans.end))
+    return history._replace(spans=spans)
+
+
+def _after(times: Array) -> Array:
+    return np.asarray(np.nextafter(times, np.inf))
