@@ -7,7 +7,7 @@ import foundation_lab as fl
 from foundation_lab import analytics
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.usage.reading import Usage
-from tests.analytics.usage.test_evidence import Plant
+from tests.analytics.usage.plant import Plant
 
 
 def diner(reply, cooks, then="answer"):
