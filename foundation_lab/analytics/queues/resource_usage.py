@@ -129,7 +129,8 @@ def resource_usage(
         - `still_waiting`: the queue at the end, also with requests from before `start`
         - `granted_share`: the share of the requests that were granted, on which the waits rest
         - `rejected`: requests that a service refused on arrival
-        - `waits_for`: the resource that its holders wait for, if that is why it is full
+        - `waits_for`: the resource that its holders wait for, if that is why it is full; or
+          ``busy agents`` or ``other processes``, which have no rows
         - `is_bottleneck`: whether enlarging it should save the most time. The waits that it causes
           must be at least 5 % of the time that work spends in the system, and its holders must be
           working, not starved or blocked; otherwise no resource is. Null if that is unknown, and

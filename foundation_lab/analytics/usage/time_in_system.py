@@ -12,7 +12,7 @@ import numpy as np
 from foundation_lab.analytics.usage.actors import Actors, Requesters
 from foundation_lab.analytics.usage.history import WITHOUT_SLOTS, Array, History
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, work_of
+from foundation_lab.recording.work.kinds import JOURNEYS, REQUESTS, Work, obstacle_to_derived_work
 
 
 class TimeInSystem(NamedTuple):
@@ -35,8 +35,7 @@ def time_in_system(history: History, period: tuple[float, float], actors: Actors
     spans = history.spans
     lengths = spans.lengths(*period)
     if not actors.is_simpy_model:
-        of_messages = lengths[history.having("consumers")[spans.resource]].sum()
-        total = _of_clients(actors.recording, period) + of_messages
+        total = _of_clients(actors.recording, period)
     elif requesters := actors.requesters(spans):
         total = _of_model(history, period, actors, requesters)
         lengths *= actors.are_jobs(requesters.of_spans)
@@ -46,13 +45,13 @@ def time_in_system(history: History, period: tuple[float, float], actors: Actors
 
 
 def _of_clients(run: Recording, period: tuple[float, float]) -> float:
-    """Return the time of the requests, or that of the sessions; one may be part of the other."""
+    """Return the time of the journeys, or of the requests if calls are made outside of journeys."""
     totals = [0.0]
-    for work in work_of(run):
-        if work.kind.name in {REQUESTS.name, SESSIONS.name}:
-            end, duration = work.timings.select("time", "duration").to_numpy().T
-            of_open = _within(period, work.unfinished["start"].to_numpy(), np.inf)
-            totals.append(np.nansum(_within(period, end - duration, end)) + np.nansum(of_open))
+    kinds = [] if obstacle_to_derived_work(run) else [JOURNEYS]
+    for work in (Work(kind, run) for kind in [*kinds, REQUESTS]):
+        end, duration = work.timings.select("time", "duration").to_numpy().T
+        of_open = _within(period, work.unfinished["start"].to_numpy(), np.inf)
+        totals.append(np.nansum(_within(period, end - duration, end)) + np.nansum(of_open))
     return max(totals)
 
 
