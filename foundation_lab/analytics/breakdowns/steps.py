@@ -7,7 +7,7 @@ caller only up to the moment at which it began the next one.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import polars as pl
 
@@ -15,19 +15,12 @@ from foundation_lab.analytics.breakdowns.tree import Node, Tree
 from foundation_lab.analytics.calls.call_trees import path_steps
 from foundation_lab.analytics.calls.groups import balancers
 from foundation_lab.analytics.metrics.ledger import ROUNDING
+from foundation_lab.recording.entities.steps import STEP_SCHEMA
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.recording.recording import Recording
-
-_SCHEMA: Final = {
-    "journey": pl.Int64,
-    "stage": pl.String,
-    "is_waiting": pl.Boolean,
-    "start": pl.Float64,
-    "time": pl.Float64,
-}
 
 
 def steps(recording: Recording, journeys: pl.DataFrame) -> pl.DataFrame:
@@ -48,7 +41,7 @@ def steps(recording: Recording, journeys: pl.DataFrame) -> pl.DataFrame:
     ]
     groups = balancers(recording, tree.calls)
     balancer_of = {replica: group.name for group in groups for replica in group.members}
-    rows = pl.DataFrame(found, _SCHEMA, orient="row")
+    rows = pl.DataFrame(found, STEP_SCHEMA, orient="row")
     return rows.with_columns(pl.col("stage").replace(balancer_of))
 
 

@@ -28,13 +28,14 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.recording import Recording
 
-_SCHEMA: Final = {
+STEP_SCHEMA: Final = {
     "journey": pl.Int64,
     "stage": pl.String,
     "is_waiting": pl.Boolean,
     "start": pl.Float64,
     "time": pl.Float64,
 }
+"""The columns of a step, which a journey through services has too."""
 
 _DEEPEST: Final = 100
 """Sub-processes are followed to this depth, so that a recursive model cannot exhaust the stack."""
@@ -52,7 +53,7 @@ def steps(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
         ValueError: The recording is of an earlier version.
     """
     if rows.is_empty():
-        return pl.DataFrame(schema=_SCHEMA)
+        return pl.DataFrame(schema=STEP_SCHEMA)
     if recording.facts.entities is None:
         raise record_again("the steps of its work")
     paths, found = _paths_of(recording), list[tuple[int, str, bool, float, float]]()
@@ -63,7 +64,7 @@ def steps(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
             same = journey, step.stage, step.is_waiting
             began = found.pop()[3] if found and found[-1][:3] == same else step.start
             found.append((*same, began, step.end))
-    return pl.DataFrame(found, _SCHEMA, orient="row")
+    return pl.DataFrame(found, STEP_SCHEMA, orient="row")
 
 
 class _Step(NamedTuple):
