@@ -54,16 +54,28 @@ def is_remembered(memory: Any, item: Any) -> bool:
 class _Hand(msgspec.Struct):
     """The items that a process has taken from one store since it last put something.
 
+    They include those that it had taken in advance at that time.
+
     Attributes:
         latest: The number of the last one.
+        passed: The number of the item that the process has passed on last; 0 if there is none.
         in_a_row: How many it has taken without starting a process in between.
     """
 
     objects: _Objects
     latest: int = 0
+    passed: int = 0
     in_a_row: int = 0
     has_put: bool = False
     has_started: bool = False
+
+    def taken_in_advance(self) -> _Objects:
+        """Return the objects that were taken after the one that was passed on last."""
+        entries = list(self.objects.items())
+        for position in reversed(range(len(entries))):
+            if entries[position][1][0] == self.passed:
+                return dict(entries[position + 1 :])
+        return {}
 
 
 _NO_HANDS: Final[dict[object, _Hand]] = {}
@@ -124,7 +136,9 @@ class Relations:
         if hand.has_put or hand.has_started or len(objects) >= _LARGEST_HAND:
             may_keep = not hand.has_put and len(objects) < _LARGEST_HAND
             if not may_keep or (key in objects and is_remembered(objects[key][1], item)):
-                objects = hand.objects = {}
+                is_ahead = hand.passed and hand.passed != hand.latest
+                objects = hand.objects = hand.taken_in_advance() if is_ahead else {}
+                hand.passed = 0
             hand.has_put, hand.has_started, hand.in_a_row = False, False, 0
         hand.in_a_row += 1
         hand.latest, objects[key] = number, (number, memory, True)
@@ -150,10 +164,13 @@ class Relations:
             earlier = hand.objects.get(id(item))
         if earlier and earlier[0] and is_remembered(earlier[1], item):  # the usual case
             self._passed_on.fromlist([number, earlier[0]])
+            hand.passed = earlier[0]
             return
         known = [hand.objects for hand in reversed(hands.values())] if hands else []
         for each in _numbers_in(item, known + self.inherited.get(process, [])):
             self._passed_on.fromlist([number, each])
+            if hands:
+                hand.passed = each
 
     def facts(self, awaited_now: Iterable[int]) -> EntityFacts:
         """Return the relations so far, given the living processes that their starter waits for."""

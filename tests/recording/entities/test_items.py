@@ -300,3 +300,19 @@ def test_a_chore_of_an_idle_dispatcher_is_not_for_its_last_item():
         env.process(dispatcher())
         feed(env, [1, 5], jobs)
     assert rows(store_items(env.result)) == [(1, 3), (5, 7)]
+
+
+@pytest.mark.parametrize("ahead", [1, 3])
+@pytest.mark.parametrize("is_wrapped", [False, True])
+def test_items_that_are_taken_in_advance_last_until_they_are_passed_on(ahead, is_wrapped):
+    def prefetcher(env, jobs, finished):
+        held = []
+        while True:
+            while not held or (jobs.items and len(held) <= ahead):
+                held.append((yield jobs.get()))
+            yield env.timeout(10)
+            job = held.pop(0)
+            finished.put(("done", job) if is_wrapped else job)
+
+    arrivals = range(1, 9)
+    assert served_by(prefetcher, arrivals) == [(at, 1 + 10 * at) for at in arrivals]
