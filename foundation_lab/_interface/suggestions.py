@@ -58,8 +58,9 @@ _CALLS: Final = {
     "run.periods, which has each stream before, during and after each fault": (
         "phases phase during before_after by_period streams"
     ),
-    "lab.breakdown(run) for the time that each stream spends in each stage, or "
-    "analytics.critical_path(run) for the slowest request": (
+    "lab.breakdown(run) for the time in each stage, analytics.critical_path(run) for the slowest "
+    "request, or analytics.self_times(run) for the time that each call spent outside its inner "
+    "calls; the last two need requests that wait for calls": (
         "breakdown time_spent profile slowest"
     ),
     'run.work("journeys"), which has the end-to-end duration of each request or SimPy entity': (

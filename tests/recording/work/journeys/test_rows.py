@@ -188,7 +188,7 @@ def test_a_sleeping_task_keeps_its_journey_in_flight():
     db, tasks = fl.Backend(sim, "db", service_time=2), []
 
     async def later():
-        await asyncio.sleep(10)
+        await asyncio.sleep(10)  # lab: allow-sleep it is on the virtual clock
         await sim.do(db.request())
 
     async def order():
@@ -206,7 +206,7 @@ def test_an_idle_coroutine_agent_keeps_no_journey_in_flight():
 
     async def file(mailbox):
         async for _ in mailbox:
-            await asyncio.sleep(2)
+            await asyncio.sleep(2)  # lab: allow-sleep it is on the virtual clock
 
     network.mailbox("clerk", main=file)
     requesting(sim, lambda: desk.send("clerk") and None, at=[1])
