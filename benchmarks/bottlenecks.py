@@ -123,7 +123,8 @@ def judge(shape: str, seed: int) -> str:
 def verdict(recording: fl.Recording, *measures: dict[str, float]) -> str:
     """Return one of `VERDICTS`, given the gain of each doubling by one or more measures."""
     helpful = [gains for gains in measures if max(gains.values()) >= LEAST_GAIN]
-    named = analytics.resource_usage(recording).filter("is_bottleneck")["resource"]
+    usage = analytics.resource_usage(recording, rate_limiter=True)
+    named = usage.filter("is_bottleneck")["resource"]
     if named.is_empty():
         return MISSED if helpful else NONE
     is_best = any(gains.get(named.item(), 0) >= TIE * max(gains.values()) for gains in helpful)

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.replays.backlog import is_backlog_in_queue
 from foundation_lab.analytics.usage.bottleneck import Bottleneck
-from foundation_lab.analytics.usage.history import RATE_LIMITER
 from foundation_lab.formatting import count_text, duration_text, number_text, share_text
 from foundation_lab.summary.simpy_models import OWN_UNIT, ModelResource
 from foundation_lab.summary.usage import ServiceUsage
@@ -87,8 +86,10 @@ def among_services(summary: Summary) -> str | None:
     found = summary.bottleneck
     resources: list[ServiceUsage | ModelResource] = [*summary.usage, *summary.model_resources]
     resource = next((each for each in resources if each.resource == found.resource), None)
-    if resource is None:
+    if found.resource is None:
         return None
+    if resource is None:  # only rate limiters have no row
+        return f"{found.resource} (a rate limiter): {'; '.join(_reasons(found))}"
     if isinstance(resource, ModelResource) and resource.role == QUEUE:
         waits = f"items waited {duration_text(resource.mean_item_wait)} on average"
         return "; ".join([f"{_use(resource)}: {waits}", *_reasons(found)])
@@ -136,7 +137,7 @@ def _reasons(found: Bottleneck) -> list[str]:
 
 def _of_slots(summary: Summary) -> str:
     served = _served(summary)
-    if any(each.resource == summary.bottleneck.resource for each in summary.usage):
+    if summary.bottleneck.resource not in {None, *(each.resource for each in served)}:
         return f"the bottleneck is {among_services(summary)}"
     if not served[0].waiters.mean_queue:
         if not served[0].has_slots:
@@ -219,8 +220,6 @@ def _use(resource: ModelResource | ServiceUsage) -> str:
     role = resource.role if isinstance(resource, ModelResource) else None
     if role == QUEUE:
         return f"{resource.resource} (a queue)"
-    if resource.kind == RATE_LIMITER:
-        return f"{resource.resource} (a rate limiter)"
     if isinstance(resource, ModelResource) and not resource.has_slots:
         return f"{resource.resource} (a {resource.kind})"
     if isinstance(resource, ModelResource) and role == POOL:

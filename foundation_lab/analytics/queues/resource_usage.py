@@ -76,13 +76,13 @@ def resource_usage(
     start: Moment | None = None,
     end: Moment | None = None,
     window: float | str | None = None,
+    rate_limiter: bool = False,
 ) -> Frame:
     """Return how busy each resource was, its queue and its waits, and which is the bottleneck.
 
     The resources are backends, the workers and cores of servers, event loops, pools, bulkheads,
     other limits on concurrency, the consumers of each queue, and SimPy's resources, stores and
-    containers. A rate limiter has a row, the last one, only if it is the bottleneck. Times are in
-    seconds, or in the own unit of a SimPy model.
+    containers. Times are in seconds, or in the own unit of a SimPy model.
 
     Levels and queues are averages over time, from the creation of a resource on. They include
     requests that were abandoned or have not ended. Counts and waits are those of the requests made
@@ -108,6 +108,9 @@ def resource_usage(
             and window: `time` (its start), `resource`, `kind`, `requests`, `utilisation`,
             `mean_level`, `mean_queue`, the `mean_wait` of the requests granted in it, `role`, and
             the `mean_item_wait` of the items that were taken from a queue in it.
+        rate_limiter: Whether to add a last row if the bottleneck is a rate limiter, which has no
+            capacity or utilisation. Otherwise only the caption names it. Does not apply with `by`
+            or `window`.
 
     Returns:
         A row for each resource in order of creation; for a frame of pandas, as one of pandas.
@@ -169,7 +172,13 @@ def resource_usage(
     """
     if isinstance(recording, Mapping):
         of_runs = for_each_run(
-            resource_usage, recording, by=by, start=start, end=end, window=window
+            resource_usage,
+            recording,
+            by=by,
+            start=start,
+            end=end,
+            window=window,
+            rate_limiter=rate_limiter,
         )
         return cast("Frame", of_runs)
     groups = _groups(by)
@@ -190,6 +199,8 @@ def resource_usage(
         rows = _over_time(usage, window)
         return described(back(rows), replace(about, groups=("resource",), main_columns=()))
     rows = _of_groups(usage, changes, groups) if groups else _of_resources(usage)
+    if rate_limiter and not groups and usage.limiting_rate:
+        rows = pl.concat([rows, _table(*usage.limiting_rate, usage.bottleneck)])
     shown = about.main_columns and (*about.main_columns, *_with_losses(rows))
     lead = tuple(_on_bottleneck(usage))
     return described(back(rows), replace(about, lead=lead, main_columns=shown))
@@ -198,10 +209,7 @@ def resource_usage(
 def _of_resources(usage: Usage) -> pl.DataFrame:
     resources, steps = usage.history.resources, usage.history.steps
     created = steps.time[steps.resource.searchsorted(np.arange(len(resources)))]
-    rows = _table(resources, usage.figures, usage.bottleneck).filter(created <= usage.last)
-    if usage.limiting_rate is None:
-        return rows
-    return pl.concat([rows, _table(*usage.limiting_rate, usage.bottleneck)])
+    return _table(resources, usage.figures, usage.bottleneck).filter(created <= usage.last)
 
 
 def _of_groups(usage: Usage, changes: pl.DataFrame, groups: list[str]) -> pl.DataFrame:

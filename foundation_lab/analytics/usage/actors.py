@@ -1,4 +1,4 @@
-"""On whose behalf resources were used: the requests of a run, or the processes of a SimPy model."""
+"""The users of resources: the requests of a run, or the processes of a SimPy model."""
 
 from __future__ import annotations
 

@@ -5,7 +5,7 @@ starved. Suppose that, while A has a queue, its holders spend a share *b* of the
 for B, whose utilisation is *u*. Enlarging A can raise the throughput by a factor of at most
 1 / *u*, because B is then saturated. Removing their waits raises it by 1 / (1 - *b*). If the second
 factor is larger, the queue of A is charged to B. If B is a supply, such as a stock or an empty
-queue, the charge goes on to a nearly full resource that its suppliers need. Whatever has the
+queue, the charge moves to a nearly full resource that its suppliers need. Whatever has the
 largest charge is the bottleneck, provided that it has slots to add, and that the charge is a real
 share of the time that work spends in the system.
 

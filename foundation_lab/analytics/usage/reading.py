@@ -180,8 +180,7 @@ def overview(recording: Recording) -> Overview:
             found = rows_of_totals(recording), Bottleneck(None, {}, (remedy,))
         else:
             usage = Usage.of(recording)
-            of_limiter = as_rows(*usage.limiting_rate) if usage.limiting_rate else []
-            found = usage.rows + of_limiter, usage.bottleneck
+            found = usage.rows, usage.bottleneck
         _OVERVIEWS[recording] = recording.facts, found
     return _OVERVIEWS[recording][1]
 

@@ -98,7 +98,7 @@ def _only_supply(history: History, who: Array, is_of_job: Array, is_surplus: Arr
 
 
 def _of_parts(history: History, who: Array, excess: Array) -> list[str]:
-    """Return the queues from which workers mostly take an item to go with one from another queue.
+    """Return the queues whose items workers mostly combine with an item from another queue.
 
     Of the queues that a worker takes from without working in between, the one with its jobs is that
     for which it waits longest. A worker that is too busy to wait has its jobs in the queue that

@@ -79,7 +79,7 @@ def _endings(recording: Recording) -> Array:
     is_awaited = np.append(processes_of(recording).is_awaited, waits.awaited_until > -np.inf)
     is_minor = is_awaited[child] | (links.end[child] < links.end[parent])
     ending[child[is_minor]] = OK
-    # Giving up is not final if the entity goes on to be served elsewhere.
+    # Giving up is not final if the entity is later served elsewhere.
     has_given_up = (ending[parent] != OK) & (ending[parent] != ERROR)
     goes_on = has_given_up & (links.start[child] >= links.end[parent])
     if goes_on.any():

@@ -141,7 +141,7 @@ class Requests(NamedTuple):
 
 @once_per_recording
 def requests_of(recording: Recording) -> Requests:
-    """Return the requests of a recording."""
+    """Return the slot requests, gets and puts in a recording."""
     columns = ["time", "resource", "change", "action", "request", "level"]
     events, facts = recording.frame(simpy.ResourceChanged, columns), recording.facts
     names = events["resource"].unique(maintain_order=True).to_list() or [""]

@@ -378,9 +378,14 @@ def asking(limiter, db):
     ],
     ids=["waits", "backlog", "timeout", "rejections", "allow"],
 )
-def test_rate_limiter_that_is_the_bottleneck_has_a_row(use, until, figures):
+def test_rate_limiter_that_is_the_bottleneck_has_a_row_on_request(use, until, figures):
     run = limited(use, until=until)
-    usage = analytics.resource_usage(run)
+    by_default = analytics.resource_usage(run)
+    assert by_default["resource", "is_bottleneck"].rows() == [("db", False)]
+    assert "bottleneck is limiter" in by_default._repr_html_()
+    assert [each.resource for each in summarise(run).usage] == ["db"]
+    assert len(analytics.resource_usage({"only": run}, rate_limiter=True)) == 2
+    usage = analytics.resource_usage(run, rate_limiter=True)
     assert usage["resource", "kind", "is_bottleneck"].rows() == [
         ("db", "backend", False),
         ("limiter", "rate_limiter", True),
@@ -393,13 +398,15 @@ def test_rate_limiter_that_is_the_bottleneck_has_a_row(use, until, figures):
 
 
 def test_other_rate_limiter_has_no_row():
-    usage = analytics.resource_usage(limited(waiting(None), service_time=5, until=30))
+    run = limited(waiting(None), service_time=5, until=30)
+    usage = analytics.resource_usage(run, rate_limiter=True)
     assert usage["resource", "is_bottleneck"].rows() == [("db", True)]
 
 
 def test_rate_limiter_gives_way_to_another_resource_of_its_name():
     run = limited(waiting(None), name="db")
-    assert analytics.resource_usage(run)["resource"].to_list() == ["db", "db.rate_limiter"]
+    usage = analytics.resource_usage(run, rate_limiter=True)
+    assert usage["resource"].to_list() == ["db", "db.rate_limiter"]
     assert "db.rate_limiter" in render(run)
 
 
