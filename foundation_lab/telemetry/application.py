@@ -83,6 +83,8 @@ def emit(
     if (bus := receiver()) is not None:
         named = event if isinstance(event, Event) else as_own_name(event)
         with EMITTING:
+            if bus.catch_up is not None:
+                bus.catch_up()
             return bus.emit(named, numbers or None, labels or None, cause)
     for logger in _loggers:
         _forward(logger, event, {**numbers, **labels, "cause": cause})
