@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from array import array
 from collections import Counter
 from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
@@ -80,6 +81,16 @@ def counts_since(sim: Simulation, since: int) -> Counter[str]:
         if rows := plain_rows(sim):
             return rows.counts_since(since)
         return Counter(sim.recording.lazy().slice(since).select("event").collect()["event"])
+
+
+def causes(sim: Simulation) -> dict[int, int | None]:
+    """Return the cause of each event by its sequence number."""
+    with EMITTING:
+        if plain_rows(sim) is None:
+            return dict(sim.recording.events.select("sequence", "cause").iter_rows())
+        column = sim.recorder.distance
+        distances = enumerate(array(column.typecode, bytes(column.read())))
+        return {event: event - far if far <= event else None for event, far in distances}
 
 
 def plain_rows(sim: Simulation) -> PlainRows | None:

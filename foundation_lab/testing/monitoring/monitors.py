@@ -17,7 +17,7 @@ from foundation_lab.testing.guarding.activity import Period, why_too_early
 from foundation_lab.testing.guarding.guard import warn_if_vacuous
 from foundation_lab.testing.guarding.subject import Subject
 from foundation_lab.testing.guarding.vacuous import warn
-from foundation_lab.testing.monitoring.message_history import message_history
+from foundation_lab.testing.monitoring.message_history import Traffic, message_history
 from foundation_lab.testing.monitoring.properties import as_property
 from foundation_lab.testing.past_events import now_in_test, timed_in_test
 
@@ -40,11 +40,11 @@ class Judgement(list["Verdict"]):  # noqa: PLW1641  (a list has no hash)
         verdicts: list[Verdict],
         seed: int,
         describe_simulation: Callable[[], list[str]],
-        recording: Callable[[], Recording | None],
+        traffic: Callable[[], Traffic],
     ) -> None:
         super().__init__(verdicts)
         self.seed = seed
-        self._recording = recording
+        self._traffic = traffic
         self._describe_simulation = describe_simulation
         self._attempt = attempt()
 
@@ -88,12 +88,11 @@ class Judgement(list["Verdict"]):  # noqa: PLW1641  (a list has no hash)
             AssertionError: Some do not; the message shows a counterexample of each.
         """
         if self.violated:
-            recording = self._recording()
+            traffic = self._traffic()
             sections = []
             for verdict in self.violated:
                 sections.append(explained(verdict))
-                if recording is not None:
-                    sections.append(message_history(recording, verdict.counterexample))
+                sections.append(message_history(traffic, verdict.counterexample))
             message = compose(
                 f"{len(self.violated)} of {len(self)} properties do not hold",
                 *sections,
@@ -308,7 +307,7 @@ class Monitor:
             verdicts,
             sim.seed,
             lambda: describe_simulation(sim),
-            lambda: sim.recording if sim.keep == "events" else None,
+            lambda: Traffic.of_simulation(sim),
         )
 
     def _handle(self, record: Record) -> None:
@@ -416,7 +415,9 @@ def judge(recording: Recording, *properties: Property | Invariant, start: float 
     is_gathered = gather(verdicts)
     holding = [one for one, verdict in zip(machines, verdicts, strict=True) if verdict.holds]
     _guard(holding, recording, why_too_early(recording))
-    judgement = Judgement(verdicts, facts.seed, lambda: about, lambda: recording)
+    judgement = Judgement(
+        verdicts, facts.seed, lambda: about, lambda: Traffic.of_recording(recording)
+    )
     judgement._is_unread = not is_gathered
     return judgement
 
