@@ -15,14 +15,17 @@ if TYPE_CHECKING:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_fixture_setup(fixturedef: pytest.FixtureDef[Any]) -> Generator[None, object, object]:
+def pytest_fixture_setup(
+    fixturedef: pytest.FixtureDef[Any], request: pytest.FixtureRequest
+) -> Generator[None, object, object]:
     """Note which threads a fixture of a wider scope starts."""
     if fixturedef.scope == "function":
         return (yield)
-    with thread_origins.setting_up(fixturedef.argname):
+    name = str(request.fixturename)
+    with thread_origins.setting_up(name):
         value = yield
-    if thread_origins.threads_of(fixturedef.argname):  # finalizers run in reverse order
-        fixturedef.addfinalizer(partial(_expect_real_answers, fixturedef.argname))
+    if thread_origins.threads_of(name):  # finalizers run in reverse order
+        request.addfinalizer(partial(_expect_real_answers, name))
     return value
 
 

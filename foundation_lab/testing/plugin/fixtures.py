@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from foundation_lab.testing.plugin.hanging import watch
+from foundation_lab.testing.plugin.internals import why_no_fixtures
 from foundation_lab.testing.plugin.name_conflicts import is_needed_only_by, uses_our_fixture
 from foundation_lab.testing.plugin.plan import BOUND, runs_unchanged
 from foundation_lab.testing.plugin.repetitions import bench_of
@@ -29,6 +30,8 @@ if TYPE_CHECKING:
 @pytest.fixture
 def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
     """A new simulation; after a passed test, its invariants, leaks and monitors are checked."""
+    if refusal := why_no_fixtures(request.node):
+        pytest.fail(refusal, pytrace=False)
     # With --lab-virtual, a test that has this fixture only for its assertions stays on the clock of
     # the suite, where its application is.
     bench = bench_of(request.node)

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from foundation_lab.testing.plugin.internals import skip_rewriting
 from foundation_lab.testing.plugin.plan import is_virtual
 
 if TYPE_CHECKING:
@@ -31,14 +32,12 @@ def pytest_addhooks(pluginmanager: pytest.PytestPluginManager) -> None:
 
     There are none, and compiling the modules again doubles the time of a first run, as in CI.
     """
-    rewriter = pluginmanager.rewrite_hook
-    getattr(rewriter, "_must_rewrite", set()).discard("foundation_lab")
-    getattr(rewriter, "_marked_for_rewrite_cache", {}).clear()
+    skip_rewriting(pluginmanager, "foundation_lab")
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Import what the plugin's hooks need; an interruption there would end the whole run."""
-    if not session.config.option.collectonly and any(map(is_virtual, session.items)):
+    if not session.config.getoption("--collect-only") and any(map(is_virtual, session.items)):
         for name in _OF_EVERY_TEST:
             import_module(f"foundation_lab.{name}")
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import traceback
 from itertools import pairwise
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
-from _pytest._code.code import ReprEntryNative
+from foundation_lab.testing.plugin.internals import prepend_to_traceback
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -22,8 +22,6 @@ _RUNNERS: Final = {"_pytest", "pluggy", "pytest_asyncio", "hypothesis", "simpy",
 
 def put_reason_first(report: pytest.TestReport, failure: BaseException) -> None:
     """Begin a long report with its exceptions, and move the sections on virtual time there."""
-    chain: Any = getattr(report.longrepr, "chain", None)
-    first: Any = chain[0][0] if chain else getattr(report.longrepr, "reprtraceback", None)
     errors = list(_with_causes(failure, set()))
     paths = [
         PurePath(frame.f_code.co_filename)
@@ -31,13 +29,13 @@ def put_reason_first(report: pytest.TestReport, failure: BaseException) -> None:
         for frame, _ in traceback.walk_tb(error.__traceback__)
     ]
     frames = sum(map(_is_of_a_framework, paths))
-    if first is None or frames < FEWEST_FRAMES:
+    if frames < FEWEST_FRAMES:
         return
     reasons = ("".join(traceback.format_exception_only(error)) for error in errors)
     parts = ["caused by ".join(dict.fromkeys(reasons))]
     parts += [f"\n{text}\n" for title, text in report.sections if title == "virtual time"]
-    report.sections[:] = [each for each in report.sections if each[0] != "virtual time"]
-    first.reprentries = [ReprEntryNative([*parts, "\nThe traceback:\n"]), *first.reprentries]
+    if prepend_to_traceback(report, [*parts, "\nThe traceback:\n"]):
+        report.sections[:] = [each for each in report.sections if each[0] != "virtual time"]
 
 
 def _is_of_a_framework(file: PurePath) -> bool:

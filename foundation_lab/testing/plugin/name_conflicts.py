@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
+import sys
+from inspect import getattr_static
+from types import ModuleType
 from typing import TYPE_CHECKING, Any, Final
 
-if TYPE_CHECKING:
-    from collections.abc import Collection
+import pytest
 
-    import pytest
+from foundation_lab.testing.plugin.internals import (
+    declaration_of,
+    fixture_info,
+    read_fixtures_first,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator
 
 PLUGIN: Final = __name__.rpartition(".")[0]
 
@@ -41,9 +50,9 @@ SETTINGS: Final = {
 
 def uses_our_fixture(item: Any, name: str) -> bool:
     """Return whether a test gets a fixture of the plugin, also through one that overrides it."""
-    if name not in getattr(item, "fixturenames", ()):
+    if name not in getattr(item, "fixturenames", ()) or (info := fixture_info(item)) is None:
         return False
-    definitions = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {}).get(name)
+    definitions = info.name2fixturedefs.get(name)
     if definitions is None:  # a hook has added the name
         definitions = item.session._fixturemanager.getfixturedefs(name, item) or ()
     for definition in reversed(definitions):
@@ -56,7 +65,7 @@ def uses_our_fixture(item: Any, name: str) -> bool:
 
 def requested_fixtures(item: Any) -> set[str]:
     """Return the fixtures that a test asks for, directly or not; autouse ones are left out."""
-    info = getattr(item, "_fixtureinfo", None)
+    info = fixture_info(item)
     marked = [name for marker in item.iter_markers("usefixtures") for name in marker.args]
     pending = [*getattr(info, "argnames", ()), *marked]
     found: set[str] = set()
@@ -70,7 +79,7 @@ def requested_fixtures(item: Any) -> set[str]:
 
 def is_needed_only_by(item: Any, name: str, users: Collection[str]) -> bool:
     """Return whether a test has a fixture only because some fixtures of the plugin request it."""
-    info = getattr(item, "_fixtureinfo", None)
+    info = fixture_info(item)
     if info is None or name in info.initialnames or name not in info.name2fixturedefs:
         return False
     return all(
@@ -82,9 +91,24 @@ def is_needed_only_by(item: Any, name: str, users: Collection[str]) -> bool:
 
 
 def let_other_fixtures_win(config: pytest.Config) -> None:
-    """Make pytest read our fixtures first, so that those of every other plugin override them."""
-    registrations: Any = config.hook.pytest_plugin_registered._call_history
-    registrations.sort(key=lambda each: getattr(each[0]["plugin"], "__name__", None) != PLUGIN)
+    """Let the fixtures of every other plugin override ours: pytest prefers the one read last."""
+    if read_fixtures_first(config, PLUGIN):
+        return
+    ours = dict(_fixtures_of(sys.modules[PLUGIN]))
+    again = ModuleType("foundation_lab_overrides")
+    for name, plugin in config.pluginmanager.list_name_plugin():
+        if not name.endswith("conftest.py") and plugin is not sys.modules[PLUGIN]:
+            vars(again).update(pair for pair in _fixtures_of(plugin) if pair[0] in ours)
+    config.pluginmanager.register(again)
+
+
+def _fixtures_of(plugin: object) -> Iterator[tuple[str, object]]:
+    """Yield the fixtures that a plugin defines, with their names."""
+    kind = type(sys.modules[PLUGIN].sim)
+    for attribute in dir(plugin):
+        if type(getattr_static(plugin, attribute, None)) is kind:
+            fixture = getattr(plugin, attribute)
+            yield getattr(fixture, "name", attribute), fixture
 
 
 def is_declared_by_others(config: pytest.Config, marker: str) -> bool:
@@ -98,12 +122,14 @@ def is_declared_by_others(config: pytest.Config, marker: str) -> bool:
 def setting(config: pytest.Config, name: str) -> Any:
     """Return the value of a setting, or our default if the project has declared it for itself."""
     description, default = SETTINGS[name]
-    is_ours = config._parser._inidict[name][0] == description
+    parsers = (value for value in vars(config).values() if isinstance(value, pytest.Parser))
+    declared = "".join(declaration_of(parser, name) for parser in parsers)
+    is_ours = not declared or description in declared
     return config.getini(name) if is_ours else default
 
 
 def add_settings(parser: pytest.Parser) -> None:
     """Declare the settings, except those that another plugin has declared already."""
     for name, (description, default) in SETTINGS.items():
-        if name not in parser._inidict:
+        if not declaration_of(parser, name):
             parser.addini(name, description, default=default)

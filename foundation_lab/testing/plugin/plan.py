@@ -14,6 +14,7 @@ import pytest
 
 from foundation_lab._user_code.bytecode import with_inner_code
 from foundation_lab.testing import thread_origins
+from foundation_lab.testing.plugin.internals import why_no_fixtures
 from foundation_lab.testing.plugin.name_conflicts import (
     is_declared_by_others,
     is_needed_only_by,
@@ -169,7 +170,8 @@ def refuse_seeds(item: Any) -> None:
         # Only this marker is written out: the `repr` of a user's parameters may be slow, or fail.
         if _is_ours(item, marker) and _is_count(_seeds_of(marker)):
             raise ValueError(
-                f"{_written(marker)} has no effect, because the test does not use the fixture "
+                why_no_fixtures(item)
+                or f"{_written(marker)} has no effect, because the test does not use the fixture "
                 "'sim'; a simulation that the test makes itself has one seed"
             )
 

@@ -8,7 +8,6 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from _pytest.runner import runtestprotocol
 
 from foundation_lab._commands.shell import quoted
 from foundation_lab.testing.plugin.plan import plan_of, runs_unchanged
@@ -118,7 +117,9 @@ def set_up_again(item: Any, plan: Plan) -> Round | None:
 
 
 def run_on(bench: Bench, item: Any, nextitem: Any, *, is_compared: bool = True) -> Round:
-    """Run a test once on a bench, without reporting it."""
+    """Run a test once on a bench, without reporting it; `why_no_rounds` must not object."""
+    from _pytest.runner import runtestprotocol  # noqa: PLC0415  (private; see `internals`)
+
     from foundation_lab.simulation.asyncio_loop.clocks.start_times import same_start  # noqa: PLC0415  (heavy)
     from foundation_lab.testing.expecting.pending import gathering  # noqa: PLC0415  (as the others)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
@@ -9,6 +10,7 @@ import pytest
 
 from foundation_lab.testing import thread_origins
 from foundation_lab.testing.expecting.pending import Attempt, begin_attempt
+from foundation_lab.testing.plugin.internals import why_no_rounds
 from foundation_lab.testing.plugin.long_tracebacks import put_reason_first
 from foundation_lab.testing.plugin.name_conflicts import requested_fixtures, uses_our_fixture
 from foundation_lab.testing.plugin.plan import (
@@ -26,7 +28,7 @@ from foundation_lab.testing.plugin.repetitions import BENCH, bench_of
 from foundation_lab.testing.plugin.search_summary import summary_lines
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterator
+    from collections.abc import Callable, Generator, Iterator
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.plugin.plan import Plan
@@ -34,6 +36,7 @@ if TYPE_CHECKING:
 
 _ATTEMPT = pytest.StashKey[Attempt]()
 _HAS_BEGUN = pytest.StashKey[bool]()
+_REFUSAL = pytest.StashKey[str]()
 
 _RAN_ONCE = "lab_ran_once"
 """The property of a test that was not repeated, although an option asks for that."""
@@ -62,31 +65,41 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
         plan = plan_of(item)
     except ValueError:
         return None  # pytest runs it once, and `pytest_runtest_setup` reports the error
+    run = _runner_of(item, plan)
+    if run is None:
+        return None
+    if refusal := why_no_rounds(item):
+        item.stash[_REFUSAL] = refusal
+        return None  # as for an invalid marker
+    run(item, plan, nextitem)
+    return True
+
+
+def _runner_of(item: pytest.Item, plan: Plan) -> Callable[[Any, Plan, Any], None] | None:
+    """Return the function that runs a test in rounds, or ``None`` if pytest can run it."""
     config = item.config
     kept = config.getoption("--lab-keep")
     if kept is not None:
         from foundation_lab.testing.plugin.sweeps import run_and_keep  # noqa: PLC0415
 
-        run_and_keep(item, plan, nextitem, kept)
-    elif config.getoption("--lab-check-determinism"):
+        return partial(run_and_keep, folder=kept)
+    if config.getoption("--lab-check-determinism"):
         from foundation_lab.testing.plugin.determinism.checks import check  # noqa: PLC0415
 
-        check(item, plan, nextitem)
-    elif config.getoption("--lab-flaky"):
+        return check
+    if config.getoption("--lab-flaky"):
         from foundation_lab.testing.plugin.determinism.checks import examine  # noqa: PLC0415
 
-        examine(item, plan, nextitem)
-    elif (plan.search or plan.points) and isinstance(item, pytest.Function):
+        return examine
+    if (plan.search or plan.points) and isinstance(item, pytest.Function):
         from foundation_lab.testing.plugin.searches import replay, search  # noqa: PLC0415
 
-        (replay if plan.points else search)(item, plan, nextitem)
-    elif len(plan.trials) > 1 or _needs_a_round(item, plan):
+        return replay if plan.points else search
+    if len(plan.trials) > 1 or _needs_a_round(item, plan):
         from foundation_lab.testing.plugin.sweeps import sweep  # noqa: PLC0415
 
-        sweep(item, plan, nextitem)
-    else:
-        return None
-    return True
+        return sweep
+    return None
 
 
 def _before_the_first_test(session: pytest.Session) -> None:
@@ -109,7 +122,9 @@ def _needs_a_round(item: pytest.Item, plan: Plan) -> bool:
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Fail a test with invalid markers."""
+    """Fail a test with invalid markers, or one that cannot be repeated as it asks."""
+    if _REFUSAL in item.stash:
+        pytest.fail(item.stash[_REFUSAL], pytrace=False)
     item.stash[_ATTEMPT] = begin_attempt()
     thread_origins.begin_test(requested_fixtures(item), getattr(item, "fixturenames", ()))
     try:

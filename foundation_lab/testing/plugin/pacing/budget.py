@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
+from foundation_lab.testing.plugin.internals import why_no_rounds
 from foundation_lab.testing.plugin.pacing import workers
 from foundation_lab.testing.plugin.pacing.pace import pace_of
 from foundation_lab.testing.plugin.plan import is_virtual
@@ -60,7 +61,7 @@ class Budget:
             search, until = self._turn
             search.take_turn(until, nextitem)
             return True
-        if nextitem is None and (self._spent or is_virtual(item)):
+        if nextitem is None and (self._spent or is_virtual(item)) and not why_no_rounds(item):
             self._last_item = item
             _protocol_without_wrappers(item.config)(item=item, nextitem=item.session)
             return True

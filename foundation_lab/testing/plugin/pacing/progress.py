@@ -6,6 +6,7 @@ import sys
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.testing.plugin.internals import terminal_file
 from foundation_lab.testing.plugin.search_summary import counted
 
 if TYPE_CHECKING:
@@ -53,6 +54,7 @@ class Progress:
         """Show the progress, if that is due."""
         reporter: Any = self._config.pluginmanager.get_plugin("terminalreporter")
         is_terminal = self._worker is None and reporter is not None and reporter.isatty
+        is_terminal = is_terminal and terminal_file(self._config) is not None
         if is_terminal:
             pause = REFRESH if self._width else FIRST_PAUSE
         else:
@@ -64,14 +66,15 @@ class Progress:
         if self._worker is not None:  # xdist passes on only a worker's standard error
             print(f"\n[{self._worker}] {line}", end="", file=sys.stderr, flush=True)  # noqa: T201
         elif reporter is not None:
-            if reporter._tw.width_of_current_line:
-                reporter._tw.line()
+            writer = self._config.get_terminal_writer()
+            if writer.width_of_current_line:
+                writer.line()
                 reporter.currentfspath = None  # so that the next result names its file again
             if is_terminal:
-                self._overwrite(line[: reporter._tw.fullwidth - 1])
+                self._overwrite(line[: writer.fullwidth - 1])
             else:
-                reporter._tw.line(line)
-                reporter._tw.flush()
+                writer.line(line)
+                writer.flush()
 
     def clear(self, now: float) -> None:
         """Remove the line from a terminal, before pytest shows a result there."""
@@ -88,7 +91,7 @@ class Progress:
 
     def _overwrite(self, line: str) -> None:
         """Replace the line, unseen by pytest's writer, which counts columns."""
-        file = self._config.get_terminal_writer()._file
+        file = terminal_file(self._config)
         text = line.encode("ascii", "replace").decode()  # one column each, in any encoding
         file.write(f"\r{text:{self._width}}\r")
         file.flush()

@@ -14,6 +14,7 @@ from typing import Any, Final
 import pytest
 
 from foundation_lab.simulation.patching.originals import CLOCKS
+from foundation_lab.testing.plugin.internals import process_of_worker
 from foundation_lab.testing.plugin.pacing.pace import now
 
 BEGAN: Final = "lab_search_began"
@@ -94,7 +95,7 @@ class Workers:
 
 def _interrupt(node: Any) -> None:
     """Pass Ctrl-C on to a worker on this machine. Windows always sends it to all processes."""
-    process = getattr(node.gateway._io, "popen", None)
-    if sys.platform != "win32" and node.gateway.spec.popen and process is not None:
+    process = process_of_worker(node)
+    if sys.platform != "win32" and process is not None:
         with suppress(ProcessLookupError):
             os.kill(process.pid, signal.SIGINT)

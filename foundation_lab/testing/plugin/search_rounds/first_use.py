@@ -12,8 +12,6 @@ from functools import partial
 from math import ceil
 from typing import Any, Final
 
-import pytest
-
 from foundation_lab.simulation.streams import Streams
 from foundation_lab.testing.plugin.hanging import timeout_paused
 from foundation_lab.testing.plugin.pacing.pace import SHORTEST_GRACE, pace_of
@@ -179,7 +177,10 @@ class FirstUse:
             stored, story, taken = self._call(_tell_in_a_fork, points, self._mark)
         except LostRun:
             return Told(self.first, [], ())
-        reports = [pytest.TestReport._from_json(report) for report in stored]
+        config = self.item.config
+        reports = [
+            config.hook.pytest_report_from_serializable(config=config, data=one) for one in stored
+        ]
         return Told(Round(self.first.bench, reports), story, taken)
 
     def command(self, points: tuple[Point, ...]) -> str:
@@ -275,4 +276,6 @@ def _tell_in_a_fork(
 ) -> tuple[list[dict[str, Any]], list[str], tuple[Point, ...]]:
     with _first_rounds(states.enter(test), plan, mark) as rounds:
         done, story, taken = rounds.tell(points)
-    return [report._to_json() for report in done.reports], story, taken
+    config = rounds.item.config
+    store = partial(config.hook.pytest_report_to_serializable, config=config)
+    return [store(report=report) for report in done.reports], story, taken

@@ -15,9 +15,9 @@ from typing import Any, Final, NamedTuple
 from weakref import WeakSet
 
 import pytest
-from _pytest import runner
 
 from foundation_lab.simulation.patching.patches import replaced
+from foundation_lab.testing.plugin.internals import why_no_fixtures, why_no_forks
 from foundation_lab.testing.plugin.plan import Plan
 from foundation_lab.testing.plugin.repetitions import Bench, Round, run_on
 from foundation_lab.testing.plugin.search_rounds.snapshots import Snapshot, SnapshotError
@@ -68,6 +68,7 @@ class InitialStates:
         self._setups: dict[Any, int] = {}
         self.has_run_tests = False
         self._is_in_a_fork = False
+        self._is_usable = not any(map(why_no_fixtures, session.items))
         self._never_run: list[object] = []
         self._snapshots: WeakSet[Snapshot] = WeakSet()
         session.config.add_cleanup(self._close)
@@ -87,6 +88,8 @@ class InitialStates:
 
     def enter(self, test: int) -> pytest.Item:
         """Prepare a fork for the test with an `id`, and return that test."""
+        from _pytest import runner  # noqa: PLC0415  (private; see `internals`)
+
         self._is_in_a_fork = True
         for definition in self._setups:
             self._never_run.append(definition._finalizers)  # a dropped generator would clean up
@@ -102,7 +105,7 @@ class InitialStates:
     @pytest.hookimpl(wrapper=True)
     def pytest_fixture_setup(self, fixturedef: Any) -> Generator[None, object, object]:
         """Count the setups of wider fixtures, and refuse them in a fork."""
-        if _is_wider(fixturedef):
+        if self._is_usable and _is_wider(fixturedef):
             if self._is_in_a_fork:  # the test has asked for it by `getfixturevalue`
                 raise SnapshotError(
                     f"it requests the {fixturedef.scope} fixture {fixturedef.argname!r} by "
@@ -122,7 +125,9 @@ class InitialStates:
         snapshot: Snapshot | SnapshotError
         with suppress(AttributeError, OSError):  # or each fork would create, or empty, that folder
             self._session.config._tmp_path_factory.getbasetemp()  # type: ignore[attr-defined]
-        if len(self._snapshots) >= MOST_SNAPSHOTS:
+        if refusal := why_no_forks(self._session, self._setups):
+            snapshot = SnapshotError(refusal)
+        elif len(self._snapshots) >= MOST_SNAPSHOTS:
             snapshot = SnapshotError(f"other tests use all {MOST_SNAPSHOTS} forks; search it alone")
         else:
             try:
