@@ -14,7 +14,7 @@ import weakref
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import pairwise
-from types import SimpleNamespace
+from types import ModuleType, SimpleNamespace
 from typing import Any, Final
 
 _Local: Final[Any] = _thread._local
@@ -70,9 +70,18 @@ def _existing() -> list[Any]:
     references = sum(map(sys.getrefcount, kinds))
     found = [known() for known in _SEARCH.found]
     if references != _SEARCH.references or any(local is None for local in found):
-        found = [each for each in gc.get_referrers(*kinds) if type(each) in kinds]
+        # The garbage collector does not list the objects that `gc.freeze` has hidden from it.
+        frozen = [*found, *_variables_of_modules()] if gc.get_freeze_count() else []
+        candidates = (*gc.get_referrers(*kinds), *frozen)
+        found = list({id(each): each for each in candidates if type(each) in kinds}.values())
         _SEARCH.references, _SEARCH.found = references, list(map(weakref.ref, found))
     return found
+
+
+def _variables_of_modules() -> Iterator[object]:
+    for module in tuple(sys.modules.values()):
+        if type(module) is ModuleType:  # `vars` would load a lazy module
+            yield from tuple(vars(module).values())
 
 
 def _kinds(kind: Any) -> Iterator[type]:

@@ -35,6 +35,19 @@ def test_object_that_takes_the_place_of_another_is_found():
             assert not in_a_thread(hasattr, local, "name")
 
 
+def test_objects_are_found_after_gc_freeze(monkeypatch):
+    known = threading.local()
+    with virtual_time(Simulation()):
+        in_a_thread(int)
+    monkeypatch.setitem(globals(), "OF_A_MODULE", threading.local())
+    both = known, globals()["OF_A_MODULE"]
+    gc.freeze()
+    for local in both:
+        local.name = "main"
+    with virtual_time(Simulation()):
+        assert [in_a_thread(hasattr, local, "name") for local in both] == [False, False]
+
+
 def test_heap_is_not_searched_for_each_thread(virtual, monkeypatch):
     searches, search = [], gc.get_referrers
     in_a_thread(int)
