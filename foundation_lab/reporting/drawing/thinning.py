@@ -22,10 +22,14 @@ from foundation_lab.reporting.drawing.marks import (
 )
 
 Indices: TypeAlias = np.ndarray[Any, Any]
+Numbers: TypeAlias = np.ndarray[Any, Any]
 LineOrPoints = TypeVar("LineOrPoints", Line, Points)
 
 _MOST_GAPS: Final = 0.1
 """The number of gaps per point up to which a line keeps them; more would leave only dots."""
+
+_CANDIDATES: Final = 4
+"""The number of local extremes to keep for each point that is drawn."""
 
 
 def thinned(mark: Mark, most: int, *, by_time: bool) -> tuple[Mark, str]:
@@ -55,17 +59,53 @@ def thinned(mark: Mark, most: int, *, by_time: bool) -> tuple[Mark, str]:
 
 
 def shape_of(values: Values, most: int, positions: Values | None = None) -> Indices:
-    """Return the indices of up to `most` values that keep the peaks and the shape of a line."""
-    from tsdownsample import MinMaxLTTBDownsampler  # noqa: PLC0415  (rarely needed)
+    """Return the indices of up to `most` values that keep the peaks and the shape of a line.
 
+    The method is MinMaxLTTB: a long line is first reduced to its local extremes, and
+    Largest-Triangle-Three-Buckets then chooses among them. The `positions` must be in order.
+    """
     numbers = np.asarray(values, dtype=np.float64)
     known = np.flatnonzero(np.isfinite(numbers))
     if len(known) <= most:
         return known
-    columns = [numbers] if positions is None else [np.asarray(positions), numbers]
-    downsampler = MinMaxLTTBDownsampler()  # type: ignore[no-untyped-call]
-    chosen = downsampler.downsample(*(each[known] for each in columns), n_out=most)
-    return np.asarray(known[chosen])
+    y = numbers[known]
+    x = (np.arange(len(y)) if positions is None else np.asarray(positions)[known]).astype(float)
+    if len(y) // most > _CANDIDATES:
+        kept = _local_extremes(x, y, periods=most * _CANDIDATES // 2)
+        known, x, y = known[kept], x[kept], y[kept]
+    return known if len(known) <= most else known[_largest_triangles(x, y, most)]
+
+
+def _local_extremes(x: Numbers, y: Numbers, periods: int) -> Indices:
+    """Return both ends of a line, and the lowest and highest point in equal periods between."""
+    borders = np.linspace(x[1], x[-2], periods, endpoint=False)[1:]
+    edges = np.unique([0, *np.searchsorted(x[1:-1], borders, side="right"), len(x) - 2])
+    firsts, inner = edges[:-1], y[1:-1]
+    kept = [np.array([0, len(y) - 1])]
+    for extreme in (np.minimum, np.maximum):
+        matches = np.flatnonzero(inner == extreme.reduceat(inner, firsts).repeat(np.diff(edges)))
+        kept.append(1 + matches[np.searchsorted(matches, firsts)])
+    return np.unique(np.concatenate(kept))
+
+
+def _largest_triangles(x: Numbers, y: Numbers, count: int) -> list[int]:
+    """Return both ends of a line, and one point from each bucket of rows between them.
+
+    It is the point that forms the largest triangle with the previous choice and the centre of the
+    next bucket.
+    """
+    edges = np.append(1 + np.linspace(0, len(x) - 2, count - 1).astype(int), len(x))
+    centres_x = (x[edges[:-1]] + x[edges[1:] - 1]) / 2
+    centres_y = np.add.reduceat(y, edges[:-1]) / np.diff(edges)
+    next_centres = zip(centres_x[1:].tolist(), centres_y[1:].tolist(), strict=True)
+    xs, ys, kept = x.tolist(), y.tolist(), [0]  # a bucket is too small for numpy to be faster
+    for (first, end), (cx, cy) in zip(pairwise(edges[:-1].tolist()), next_centres, strict=True):
+        ax, ay = xs[kept[-1]], ys[kept[-1]]
+        areas = [
+            abs((cx - ax) * (ys[i] - ay) - (cy - ay) * (xs[i] - ax)) for i in range(first, end)
+        ]
+        kept.append(first + areas.index(max(areas)))
+    return [*kept, len(x) - 1]
 
 
 def _line_shape(line: Line, most: int, *, by_time: bool) -> Indices:
@@ -91,7 +131,7 @@ def _step_shape(steps: Steps, most: int) -> Indices:
         (first, first + lows[first:end].argmin(), first + highs[first:end].argmax(), end - 1)
         for first, end in pairwise([*firsts[firsts < len(x)], len(x)])
     ]
-    return np.unique(kept)
+    return np.unique(np.array(kept))
 
 
 def _point_shape(points: Points, most: int) -> Indices:
