@@ -46,7 +46,7 @@ LEFTOVERS = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b|(?<!\w)/work/|/opt/|\.\./shar
 
 def test_conda_environment_matches_the_dependencies_in_pyproject() -> None:
     wanted = {each.name: each.specifier for each in map(Requirement, PROJECT["dependencies"])}
-    del wanted["time-machine"], wanted["tsdownsample"]  # pip adds them with the package
+    del wanted["loky"], wanted["time-machine"]  # pip adds them with the package
     wanted["python"] = SpecifierSet(PROJECT["requires-python"])
     wanted["pip"] = SpecifierSet()  # conda requires it if there is a `pip:` section
     conda, pip = environment()

@@ -43,7 +43,7 @@ def read_workbook(path: Path, wanted: Sequence[str], parse_options: ParseOptions
     try:
         book = load_workbook(path)
         for name in book.sheet_names:
-            sheet = book.get_sheet_by_name(name)
+            sheet = book.get_sheet_by_name(name, load_merged_cells=False)
             cells += (sheet.total_height + 1) * (sheet.total_width + 1)
             CELLS.check(path, cells, AS_CSV)  # for .xls, which is not zipped
             sheets[name] = sheet.to_python(skip_empty_area=False)

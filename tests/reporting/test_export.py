@@ -107,7 +107,7 @@ def test_workbook_keeps_the_column_places_of_the_first_release(tmp_path: Path) -
     calamine = pytest.importorskip("python_calamine")
     folder = export(lab.run("first_run", until=1), tmp_path / "out", "xlsx")
     with calamine.CalamineWorkbook.from_path(folder / "summary.xlsx") as book:
-        headings, row = book.get_sheet_by_name("backends").to_python()
+        headings, row = book.get_sheet_by_name("backends", load_merged_cells=False).to_python()
     backend = dict(zip(headings, row, strict=True))
     assert backend["places"] == backend["concurrency"] == 4
 

@@ -18,7 +18,9 @@ def read_back(*values):
     table = Table("data", "Data", (Column("value", "text"),), tuple((each,) for each in values), "")
     content = workbook({}, [table], is_report=False)
     heading, *rows = (
-        CalamineWorkbook.from_filelike(io.BytesIO(content)).get_sheet_by_index(0).to_python()
+        CalamineWorkbook.from_filelike(io.BytesIO(content))
+        .get_sheet_by_index(0, load_merged_cells=False)
+        .to_python()
     )
     assert heading == ["value"]
     return [value for (value,) in rows]

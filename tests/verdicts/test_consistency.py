@@ -126,7 +126,7 @@ def test_every_output_displays_the_periods_of_the_frame(run, tmp_path):
     shared = {"summary": run.summary, "evidence": run.evidence}
     page = lab.report(recording, tmp_path / "report.html", **shared).read_text(encoding="utf-8")
     book = CalamineWorkbook.from_path(lab.report(recording, tmp_path / "report.xlsx", **shared))
-    sheet = book.get_sheet_by_name("periods").to_python()
+    sheet = book.get_sheet_by_name("periods", load_merged_cells=False).to_python()
     values = [[None if cell == "" else cell for cell in row] for row in sheet]
     sections = run_tables.tables_of_recording(recording, run.summary, run.answer.card)
     (printed,) = (section.table for section in sections if "period" in section.table.headings)
@@ -143,7 +143,9 @@ def test_every_output_displays_the_periods_of_the_frame(run, tmp_path):
     assert values[0][-3:] == ["client", "finished", "success"]
     assert [row[-3:] for row in values[1:]] == [close_to(list(row)) for row in released]
     if run.summary.clients:
-        assert {"per second", "throughput"} <= {*book.get_sheet_by_name("clients").to_python()[0]}
+        assert {"per second", "throughput"} <= {
+            *book.get_sheet_by_name("clients", load_merged_cells=False).to_python()[0]
+        }
     assert metrics_in(values) == [close_to(list(row)) for row in numbers]
     assert metrics_in(periods_in(page)) == texts
     assert metrics_in(periods_in(recording._repr_html_()))[:20] == texts[:20]

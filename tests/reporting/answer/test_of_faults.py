@@ -172,7 +172,11 @@ def test_the_cards_count_failed_overdue_and_unfinished_work_apart():
 def test_the_workbook_of_a_run_with_trouble_asks_what_went_wrong(tmp_path):
     lab.report(run_of(fl.Outage(start=1, duration=2), until=4), tmp_path / "report.xlsx")
     with (tmp_path / "report.xlsx").open("rb") as file:
-        rows = CalamineWorkbook.from_filelike(file).get_sheet_by_index(0).to_python()
+        rows = (
+            CalamineWorkbook.from_filelike(file)
+            .get_sheet_by_index(0, load_merged_cells=False)
+            .to_python()
+        )
     assert "What went wrong" in [row[0] for row in rows]
     impact = dict(zip(*sheets(tmp_path / "report.xlsx")["impact"], strict=True))
     assert (impact["stream"], impact["failed"], impact["baseline_failed"]) == ("web", 4, 0)

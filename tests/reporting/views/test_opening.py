@@ -18,5 +18,5 @@ def test_only_a_sentence_takes_room_in_a_view_a_page_and_a_workbook(sentence, tm
     in_page = BeautifulSoup(page, "html.parser").select("#answer")
     assert [each.text.removeprefix("Verdict") for each in in_view + in_page] == 2 * expected
     with CalamineWorkbook.from_path(write_report(view, tmp_path / "r.xlsx")) as book:
-        rows = book.get_sheet_by_name("answer").to_python()
+        rows = book.get_sheet_by_name("answer", load_merged_cells=False).to_python()
     assert [text for heading, text in rows if heading == "Verdict"] == expected
