@@ -6,6 +6,7 @@ import _threading_local
 import asyncio
 import threading
 import warnings
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from functools import cache, partial
 from importlib import import_module
@@ -14,11 +15,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.simulation.asyncio_loop.executor import Inline
 from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
-from foundation_lab.simulation.asyncio_loop.poller import poller_of
+from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch, poller_of
 from foundation_lab.simulation.asyncio_loop.standalone import StandaloneLoop
 from foundation_lab.simulation.asyncio_loop.tasks import Future, Numbered, settle
 from foundation_lab.simulation.patching.originals import running_thread
 from foundation_lab.simulation.patching.patches import replaced, undone_by
+from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
 from foundation_lab.virtual_runtime.wrappers import in_place_of
 
@@ -180,7 +182,8 @@ def _current_loop(sim: Simulation) -> Iterator[None]:
 class VirtualExecutor:
     """Default executor of event loops: calls each function in a new virtual thread.
 
-    An executor passed with a call is used instead; its threads are virtual, too.
+    An executor passed with a call is used instead; its threads are virtual, too. If it has started
+    them all before virtual time, they hold the clock like another process.
     """
 
     def __init__(self) -> None:
@@ -193,7 +196,10 @@ class VirtualExecutor:
     ) -> asyncio.Future[Any]:
         """Call a function in a virtual thread, and return the future of its result."""
         if executor is not None:
-            return asyncio.wrap_future(executor.submit(function, *args), loop=loop)
+            job = asyncio.wrap_future(executor.submit(function, *args), loop=loop)
+            if _has_real_threads(executor):
+                _hold_the_clock(loop.sim, until=job)
+            return job
         future = Future(loop=loop)
         self._running += 1
 
@@ -236,3 +242,16 @@ class VirtualExecutor:
 
     def shutdown(self) -> None:
         """Do nothing: the threads end by themselves."""
+
+
+def _has_real_threads(executor: Executor) -> bool:
+    scheduler: Any = VirtualLock.scheduler
+    workers = executor._threads if isinstance(executor, ThreadPoolExecutor) else ()
+    return any(scheduler.end_of(worker) is None for worker in tuple(workers))
+
+
+def _hold_the_clock(sim: Simulation, *, until: asyncio.Future[Any]) -> None:
+    poller, hold = poller_of(sim), Hold()
+    watch = Watch(lambda: None, hold=lambda: None if until.get_loop().is_closed() else hold)
+    poller.add(watch)
+    until.add_done_callback(lambda _: poller.remove(watch))

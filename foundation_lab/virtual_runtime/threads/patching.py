@@ -29,6 +29,7 @@ from typing import Any, Final
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import MainProgramError
 from foundation_lab.simulation.kernel.waiting import trigger
+from foundation_lab.simulation.patching.anyio_workers import separate_anyio_workers
 from foundation_lab.simulation.patching.originals import PRIMITIVES, keep_trio_real, start_thread
 from foundation_lab.simulation.patching.patches import Patch, outermost, replaced
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
@@ -122,7 +123,12 @@ def virtual_threads(
 @outermost
 def thread_patches() -> Iterator[None]:
     """Replace threads, locks and pools during the block; threads are real without a scheduler."""
-    with replaced(_replacements()), replaced(PRIMITIVES.patches()), picklable_originals():
+    with (
+        separate_anyio_workers(),
+        replaced(_replacements()),
+        replaced(PRIMITIVES.patches()),
+        picklable_originals(),
+    ):
         yield
 
 
@@ -284,7 +290,21 @@ def _fresh_state(scheduler: ThreadScheduler) -> list[Patch]:
         (pools.ThreadPoolExecutor, "_counter", count().__next__),
         (pools, "_global_shutdown_lock", VirtualLock()),
         (pools, "_threads_queues", weakref.WeakKeyDictionary()),
+        *_fresh_thread_of_asgiref(),
     ]
+
+
+def _fresh_thread_of_asgiref() -> Iterator[Patch]:
+    """Replace the one thread of Django's `sync_to_async`, if a call in real time has started it."""
+    owner = getattr(sys.modules.get("asgiref.sync"), "SyncToAsync", None)
+    pool: Any = getattr(owner, "single_thread_executor", None)
+    if hasattr(pool, "_threads") and _has_only_real_workers(pool):
+        yield owner, "single_thread_executor", pools.ThreadPoolExecutor(1, pool._thread_name_prefix)
+
+
+def _has_only_real_workers(pool: Any) -> bool:
+    workers = tuple(pool._threads)
+    return bool(workers) and all(each.ident < FIRST_IDENT for each in workers)
 
 
 def _replacements() -> Iterator[Patch]:
@@ -325,9 +345,9 @@ def _patches_for_all_threads() -> Iterator[Patch]:
 
 
 def _submit(real: Any, pool: Any, /, *args: Any, **options: Any) -> Any:
-    workers, scheduler = tuple(pool._threads), _scheduler_here()
-    if workers and scheduler and all(each.ident < FIRST_IDENT for each in workers):
-        if len(workers) < pool._max_workers:
+    scheduler = _scheduler_here()
+    if scheduler and _has_only_real_workers(pool):
+        if len(pool._threads) < pool._max_workers:
             # A further worker would be virtual, and cannot share a queue with real ones.
             pool._work_queue, pool._threads = _PythonQueue(), set()
         elif scheduler.outside is None:

@@ -36,6 +36,7 @@ from foundation_lab.simulation.asyncio_loop.poller import (
     poller_of,
 )
 from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.patching.anyio_workers import separate_anyio_workers
 from foundation_lab.simulation.patching.dispatch import (
     FOLLOWERS,
     call_for_the_application,
@@ -134,7 +135,7 @@ class RealThreads(Hold):
 
         PARTICIPANTS[home] = self
         self.is_running, self.last_seen = True, _real_now()
-        with undone_by(leave), watched_starts(), self._patches:
+        with undone_by(leave), watched_starts(), separate_anyio_workers(), self._patches:
             for thread in tuple(_THREADS):
                 is_free = thread.is_idle and thread.home == home and not thread.owner.is_running
                 if is_free or thread.owner is self:
