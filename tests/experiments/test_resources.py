@@ -50,6 +50,16 @@ def sweep(model, vary=None, **options):
     return lab.sweep(model, vary, **{"seeds": 3, "workers": 0, "progress": False, **options})
 
 
+def test_numpy_without_its_source_of_entropy_warns_and_still_runs(monkeypatch):
+    def model(seed):
+        return np.random.random() + np.random.default_rng(seed).random()
+
+    expected = sweep(model).frame["value"].to_list()
+    monkeypatch.delattr(np.random.bit_generator, "randbits")
+    with pytest.warns(RuntimeWarning, match="numpy"):
+        assert sweep(model).frame["value"].to_list() == expected
+
+
 def test_seed_decides_every_generator_and_those_of_the_caller_continue():
     first = sweep(draws).frame
     random.random(), np.random.random()

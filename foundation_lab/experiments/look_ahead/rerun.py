@@ -18,6 +18,7 @@ from foundation_lab._user_code.own_code import is_own_module
 from foundation_lab.experiments.look_ahead import guard, model_copy
 from foundation_lab.experiments.reuse.inputs import unwatched
 from foundation_lab.experiments.running import warm
+from foundation_lab.experiments.running.import_path import ImportPath
 from foundation_lab.experiments.running.process import Process
 from foundation_lab.recording.work.later import suspects_in
 from foundation_lab.simulation.ending.look_ahead import Outlook, look_ahead
@@ -107,7 +108,7 @@ class _Request:
     seconds: float
     grace_seconds: float
     environment: dict[str, str] = field(default_factory=lambda: dict(os.environ))
-    path: list[str] = field(default_factory=lambda: [*sys.path])
+    path: ImportPath = field(default_factory=ImportPath.current)
     argv: list[str] = field(default_factory=lambda: [*sys.argv])
 
     def send_to(self, process: Process) -> Outlook:
@@ -117,7 +118,8 @@ class _Request:
     def _answer(self, scratch: Path) -> Outlook:
         os.environ.clear()
         os.environ.update(self.environment)
-        sys.path[:], sys.argv[:] = self.path, self.argv
+        sys.argv[:] = self.argv
+        self.path.install()
         guard.confine_to(scratch)
         modules = set(sys.modules)
         _exit_after(self.seconds + IMPORT_SECONDS)

@@ -2,6 +2,6 @@
 
 Start reading at `pool.py`. A `shipment` takes the model to a `worker`, and makes sure that the
 worker runs the code that the caller has; `pickler` and `structs` copy what it cannot import.
-Each local worker is a `process`, which stays `warm` for the next experiment on the same model.
-`seeding` makes the run of a function depend on its seed.
+Each local worker is a `process` with the caller's `import_path`, and stays `warm` for the next
+experiment on the same model. `seeding` makes the run of a function depend on its seed.
 """

@@ -19,6 +19,7 @@ from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
 from foundation_lab.experiments.reuse.inputs import WORKER_DEFAULTS
+from foundation_lab.experiments.running.import_path import ImportPath
 from foundation_lab.simulation.kernel.garbage import GC_THRESHOLD
 
 if TYPE_CHECKING:
@@ -32,6 +33,7 @@ _T = TypeVar("_T")
 _BOOTSTRAP: Final = (
     "import signal, sys; signal.signal(signal.SIGINT, signal.SIG_IGN); "  # the parent handles it
     "import pickle; sys.path[:], sys.argv[:], pipes = pickle.load(sys.stdin.buffer); "
+    "pickle.load(sys.stdin.buffer).install(); "
     f"from {__name__} import serve; serve(*pipes)"
 )
 
@@ -112,7 +114,8 @@ def _spawn(pipes: list[int]) -> _Child:
     command = [sys.executable, "-P", "-c", _BOOTSTRAP]
     child: Any = _Child(command, stdin=subprocess.PIPE, env=environment, **options)
     with suppress(OSError), child.stdin:  # the first call reports a failed start
-        pickle.dump((sys.path, sys.argv, pipes), child.stdin)
+        pickle.dump((sys.path, sys.argv, pipes), child.stdin)  # to import this package
+        pickle.dump(ImportPath.current(), child.stdin)
     return cast("_Child", child)
 
 

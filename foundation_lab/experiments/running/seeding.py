@@ -4,11 +4,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Final
 
 import numpy as np
 
+from foundation_lab.errors import warn_without_failing
 from foundation_lab.simulation.streams import Streams, replaced, stream_seed
 
 _LEGACY_SEEDS: Final = 2**32
@@ -25,7 +26,19 @@ def seeded(seed: int) -> Iterator[None]:
     streams, outer = Streams(seed), np.random.get_state()
     np.random.seed(stream_seed(seed, "model.numpy") % _LEGACY_SEEDS)
     try:
-        with streams.for_model(), replaced(np.random.bit_generator, "randbits", streams.entropy):
+        with streams.for_model(), _entropy_of_numpy(streams):
             yield
     finally:
         np.random.set_state(outer)
+
+
+def _entropy_of_numpy(streams: Streams) -> AbstractContextManager[None]:
+    """Return a block in which numpy seeds its new generators from the streams, if it allows it."""
+    if hasattr(np.random.bit_generator, "randbits"):  # not a public name
+        return replaced(np.random.bit_generator, "randbits", streams.entropy)
+    warn_without_failing(
+        f"with numpy {np.__version__}, a generator without a seed differs from run to run. If the "
+        "model creates one, pass it the seed: numpy.random.default_rng(seed)",
+        RuntimeWarning,
+    )
+    return nullcontext()

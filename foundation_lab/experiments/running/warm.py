@@ -10,6 +10,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.experiments.running.import_path import ImportPath
+
 if TYPE_CHECKING:
     from foundation_lab.experiments.reuse.fingerprint import Fingerprint
     from foundation_lab.experiments.running.process import Process
@@ -41,7 +43,15 @@ def key_for(model: Fingerprint) -> object:
     except OSError:
         return None
     environment = {**os.environ, "PYTEST_CURRENT_TEST": ""}
-    return model.digest, sources, outputs, environment, Path.cwd(), [*sys.path], [*sys.argv]
+    return (
+        model.digest,
+        sources,
+        outputs,
+        environment,
+        Path.cwd(),
+        ImportPath.current(),
+        [*sys.argv],
+    )
 
 
 def take(key: object) -> Process | None:
