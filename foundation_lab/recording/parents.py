@@ -242,7 +242,7 @@ def _by_row(marks: pl.DataFrame, parts: list[CallPart]) -> tuple[Any, Any, Any]:
     brackets = [signs.get(part.place, 0) * (kinds.index(part.kind.name) + 1) for part in parts]
     accepts = [part.kind.role == "queue" and part.place == "whole" for part in parts]
     resumes = [_resumes(part) for part in parts]
-    rows = np.append(marks["part"].to_numpy(), _NONE)
+    rows = np.append(marks["part"].to_numpy(), [_NONE])
     return (
         np.array([*brackets, 0], np.int16)[rows].data,
         np.array([*accepts, False])[rows].data,

@@ -92,7 +92,7 @@ class ResponsesQuestion(Question):
 
     def events(self, response: Json) -> list[Json]:
         """Return the events from ``response.created`` to ``response.completed``."""
-        begun = response | {
+        begun: Json = response | {
             "status": "in_progress",
             "output": [],
             "usage": None,

@@ -83,12 +83,14 @@ class Actors:
 
     @cached_property
     def _request_of_event(self) -> Array:
-        return np.append(_request_numbers(self.recording), -1)
+        return np.append(_request_numbers(self.recording), [-1])
 
 
 def _requesting_processes(spans: Spans, facts: Facts) -> Requesters | None:
     """Return the processes of a SimPy model as requesters; an item waits on its own behalf."""
-    processes = np.append(0, np.frombuffer(facts.requesters, np.uint32, len(facts.requesters) // 4))
+    processes = np.append(
+        [0], np.frombuffer(facts.requesters, np.uint32, len(facts.requesters) // 4)
+    )
     if spans.request.max(initial=0) >= len(processes):
         return None
     requests, carriers = np.frombuffer(facts.handovers, np.int32).reshape(-1, 2).T

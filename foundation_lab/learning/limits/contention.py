@@ -222,7 +222,7 @@ class _Work:
 
     def _count_others_at_work(self) -> Numbers:
         """Return how many other requests are at work just before each interval begins."""
-        before = np.append(0, self._at_work)
+        before = np.append([0], self._at_work)
         found = before[self._locate(self._begins)]
         # A request that has just ended one interval must not find itself.
         has_same_owner = np.diff(self._owners) == 0

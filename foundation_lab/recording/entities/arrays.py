@@ -58,7 +58,7 @@ class Timeline:
         own = keys(owners, times)
         order = np.argsort(own, kind="stable")
         self._keys = np.append(own[order], np.inf)
-        self._records = np.append(order if records is None else records[order], -1)
+        self._records = np.append(order if records is None else records[order], [-1])
 
     def at(self, owners: Array, times: Array) -> Array:
         """Return the first record of each owner at exactly a time; -1 if there is none."""

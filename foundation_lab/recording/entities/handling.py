@@ -129,7 +129,7 @@ def _started_for(recording: Recording) -> tuple[Array, Array, Array]:
     is_of_worker = is_worker[items.taker[item]] & ~is_worker[process]
     chosen = (item >= 0) & items.is_queued[item] & items.is_taken[item] & is_of_worker
     process, item = process[chosen], item[chosen]
-    return process, item, process != np.append(process[1:], 0)
+    return process, item, process != np.append(process[1:], [0])
 
 
 def _passed_at(recording: Recording) -> Array:

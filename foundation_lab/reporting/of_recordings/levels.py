@@ -124,5 +124,5 @@ def _to_the_end(
     times: pl.Series, levels: pl.Series, timeline: Timeline
 ) -> tuple[np.ndarray, np.ndarray]:
     """Return the points of steps whose last one lasts to the end of the recording."""
-    values = np.append(levels.to_numpy(), levels[-1]).astype(np.float64)
+    values = np.append(levels.to_numpy(), levels[-1:]).astype(np.float64)
     return timeline.at(np.append(times.to_numpy(), timeline.end)), values

@@ -297,5 +297,5 @@ def _rates(name: str, rows: pl.DataFrame, timeline: Timeline, width: float, colo
 def _levels(name: str, levels: pl.DataFrame, timeline: Timeline, colour: str, panel: int) -> Steps:
     """Return the `level` from each `time` on; the last one lasts to the end of the recording."""
     times = np.append(levels["time"].to_numpy(), timeline.end)
-    values = np.append(levels["level"].to_numpy(), levels["level"][-1]).astype(np.float64)
+    values = np.append(levels["level"].to_numpy(), levels["level"][-1:]).astype(np.float64)
     return Steps(name, timeline.at(times), values, colour, width=1, is_filled=True, panel=panel)

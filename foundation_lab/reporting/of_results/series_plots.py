@@ -328,7 +328,7 @@ class _Plot:
 
     def show_only(self, values: Numbers, panel: int) -> None:
         """Limit the axis of a panel to the range of some drawn values."""
-        values = np.append(values, 0) if self._axis.from_zero else values
+        values = np.append(values, [0]) if self._axis.from_zero else values
         room = _MARGIN * float(np.ptp(values))
         limits = float(values.min()) - room, float(values.max()) + room
         self.canvas.set_axes(panel, y=replace(self._axis, range=limits))

@@ -63,7 +63,7 @@ class Origins:
 
     def __init__(self, recording: Recording) -> None:
         self._recording = ref(recording)  # a strong reference would keep it in `_FOUND` forever
-        self.of_events = np.append(_first_of_each_id(recording), NO_EVENT)
+        self.of_events = np.append(_first_of_each_id(recording), [NO_EVENT])
         links = np.append(np.arange(len(recording)), NO_EVENT)
         unidentified = self._add_messages_without_ids(recording)
         links[unidentified] = self._outer_or_own(unidentified, self.anchors_before(unidentified))
