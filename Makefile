@@ -53,7 +53,7 @@ run:  ## run the first scenario
 
 check: static test  ## the static checks and the default tests
 
-release-check:  ## the release jobs: search, test-newer-all, coverage and verdicts; repeat it to resume
+release-check:  ## the release jobs: search, latest, test-newer-all, coverage and verdicts; repeat it to resume
 	.ci/release
 
 check-service: schema manual  ## the tests that concern a new service: make check-service NAME=hedge
@@ -114,7 +114,7 @@ test-light:  ## the light installation: its size, and the plugin in it
 test-downloads:  ## the tests that download public packages
 	CI=true $(BIN)pytest -q -n auto -m download $(WITHOUT_MANUAL) $$(grep -rl --include='test_*.py' mark.download tests)
 
-test-newer:  ## the interpreter-dependent tests and notebooks, on the newest Python for which all dependencies have wheels
+test-newer:  ## the interpreter-dependent tests and notebooks, on Python 3.14
 	.ci/pythons runtime 3.14
 
 test-newer-all:  ## all default tests and all notebooks on that Python
@@ -149,8 +149,8 @@ coverage-report:
 floors:  ## the installed package with the oldest Python and the lowest versions that are allowed
 	.ci/installed lowest-direct 3.11
 
-latest:  ## the same with the newest versions, on another Python: make latest PYTHON=3.13
-	.ci/installed highest $(or $(PYTHON),3.13)
+latest:  ## the same with the newest versions, without constraints.txt, on the newest Python or on PYTHON=3.13
+	.ci/installed highest $(or $(PYTHON),3.15)
 
 bench: core  ## the benchmarks: writes benchmarks/results.md
 	$(BIN)uv pip install --quiet --python $(BIN)python --no-deps --target build/peers looptime==0.9

@@ -15,13 +15,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [search, coverage, verdicts]
+        job: [search, latest, coverage, verdicts]
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.14"
+          python-version: | # the last one is the default; `latest` uses the other
+            3.15
+            3.14
       - run: make setup
       - run: .ci/release ${{ matrix.job }}
