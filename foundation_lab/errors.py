@@ -280,8 +280,8 @@ class MissingExtra(FoundationLabError, ImportError):
     """An optional dependency is not installed; the message ends with a command to install it."""
 
     @classmethod
-    def of(cls, module: str, extra: str) -> MissingExtra:
-        """Return the error for a missing `module` that the optional `extra` installs."""
+    def of(cls, module: str, extra: str | None = None) -> MissingExtra:
+        """Return the error for a missing `module`, and for the optional `extra` that has it."""
         from foundation_lab._commands.installation import missing  # noqa: PLC0415  (rarely needed)
 
         return cls(f"this needs {missing(module, extra)}")

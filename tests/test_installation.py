@@ -79,10 +79,17 @@ def test_command_for_windows_has_double_quotes(environment, monkeypatch):
     assert how_to_install("a>=1") == r'run: "C:\My Work\python.exe" -m pip install "a>=1"'
 
 
-@pytest.mark.parametrize("extra", sorted(EXTRAS.keys() - {"dev"}))
+@pytest.mark.parametrize("extra", sorted(EXTRAS.keys() - {"dev", "threads"}))
 def test_error_names_the_requirements_of_the_extra(environment, extra):
     environment("pip")
     assert sorted(words(str(MissingExtra.of("any", extra)))[4:]) == sorted(EXTRAS[extra])
+
+
+def test_error_names_a_missing_dependency_without_an_extra(environment):
+    environment("pip")
+    message = str(MissingExtra.of("greenlet"))
+    assert words(message)[4:] == ["greenlet"]
+    assert "extra" not in message
 
 
 def test_one_package_of_a_large_extra_can_be_named_alone(environment):

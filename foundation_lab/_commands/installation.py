@@ -23,14 +23,16 @@ _NAME = re.compile(r"[\w.-]+")
 _EXTRA = re.compile(r"""extra == ['"]([\w.-]+)['"]""")
 
 
-def missing(package: str, extra: str, *, alone: bool = False) -> str:
+def missing(package: str, extra: str | None = None, *, alone: bool = False) -> str:
     """Return the text that names a missing package and ends with the command that installs it.
 
     Args:
         package: The name under which the package is installed.
-        extra: The extra that contains it.
+        extra: The extra that contains it; ``None`` if every installation should have it.
         alone: Whether to leave out the other packages of the extra.
     """
+    if extra is None:
+        return f"the package {package!r}, which is not installed; {how_to_install(package)}"
     requirements = _requirements(extra)
     if alone:
         requirements = [each for each in requirements if _NAME.findall(each)[0] == package]

@@ -68,7 +68,7 @@ def summary_lines(reports: Iterable[Any], *, names_all: bool, has_budget: bool) 
             "short timer or connection"
         )
     if find_spec("greenlet") is None:
-        yield f"threads were not searched: they need {missing('greenlet', 'threads')}"
+        yield f"threads were not searched: they need {missing('greenlet')}"
     late = [test for test, one in verdicts.items() if one.is_cut and not (one.runs or one.problem)]
     if late:
         yield f"{counted(len(late), 'test')} passed, but no time was left for a disturbed run:"

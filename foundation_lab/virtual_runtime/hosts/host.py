@@ -270,7 +270,7 @@ class _Hosts:
                 "'virtual_time', or use the block 'with virtual_time(sim):'"
             )
             if find_spec("greenlet") is None:
-                message += f". Threads need {missing('greenlet', 'threads')}"
+                message += f". Threads need {missing('greenlet')}"
             raise RuntimeError(message)
         return cls.active
 

@@ -97,9 +97,9 @@ class ThreadScheduler:
 
     def __init__(self, sim: Simulation, *, blocks_loops: bool = False) -> None:
         try:
-            import greenlet  # noqa: PLC0415  (an extra)
+            import greenlet  # noqa: PLC0415  (virtual time also works without it)
         except ImportError:
-            raise MissingExtra.of("greenlet", "threads") from None
+            raise MissingExtra.of("greenlet") from None
         self.sim = sim
         self._blocks_loops = blocks_loops
         self.greenlet = greenlet

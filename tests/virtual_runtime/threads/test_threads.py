@@ -479,12 +479,12 @@ def test_a_running_simulation_is_refused() -> None:
     sim.run()
 
 
-def test_missing_greenlet_raises_an_error_that_names_the_extra(
+def test_missing_greenlet_raises_an_error_that_names_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setitem(sys.modules, "greenlet", None)
     with (
-        pytest.raises(MissingExtra, match="extra 'threads'"),
+        pytest.raises(MissingExtra, match="package 'greenlet'"),
         virtual_threads(Simulation(SEED)),
     ):
         pass

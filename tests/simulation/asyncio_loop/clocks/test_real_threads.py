@@ -225,11 +225,11 @@ def test_run_leaves_no_patches():
     [lambda: started(int).join(), lambda: asyncio.run(asyncio.to_thread(time.sleep, 1))],
     ids=["thread", "executor"],
 )
-def test_virtual_time_without_greenlet_names_the_extra(program):
+def test_virtual_time_without_greenlet_names_it(program):
     with (
         mock.patch("foundation_lab.virtual_runtime.virtual_time.find_spec", return_value=None),
         virtual_time(Simulation()),
-        pytest.warns(RuntimeWarning, match="extra 'threads'"),
+        pytest.warns(RuntimeWarning, match="package 'greenlet'"),
     ):
         program()
 
