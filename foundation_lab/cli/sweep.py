@@ -350,6 +350,7 @@ def gate(
     options = execution(
         context, scenario, overrides, seed, until, workers, scheduler, warm_up=warm_up
     )
+    options["out"] = None
     with reported():
         verdicts = lab.gate(
             given,
@@ -357,7 +358,7 @@ def gate(
             at_most=_pairs("--at-most", at_most),
             at_least=_pairs("--at-least", at_least),
             variant=variant,
-            **options | {"out": None},
+            **options,
         )
     for text_of, output in outputs.items():
         with output.written() as file:

@@ -117,7 +117,7 @@ def _count_users(scenario: Scenario) -> int | None:
         return None
     steps: list[Any] = [each for each in scenario.faults if each.kind == "load_step"]
     factor = math.prod(each.factor for each in steps if each.workload == USERS)
-    return max(round(loop.users * factor), 1)  # type: ignore[no-any-return]
+    return max(round(loop.users * factor), 1)
 
 
 def _with_users(scenario: Scenario, users: int) -> Scenario:

@@ -370,7 +370,7 @@ class _Comparison:
         ]
         first, last = min(each[0] for each in sides), max(each[-1] for each in sides)
         has_dates = first > last - first  # the clock of a simulation begins at 0
-        return np.concatenate(middles) - (first if has_dates else 0)
+        return np.asarray(np.concatenate(middles) - (first if has_dates else 0))
 
     def _values(
         self, measure: Measure, cells: np.ndarray, left: np.ndarray, group: np.ndarray, size: int

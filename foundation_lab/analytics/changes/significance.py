@@ -138,8 +138,8 @@ def _deviance(events: np.ndarray, trials: np.ndarray, share: np.ndarray) -> np.n
     from scipy.special import rel_entr  # noqa: PLC0415  (heavy)
 
     others = np.maximum(trials - events, 0)
-    halves: np.ndarray = rel_entr(events, trials * share) + rel_entr(others, trials * (1 - share))
-    return 2 * halves
+    halves = rel_entr(events, trials * share) + rel_entr(others, trials * (1 - share))
+    return np.asarray(2 * halves)
 
 
 def _log_ratio(values: np.ndarray) -> np.ndarray:

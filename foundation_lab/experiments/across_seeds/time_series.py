@@ -35,7 +35,8 @@ def time_series(results: Results, **options: Any) -> pl.DataFrame:
     repeats = repeat(results, partial(_of_run, **options))
     window = max(found.window for found in repeats.every)
     if any(found.window != window for found in repeats.every):  # each run chose its own
-        repeats = repeat(results, partial(_of_run, **options | {"window": window}))
+        options["window"] = window
+        repeats = repeat(results, partial(_of_run, **options))
     places, rows = [], []
     for place, by_seed in enumerate(repeats.by_setting):
         own = _combined([found.rows for found in by_seed.values()], window) if by_seed else []

@@ -63,7 +63,8 @@ def _install() -> None:
 
 
 def _audit(event: str, arguments: tuple[Any, ...]) -> None:  # noqa: C901  (a table)
-    match event, *arguments:
+    call: tuple[Any, ...] = event, *arguments
+    match call:
         case "open", path, _, flags:
             is_blocked = flags & (os.O_WRONLY | os.O_RDWR | os.O_CREAT) and _is_outside(path)
         case "os.mkdir", path, *_:

@@ -135,7 +135,7 @@ class LiveFigure:
         now = self._sim.now
         count = int(windows.of(now - windows.width / 2)) + 1
         edges = np.minimum(windows.edges[: count + 1], now)
-        return np.diff(edges).clip(_SHORTEST_WINDOW)
+        return np.asarray(np.diff(edges).clip(_SHORTEST_WINDOW))
 
     def _of_requests(self, seconds: Numbers) -> list[Line]:
         count = len(seconds)

@@ -100,8 +100,9 @@ class Restarter:
         if child.attempts == 0:
             child.delays, child.delay = self.delay.begin(), 0.0
         child.attempts += 1
-        child.delay = child.delays.delay(child.attempts, child.delay, self._delays)
-        return child.delay
+        delay: float = child.delays.delay(child.attempts, child.delay, self._delays)
+        child.delay = delay
+        return delay
 
     def _stop_others(self, child: SupervisedChild, then: Callable[[], object]) -> None:
         """Stop the other affected children, unless the restart was cancelled."""

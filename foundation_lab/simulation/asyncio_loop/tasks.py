@@ -179,7 +179,8 @@ class Future(asyncio.Future[Any]):
         try:
             return self._number
         except AttributeError:
-            self._number = next(self.get_loop().numbers)  # type: ignore[attr-defined]
+            numbers: Iterator[int] = self.get_loop().numbers  # type: ignore[attr-defined]
+            self._number = next(numbers)
             return self._number
 
 

@@ -377,7 +377,7 @@ def _running_medians(values: Numbers) -> Numbers:
     padded = np.concatenate([np.full(BASELINE - 1, np.inf), values])
     ordered = np.sort(padded[places[:, None] + np.arange(BASELINE)])
     counts = np.minimum(places + 1, BASELINE)
-    return np.asarray(ordered[places, (counts - 1) // 2] + ordered[places, counts // 2]) / 2
+    return np.asarray((ordered[places, (counts - 1) // 2] + ordered[places, counts // 2]) / 2)
 
 
 def _log_odds(share: float, count: float) -> float:
