@@ -23,6 +23,7 @@ PROGRAMS = (
     "queues",
     "recorded_queue",
     "emission",
+    "application",
     "hour",
     "services",
     "messages",

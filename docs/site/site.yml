@@ -14,6 +14,7 @@ nav:
       - start/explore.md
       - start/one_change.md
       - start/test_without_sleep.md
+      - start/own_application.md
       - start/find_a_race.md
       - start/report.md
       - start/simpy_clinic.md

@@ -77,7 +77,7 @@ class Backdrop(NamedTuple):
 
     Attributes:
         horizon: The first and the last second.
-        is_imported: Whether the run was read from files of other tools.
+        is_imported: Whether the run is of a real system, and so in real time.
         injected: A row of `FAULT_COLUMNS` for each start of a fault.
         cleared: Likewise, for each end.
     """
@@ -263,7 +263,7 @@ def backdrop_of(source: Any) -> Backdrop | None:
     if source not in _BACKDROPS:
         _BACKDROPS[source] = Backdrop(
             source._extent,
-            bool(source.facts.files),
+            not source.facts.is_simulated,
             _rows_of(source, fault.Injected.event_name, FAULT_COLUMNS),
             _rows_of(source, fault.Cleared.event_name, FAULT_COLUMNS[:3]),
         )
@@ -359,7 +359,7 @@ def _column(given: Any) -> pl.Series:
         codes = pl.Series(values.cat.codes.to_numpy(), dtype=pl.Int64)
         return _column(values.cat.categories).gather(codes.set(codes < 0, None))
     if isinstance(values.dtype, pd.SparseDtype):
-        values = values.sparse.to_dense()
+        values = values.sparse.to_dense()  # type: ignore[attr-defined]
     elif isinstance(values.dtype, pd.PeriodDtype):
         values = values.dt.start_time
     elif isinstance(values.dtype, pd.IntervalDtype) or _is_mixed(values):

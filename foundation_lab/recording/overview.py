@@ -16,8 +16,8 @@ if TYPE_CHECKING:
 
 
 def line(kind: str, facts: Facts, events: int, unit: str = "virtual seconds") -> str:
-    """Return one line: name, seed, number of events, duration and status; or an import's period."""
-    if facts.files:
+    """Return one line: name, seed, number of events, duration and status; or the real period."""
+    if not facts.is_simulated:
         sample = f", {sample_text(facts)}" if facts.sample_rate else ""
         return f"<{kind} {facts.name!r}: {events:,} events {period_text(facts)}{sample}>"
     return (
@@ -87,7 +87,7 @@ def page(
 
 
 def period_text(facts: Facts) -> str:
-    """Return the period of an import, or its length if it has no dates."""
+    """Return the period of real events, or its length if it has no dates."""
     if facts.start is None:
         return f"in {facts.until:g} seconds"
     return f"from {Clock.of(facts.start, facts.until).period(0, facts.until, date=True)}"

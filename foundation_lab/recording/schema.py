@@ -219,6 +219,7 @@ class Facts(msgspec.Struct, frozen=True):
             of a process, or the negative number of the put of an item.
         entities: How the processes and items of a SimPy model are related; ``None`` in recordings
             of version 0.6.0 and earlier.
+        is_of_application: Whether `lab.record` took the events from a real application.
     """
 
     name: str = "simulation"
@@ -253,6 +254,12 @@ class Facts(msgspec.Struct, frozen=True):
     whole_run: WholeRun | None = None
     entities: EntityFacts | None = None
     busy_ids: tuple[str, ...] = ()
+    is_of_application: bool = False
+
+    @property
+    def is_simulated(self) -> bool:
+        """Whether a simulation made the events, so that a seed repeats them."""
+        return not (self.files or self.is_of_application)
 
     @property
     def parameters(self) -> dict[str, Any]:

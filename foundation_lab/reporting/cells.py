@@ -110,7 +110,7 @@ def summary_cell(summary: Summary) -> str:
 
 def _headline(recording: Recording) -> str:
     facts = recording.facts
-    if facts.files:
+    if not facts.is_simulated:
         about = [overview.period_text(facts), *filter(None, [overview.sample_text(facts)])]
     else:
         is_model = is_simpy_model(recording.counts)

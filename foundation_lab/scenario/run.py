@@ -140,6 +140,10 @@ def require_scenario(facts: Facts) -> None:
             f"recording {facts.name!r} was imported from files; there is no model to run, but "
             "lab.learn makes one"
         )
+    if facts.is_of_application:
+        raise InvalidRecording(
+            f"recording {facts.name!r} is of a real application, so there is no model to run again"
+        )
     if facts.scenario is None:
         raise InvalidRecording(
             f"recording {facts.name!r} holds no scenario to run again: its model was written in "

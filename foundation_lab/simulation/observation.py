@@ -13,6 +13,7 @@ from foundation_lab.telemetry.application import receiving
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
+    from foundation_lab.recording.metrics.live import LiveSamples
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.metrics.metric import Metric
     from foundation_lab.telemetry.metrics.service import TelemetryService
@@ -22,9 +23,13 @@ class Observation:
     """What observes the runs of a simulation: application events and the telemetry service.
 
     The service and its ticks exist after the first call of `observe`.
+
+    Attributes:
+        is_running: Whether the simulation or one of its event loops is running.
     """
 
     def __init__(self, sim: Simulation) -> None:
+        self.is_running = False
         self._sim = sim
         self._service: TelemetryService | None = None
         self._ticks: Ticks | None = None
@@ -53,10 +58,12 @@ class Observation:
         """Observe a run in the block, whether it is one of the simulation or of an event loop."""
         if self._ticks is not None:
             self._ticks.resume()
+        was_running, self.is_running = self.is_running, True
         try:
             with receiving(self._sim.telemetry), self._sim._ending.running():
                 yield
         finally:
+            self.is_running = was_running
             if self._service is not None:
                 self._service.deliver()
 
@@ -64,7 +71,6 @@ class Observation:
         self, every: float, keep_for: float | None, keep_samples: int | None
     ) -> TelemetryService:
         from foundation_lab.recording.metrics.live import LiveSamples  # noqa: PLC0415  (numpy is heavy)
-        from foundation_lab.telemetry.metrics.service import TelemetryService  # noqa: PLC0415
 
         sim = self._sim
         limits = [] if keep_samples is None else [keep_samples]
@@ -76,9 +82,16 @@ class Observation:
             every,
             min(limits, default=None),
         )
-        self._service = TelemetryService(sim, samples)
-        self._ticks = Ticks(sim, every, self._service.tick)
+        self._service = self._serve(samples)
         return self._service
+
+    def _serve(self, samples: LiveSamples) -> TelemetryService:
+        """Return a new service, and start its ticks."""
+        from foundation_lab.telemetry.metrics.service import TelemetryService  # noqa: PLC0415
+
+        service = TelemetryService(self._sim, samples)
+        self._ticks = Ticks(self._sim, samples.every, service.tick)
+        return service
 
 
 class Ticks(InstantEndHook):

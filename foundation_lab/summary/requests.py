@@ -362,6 +362,8 @@ def _errors(recording: Recording, event: str) -> pl.DataFrame | None:
     field = next((name for name in ERROR_FIELDS if schema.get(name) == pl.String), None)
     if field is None:
         return None
+    if recording.facts.is_of_application and {"span_id", "kind"} <= schema.keys():
+        field = "kind"  # the type of a span's exception; its message may hold anything
     columns = ["sequence", "time", field]
     if recording.facts.files and "outcome" in schema:
         errors = _failed_calls(recording, event, field).select("service", *columns)

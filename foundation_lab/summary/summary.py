@@ -218,7 +218,8 @@ def summarise(recording: Recording | str | Path) -> Summary:
     recording = opened(recording)
     lazy = lazy_summary(recording)
     fields = {name: getattr(lazy, name) for name in Summary.__struct_fields__}
-    return Summary(**fields | {"run": msgspec.structs.replace(lazy.run, digest=recording.digest)})
+    fields["run"] = msgspec.structs.replace(lazy.run, digest=recording.digest)
+    return Summary(**fields)
 
 
 def lazy_summary(recording: Recording) -> Summary:
@@ -304,7 +305,7 @@ def run_of(
         end=end,
         events=len(source),
         digest=source.digest if digest is None else digest,
-        is_imported=bool(facts.files),
+        is_imported=not facts.is_simulated,
         is_simpy_model=events.simpy.is_simpy_model(source.counts),
         warm_up=facts.warm_up,
         defects=tuple(each.text for each in facts.defects),
@@ -358,7 +359,8 @@ class Run(msgspec.Struct, frozen=True):
         end: The end of the recording, in virtual seconds.
         events: Number of events.
         digest: The digest of the recording or the aggregates.
-        is_imported: Whether the events were read from files; seed and status then mean nothing.
+        is_imported: Whether the events were read from files or recorded from a real application;
+            seed and status then mean nothing.
         is_simpy_model: Whether times are in the unknown unit of a SimPy model, and not seconds.
         warm_up: The time from which the figures of a SimPy model count, if one was set.
         defects: The bugs and violated rules that were found at its end, as sentences.

@@ -19,6 +19,8 @@ from foundation_lab.telemetry.event import NAMESPACE, TEST_NAMESPACE, Event, cat
 LIKENESS = 0.75
 """Minimum similarity (0 to 1) at which a word counts as a misspelling of another."""
 
+_PREFIX = f"{NAMESPACE}."
+
 EventName = str | tuple[str, ...] | type[Event]
 """The accepted spellings of an event name."""
 
@@ -35,7 +37,7 @@ class OwnName(str):
     @property
     def short(self) -> str:
         """The name of the application's own event, which is never in the namespace."""
-        return str.__str__(self).removeprefix(f"{NAMESPACE}.")
+        return str.__str__(self).removeprefix(_PREFIX)
 
 
 def as_own_name(name: EventName) -> EventName:
@@ -43,8 +45,13 @@ def as_own_name(name: EventName) -> EventName:
     if isinstance(name, type):
         return name
     text = dotted(name)
-    is_reserved = text.startswith(f"{NAMESPACE}.") and text not in catalogue
-    return name if is_reserved or not is_own_name(text.replace("*", "a")) else OwnName(text)
+    is_reserved = text.startswith(_PREFIX) and text not in catalogue
+    return name if is_reserved else _own_name(text) or name
+
+
+@lru_cache(maxsize=1024)
+def _own_name(text: str) -> OwnName | None:
+    return OwnName(text) if is_own_name(text.replace("*", "a")) else None
 
 
 def is_own_name(text: str) -> bool:

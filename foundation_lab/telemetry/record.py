@@ -25,6 +25,8 @@ from foundation_lab.telemetry.pattern import EventName, OwnName, resolve
 _COMMON_ATTRIBUTES: Final = {name: name for name in RESERVED_FIELDS} | {"event": "name"}
 """The attribute of `Record` for each column that the event bus fills."""
 
+_RESERVED: Final = frozenset(RESERVED_FIELDS)
+_NUMBERS: Final = (int, float)
 _MISSING: Final = object()
 
 
@@ -103,22 +105,32 @@ def split_fields(
     """Return the measurements and the labels among the arguments of `emit`."""
     numbers: dict[str, Any] = {}
     labels: dict[str, Any] = {}
-    for name, group, into in (
-        ("measurements", measurements, numbers),
-        ("metadata", metadata, labels),
-    ):
-        if group is None:
-            continue
-        try:
-            into.update(group)
-        except (TypeError, ValueError):  # a field of this name, as in metadata="none"
-            into.clear()
-            fields = {name: group, **fields}
+    if measurements is not None:
+        fields = _take_group("measurements", measurements, numbers, fields)
+    if metadata is not None:
+        fields = _take_group("metadata", metadata, labels, fields)
+    sort_fields(fields, numbers, labels)
+    return numbers, labels
+
+
+def _take_group(
+    name: str, group: Any, into: dict[str, Any], fields: Mapping[str, Any]
+) -> Mapping[str, Any]:
+    """Copy a mapping, or else return `fields` with it as a field, as in ``metadata="none"``."""
+    try:
+        into.update(group)
+    except (TypeError, ValueError):
+        into.clear()
+        return {name: group, **fields}
+    return fields
+
+
+def sort_fields(fields: Mapping[str, Any], numbers: dict[str, Any], labels: dict[str, Any]) -> None:
+    """Add the fields that are numbers to `numbers`, and the others to `labels`."""
     for name, given in fields.items():
         value = plain(given) if hasattr(given, "dtype") else given
-        is_number = isinstance(value, int | float) and not isinstance(value, bool)
+        is_number = isinstance(value, _NUMBERS) and value.__class__ is not bool
         (numbers if is_number else labels)[name] = value
-    return numbers, labels
 
 
 def named_event(
@@ -128,22 +140,18 @@ def named_event(
 ) -> Event | AdHoc:
     """Return an event of the given name and fields; see `Telemetry.emit` for the errors."""
     numbers, labels = dict(measurements or {}), dict(metadata or {})
-    if isinstance(name, OwnName) and not _means_a_class(name, numbers | labels):
+    if isinstance(name, OwnName) and not _means_a_class(name, numbers, labels):
         full, cls = name.short, None
     else:
         full = resolve(name)
         cls = catalogue.get(full)
-    for key in numbers.keys() & labels.keys():
-        raise ValueError(f"field {key!r} of {full} is both a measurement and a label; give it once")
+    for key in numbers:
+        if key in labels:
+            raise ValueError(
+                f"field {key!r} of {full} is both a measurement and a label; give it once"
+            )
     if cls is None:
-        for key in (*numbers, *labels):
-            check_field_name(full, key)
-        for key, number in numbers.items():
-            if number is not None and not hasattr(number, "__float__"):
-                raise TypeError(
-                    f"measurement {key!r} of {full} is {number!r}; give a number, or a label: "
-                    f"metadata={{{key!r}: ...}}"
-                )
+        _check_own_fields(full, numbers, labels)
         return AdHoc(full, numbers, labels)
     given = {**numbers, **labels}
     attributes = attributes_of(cls)
@@ -156,11 +164,24 @@ def named_event(
         raise TypeError(f"{full}: {error}; its fields are {', '.join(attributes)}") from None
 
 
-def _means_a_class(name: OwnName, given: Mapping[str, Any]) -> bool:
+def _check_own_fields(name: str, numbers: dict[str, Any], labels: dict[str, Any]) -> None:
+    if not (_RESERVED.isdisjoint(numbers) and _RESERVED.isdisjoint(labels)):
+        for key in (*numbers, *labels):
+            check_field_name(name, key)
+    for key, number in numbers.items():
+        if number is not None and not hasattr(number, "__float__"):
+            raise TypeError(
+                f"measurement {key!r} of {name} is {number!r}; give a number, or a label: "
+                f"metadata={{{key!r}: ...}}"
+            )
+
+
+def _means_a_class(name: OwnName, numbers: dict[str, Any], labels: dict[str, Any]) -> bool:
     """Return whether a name is that of a user's class, or of a built-in one whose fields fit."""
     cls = catalogue.get(name)
     if cls is None or not cls.event_name.startswith(f"{NAMESPACE}."):
         return cls is not None
+    given = numbers | labels
     declared = {field.name: field for field in fields_of(cls)}
     required = {field.encode_name for field in msgspec.structs.fields(cls) if field.required}
     return required <= given.keys() <= declared.keys() and all(

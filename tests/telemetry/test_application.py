@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from opentelemetry.sdk.logs import LoggerProvider
 
-from foundation_lab import Simulation, telemetry
+from foundation_lab import Simulation, lab, telemetry
 from foundation_lab.errors import UnknownName
 from foundation_lab.telemetry import LogEvents, SpanEvents
 
@@ -150,3 +150,21 @@ def test_forwarding_without_the_api_names_the_extra(monkeypatch):
         monkeypatch.setitem(sys.modules, name, None)
     with pytest.raises(ImportError, match="extra 'opentelemetry'"):
         telemetry.forward_events()
+
+
+def test_spans_and_large_ids_are_forwarded_while_they_are_recorded(exported):
+    log = logging.Logger("shop")  # noqa: LOG001
+    log.addHandler(LogEvents())
+    with lab.record() as runs, telemetry.span("shop.checkout", correlation_id="r-1"):
+        assert telemetry.emit("shop.paid", order_id=2**63 + 1, node="web-1") == 1
+        log.warning("low stock")
+    start, paid, stop = (each.log_record for each in exported)
+    assert dict(paid.attributes) == {
+        "correlation_id": "r-1",
+        "node": "web-1",
+        "order_id": str(2**63 + 1),
+    }
+    assert (start.event_name, stop.event_name) == ("shop.checkout.start", "shop.checkout.stop")
+    assert stop.attributes["span_id"] == start.attributes["span_id"]
+    assert stop.attributes["duration"] >= 0
+    assert len(runs[0]) == 4

@@ -68,7 +68,8 @@ class TwoRuns:
         self._strictness = _critical_t(confidence) / _critical_t(_USUAL_CONFIDENCE)
         self._own_faults = _faults_only_of(before, after), _faults_only_of(after, before)
         self.pairs = compare(*self._ledgers)
-        self._is_replay = before.facts.seed == after.facts.seed
+        self._has_seeds = before.facts.is_simulated and after.facts.is_simulated
+        self._is_replay = self._has_seeds and before.facts.seed == after.facts.seed
         self._table = StreamTable(self.pairs, before, after)
         risk = (1 - confidence) * (_REPLAY_RISK if self._is_replay else _OTHER_SEED_RISK)
         self._effects = effects_of(list(self._table.pairs), measures, 1 - risk)
@@ -181,10 +182,11 @@ class TwoRuns:
         moves = [move for move in moves if not (move.row.period and move.gist in overall)]
         write = Formatter(self._runs[1].clock, self._in_model_time)
         first, second = (run.facts.seed for run in self._runs)
+        seeds = f"seed {first}" if self._is_replay else f"seeds {first} and {second}"
         return replace(
             Overview.of(rows, self._effects, moves, write),
             edits=changed_settings(*self._runs) if self._is_replay else "",
-            scope=f"seed {first}" if self._is_replay else f"seeds {first} and {second}",
+            scope=seeds if self._has_seeds else "",
         )
 
     def _of_streams(

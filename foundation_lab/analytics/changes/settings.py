@@ -38,8 +38,9 @@ def is_same_model(before: Facts, after: Facts) -> bool:
 
 
 def replay_of(run: Recording, replay: Recording, *, differs: bool) -> Replay | None:
-    """Return how one run replays another; ``None`` if their seeds differ."""
-    if run.facts.seed != replay.facts.seed:
+    """Return how one run replays another; ``None`` unless they have the same seed."""
+    has_seeds = run.facts.is_simulated and replay.facts.is_simulated
+    if not has_seeds or run.facts.seed != replay.facts.seed:
         return None
     return Replay(replay.facts.seed, plain(changed_settings(run, replay)), differs)
 

@@ -176,7 +176,7 @@ def _of_run(run: Recording, query: Query) -> Source:
         last = max(float(stream.pieces.start.max()) for stream in streams)
     found = [subject.between((run.horizon[0], last), first, math.inf) for subject in found]
     write = Formatter(run.clock, is_simpy_model(run.counts))
-    seed = None if run.facts.files else run.facts.seed
+    seed = run.facts.seed if run.facts.is_simulated else None
     on_open_work = omitted or filter(None, [caution_on(estimates_in(run))])
     defects = (defect.text for defect in run.facts.defects)
     cautions = (*on_open_work, *defects, *cautions_on_journeys(run, streams))

@@ -89,6 +89,7 @@ def _page(card: Card, run: Run, sections: Iterable[Section]) -> Text:
             page.append(f"\n{section.table.text(width)}")
             add_line(section.note, "dim")
     page.append("\n")
-    add_line(f"{run.name} · seed {run.seed} · {run.length} · {run.events:,} events · {run.status}")
+    seed = "" if run.is_imported else f"seed {run.seed} · "
+    add_line(f"{run.name} · {seed}{run.length} · {run.events:,} events · {run.status}")
     add_line(run.call and f"made by {run.call}")
     return page

@@ -9,6 +9,8 @@ import msgspec
 import polars as pl
 
 from foundation_lab.recording.schema import TableFacts
+from foundation_lab.recording.storage.dtypes import KINDS
+from foundation_lab.recording.storage.large_integers import NumericField
 from foundation_lab.recording.traces.attributes import MAX_COLUMNS
 from foundation_lab.telemetry.event import RESERVED_FIELDS
 
@@ -36,7 +38,9 @@ def table_of_event(rows: pl.DataFrame) -> tuple[pl.DataFrame, TableFacts]:
         types = {type(value) for value in values if value is not None}
         if types <= {int, float}:
             units[name] = _NO_UNIT
-            columns.append(pl.Series(name, values, pl.Float64, strict=False))
+            field = NumericField("float")
+            field.add(values)
+            columns.append(pl.Series(name, values, KINDS[field.kind("float")], strict=False))
         elif types == {bool}:
             columns.append(pl.Series(name, values, pl.Boolean))
         else:

@@ -143,4 +143,4 @@ class ProbeTrack(GaugeTrack):
         exposed.levels.put(last, np.array([[float(self.read())]]))
 
 
-_TYPES = {"str": str, "bool": bool, "int": int, "float": float}
+_TYPES = {"str": str, "bool": bool, "int": int, "uint": int, "float": float}

@@ -10,7 +10,7 @@ import polars as pl
 
 from foundation_lab.recording.aggregates.tally import FLAGS, Texts, values_of
 from foundation_lab.recording.metrics.rows import Rows, Wanted
-from foundation_lab.recording.storage.columns import NO_INT, NULLS
+from foundation_lab.recording.storage.columns import NULLS, NUMBERS
 from foundation_lab.recording.storage.dtypes import KINDS
 
 if TYPE_CHECKING:
@@ -109,21 +109,22 @@ class NewRows:
             return Texts(values_of(column, begin), self._recorder.codebook.texts)
         if column is not None and column.kind == "bool":
             return Texts(values_of(column, begin), FLAGS)
-        if column is None or column.kind != "int":
+        if column is None or column.kind not in {"int", "uint"}:
             return Texts(np.full(table.packed - begin, -1), ())
         numbers, codes = np.unique(values_of(column, begin), return_inverse=True)
         texts = list(map(str, numbers.tolist()))
-        return Texts(np.where(numbers == NO_INT, -1, np.arange(len(numbers)))[codes], texts)
+        is_null = numbers == NULLS[column.kind]
+        return Texts(np.where(is_null, -1, np.arange(len(numbers)))[codes], texts)
 
 
 def _numbers(table: Table, field: str, begin: int) -> Floats:
     column = table.columns.get(field)
-    if column is None or column.kind not in {"float", "int"}:
+    if column is None or column.kind not in NUMBERS:
         return np.full(table.packed - begin, np.nan)
     if column.kind == "float":
         return values_of(column, begin)  # type: ignore[no-any-return]
     numbers = values_of(column, begin)
-    return np.where(numbers == NO_INT, np.nan, numbers)
+    return np.where(numbers == NULLS[column.kind], np.nan, numbers)
 
 
 def _series(column: Column, begin: int, texts: list[str]) -> pl.Series:

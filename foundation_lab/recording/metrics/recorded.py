@@ -81,4 +81,5 @@ def own_field(name: str, kind: type, unit: str | None) -> Field:
     return Field(name=name, attribute=name, type=kind, optional=True, unit=unit)
 
 
-_TYPES: dict[Any, type] = {pl.String: str, pl.Boolean: bool, pl.Int64: int, pl.Float64: float}
+_TYPES: dict[Any, type] = {pl.String: str, pl.Boolean: bool, pl.Float64: float}
+_TYPES |= {pl.Int64: int, pl.UInt64: int}

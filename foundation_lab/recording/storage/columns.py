@@ -21,6 +21,7 @@ from foundation_lab.errors import FoundationLabError
 NO_CODE: Final = 2**32 - 1
 NO_FLAG: Final = -1
 NO_INT: Final = -(2**63)
+NO_UINT: Final = 0xF1E2_D3C4_B5A6_9787  # an arbitrary number, because 2**64 - 1 is a common value
 NO_FLOAT: Final = math.nan
 
 TYPE_ERRORS: Final = (TypeError, OverflowError, ValueError, struct.error)
@@ -119,7 +120,8 @@ class Column:
     """One typed column.
 
     Args:
-        kind: ``float``, ``int``, ``bool``, ``str``, ``list`` (of strings) or ``json`` (a mapping).
+        kind: ``float``, ``int``, ``uint``, ``bool``, ``str``, ``list`` (of strings) or ``json`` (a
+            mapping).
         codebook: Assigns codes to strings.
         optional: Whether ``None`` is allowed.
 
@@ -164,6 +166,14 @@ class Column:
         """Remove the values from `rows` on."""
         self.values.truncate(rows)
         self.missing = [row for row in self.missing if row < rows]
+
+    def converted(self, kind: str) -> Column:
+        """Return a copy of an optional numeric column as another numeric kind."""
+        null, convert = NULLS[self.kind], float if kind == "float" else int
+        numbers = memoryview(self.values.read()).cast(self.values.typecode)  # type: ignore[call-overload]
+        column = Column(kind, self._codebook, optional=True)
+        column.extend([None if n == null or math.isnan(n) else convert(n) for n in numbers])
+        return column
 
     def freeze(self, value: Any) -> Any:
         """Return a copy of a mutable value, as text.
@@ -289,8 +299,11 @@ def canonical_json(value: Any) -> str:
     )
 
 
-_TYPECODES = {"float": "d", "int": "q", "bool": "b", "str": "I", "list": "I", "json": "I"}
-NULLS = {"float": NO_FLOAT, "int": NO_INT, "bool": NO_FLAG}
+_TYPECODES = {"float": "d", "int": "q", "uint": "Q", "bool": "b"}
+_TYPECODES |= dict.fromkeys(("str", "list", "json"), "I")
+NULLS = {"float": NO_FLOAT, "int": NO_INT, "uint": NO_UINT, "bool": NO_FLAG}
+NUMBERS: Final = frozenset({"float", "int", "uint"})
+"""The kinds of numeric columns."""
 _KINDS = {float: "float", int: "int", bool: "bool", str: "str", tuple: "list", dict: "json"}
 _NAMES = ("float", "int", "bool", "str", "tuple[str, ...]", "dict[str, Any]")
 _FLAGS = frozenset({True, False, None})

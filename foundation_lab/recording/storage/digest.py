@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 _KINDS = {
     pl.Float64: b"float",
     pl.Int64: b"int",
+    pl.UInt64: b"uint",
     pl.Boolean: b"bool",
     pl.String: b"text",
     pl.List: b"list",
@@ -146,8 +147,8 @@ class _ColumnHash:
             self._content.update(_joined(series))
         elif series.dtype == pl.Float64:
             self._content.update(_floats(series.to_numpy()))
-        else:
-            self._content.update(_integers(series.cast(pl.Int64).to_numpy()))
+        else:  # unsigned integers wrap around
+            self._content.update(_integers(series.to_numpy()))
 
     def digest(self, all_rows: hashlib._Hash) -> bytes:
         parts = (self._valid or all_rows, self._items, self._lengths, self._content)

@@ -20,6 +20,7 @@ SPINE: dict[str, pl.DataType] = {
 KINDS: dict[str, pl.DataType] = {
     "float": pl.Float64(),
     "int": pl.Int64(),
+    "uint": pl.UInt64(),
     "bool": pl.Boolean(),
     "str": pl.String(),
     "list": pl.List(pl.String()),

@@ -11,7 +11,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.recording.schema import STAMPS
-from foundation_lab.recording.storage.columns import NO_CODE, NO_FLAG, NO_INT
+from foundation_lab.recording.storage.columns import NO_CODE, NO_FLAG, NULLS
 from foundation_lab.recording.storage.digest import Plain, digest_of
 from foundation_lab.recording.storage.dtypes import KINDS, SPINE
 from foundation_lab.recording.storage.forks import require_threads
@@ -307,8 +307,8 @@ class Rows:
         match kind:
             case "float":
                 return _floats(values) if optional else pl.Series(values)
-            case "int":
-                return _integers(values, null=NO_INT) if optional else pl.Series(values)
+            case "int" | "uint":
+                return _integers(values, null=int(NULLS[kind])) if optional else pl.Series(values)
             case "bool":
                 flags = pl.Series(values)
                 return pl.select(pl.when(flags != NO_FLAG).then(flags == 1)).to_series()

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Protocol
 
-import msgspec
 import polars as pl
 
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.recording.schema import STAMPS, TableFacts
+from foundation_lab.recording.storage.dtypes import KINDS
 from foundation_lab.recording.storage.forks import require_threads
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
     from pathlib import Path
 
     from foundation_lab.recording.recorder import Recorder
@@ -124,17 +125,23 @@ class FramePart:
 
 
 class FolderPart:
-    """Rows in the Parquet files of a folder."""
+    """Rows in the Parquet files of a folder.
+
+    Attributes:
+        dtypes: By event name, the types to which columns are cast when they are read.
+    """
+
+    dtypes: Mapping[str, Mapping[str, pl.DataType]] = MappingProxyType({})
 
     def __init__(self, folder: Path, tables: dict[str, TableFacts]) -> None:
         self.folder = folder
         self.tables = tables
 
-    @classmethod
-    def spilled(cls, folder: Path) -> FolderPart:
-        """Return the rows that `write_part` wrote."""
-        facts = (folder / "part.json").read_bytes()
-        return cls(folder, msgspec.json.decode(facts, type=dict[str, TableFacts]))
+    def with_dtypes(self, dtypes: Mapping[str, Mapping[str, pl.DataType]]) -> FolderPart:
+        """Return the same rows with other `dtypes`."""
+        part = FolderPart(self.folder, self.tables)
+        part.dtypes = dtypes
+        return part
 
     def spine(self) -> pl.LazyFrame:
         """Return the spine."""
@@ -146,7 +153,11 @@ class FolderPart:
 
     def table(self, name: str) -> pl.LazyFrame:
         """Return the table of an event."""
-        return scan(table_path(self.folder, name))
+        rows = scan(table_path(self.folder, name))
+        if dtypes := self.dtypes.get(name):
+            stored = rows.collect_schema()
+            return rows.cast({field: dtypes[field] for field in dtypes if field in stored})
+        return rows
 
     def frame(self, name: str, columns: Sequence[str] | None = None) -> pl.LazyFrame:
         """Return the table of an event with the columns of `Recording.frame`, or some of them."""
@@ -172,25 +183,26 @@ def scan(path: Path) -> pl.LazyFrame:
     return pl.scan_parquet(path, glob=False)
 
 
-def write_part(recorder: Recorder, folder: Path) -> None:
-    """Write the rows that a recorder has in memory to a new folder."""
-    write_rows(MemoryPart(recorder), folder)
-
-
 def write_rows(part: Part, folder: Path) -> FolderPart:
     """Write the rows of a part to a new folder, and return them as they are there."""
     (folder / "events").mkdir(parents=True)
     part.spine().collect().write_parquet(spine_path(folder))
     for name in part.tables:
         part.table(name).collect().write_parquet(table_path(folder, name))
-    (folder / "part.json").write_bytes(msgspec.json.encode(part.tables))
     return FolderPart(folder, part.tables)
 
 
 def parts_of(recorder: Recorder) -> list[Part]:
     """Return the rows of a recorder in order: parts on disk, then those in memory."""
     recorder.flush()  # may write a further part to disk
-    return [*recorder.parts, MemoryPart(recorder)]
+    # A column may have changed its type since the earlier parts were written.
+    dtypes = {
+        name: {field: KINDS[table.columns[field].kind] for field in table.converted}
+        for name, table in recorder.tables.items()
+        if table.converted
+    }
+    earlier = (p.with_dtypes(dtypes) if isinstance(p, FolderPart) else p for p in recorder.parts)
+    return [*earlier, MemoryPart(recorder)]
 
 
 def spine_path(folder: Path) -> Path:

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.recording.replay import event_factory
 from foundation_lab.recording.schema import STAMPS
-from foundation_lab.recording.storage.columns import NO_CODE, NULLS
+from foundation_lab.recording.storage.columns import NO_CODE, NULLS, NUMBERS
 from foundation_lab.recording.storage.tables import RANDOM_ID
 from foundation_lab.telemetry.record import Record
 
@@ -67,7 +67,7 @@ class PlainRows:
             place = STAMPS.index(field)
             return list(dict.fromkeys(self._stamps(row)[place] for row in self._sequences(name)))
         column = self._tables[name].columns[field]
-        if column.kind in {"float", "int"} and not column.optional and not column.missing:
+        if column.kind in NUMBERS and not column.optional and not column.missing:
             return list(dict.fromkeys(_numbers(column.values)))  # each stands for itself
         stored = dict.fromkeys(_stored(column, range(len(column))))
         return [self._value(column, number) for number in stored]
@@ -121,7 +121,7 @@ class PlainRows:
         return list(accumulate(map(RANDOM_ID.__eq__, codes)))
 
     def _value(self, column: Column, number: Any) -> Any:
-        if number is None or column.kind in {"float", "int"}:
+        if number is None or column.kind in NUMBERS:
             return number
         if column.kind == "bool":
             return bool(number)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from msgspec.structs import astuple
 
 from foundation_lab._core import accelerated
+from foundation_lab.errors import warn_without_failing
 from foundation_lab.recording.storage.columns import (
     NO_CODE,
     TYPE_ERRORS,
@@ -17,6 +19,7 @@ from foundation_lab.recording.storage.columns import (
     kind_of,
     kind_of_value,
 )
+from foundation_lab.recording.storage.large_integers import NumericField
 from foundation_lab.telemetry.event import Event, call_part_of, field_values, fields_of, subject_of
 from foundation_lab.telemetry.record import AdHoc
 
@@ -53,6 +56,7 @@ class Table:
         subject: The text field that fills the spine's ``service`` column, if any.
         mutable: The positions of fields with mutable values (lists and mappings).
         call_part: The part of the event in a call, if any.
+        converted: The numeric fields whose column has changed its kind; see `large_integers`.
 
     Raises:
         TypeError: A field of the class is not marked, or has a type that no column supports, or
@@ -71,6 +75,8 @@ class Table:
         self.subject: str | None = None
         self.mutable: tuple[int, ...] = ()
         self.call_part = None if cls is None else call_part_of(cls)
+        self.converted: set[str] = set()
+        self._numeric: dict[str, NumericField] = {}
         self.begin(codebook)
         if cls is None:
             return
@@ -151,25 +157,51 @@ class Table:
         return mismatches
 
     def _add_untyped(self, batch: list[AdHoc]) -> list[TypeMismatch]:
+        rows = [event.measurements | event.metadata for event in batch]
+        new_fields = set().union(*rows) - self.columns.keys()
+        if any(row.get(name) is not None for name in new_fields for row in rows):
+            self._add_columns(batch)
         mismatches = []
-        for row, event in enumerate(batch, self.packed):
-            for values, is_number in ((event.measurements, True), (event.metadata, False)):
-                for name, value in values.items():
-                    if value is not None:
-                        self._open(name, value, is_number=is_number).pad(row)
-                        mismatches += self._add_value(name, value)
-        for column in self.columns.values():
-            column.pad(self.packed + len(batch))
-        return mismatches
+        for name in self.columns:
+            values = [row.get(name) for row in rows]
+            if name in self._numeric:
+                self._make_room(name, values)
+            try:
+                self.columns[name].extend(values)
+            except TYPE_ERRORS:
+                for value in values:
+                    mismatches += self._add_value(name, value)
+        return sorted(mismatches, key=attrgetter("row"))
 
-    def _open(self, name: str, value: Any, *, is_number: bool) -> Column:
-        column = self.columns.get(name)
-        if column is None:
-            kind = "float" if is_number else kind_of_value(value)
-            column = self.columns[name] = Column(kind, self._codebook, optional=True)
-            if is_number:
-                self.units[name] = "1"
-        return column
+    def _add_columns(self, batch: list[AdHoc]) -> None:
+        """Add a column for each new field; its first value decides the kind."""
+        for event in batch:
+            for fields, is_number in ((event.measurements, True), (event.metadata, False)):
+                for name, value in fields.items():
+                    if value is None or name in self.columns:
+                        continue
+                    kind = "float" if is_number else kind_of_value(value)
+                    self.columns[name] = Column(kind, self._codebook, optional=True)
+                    self.columns[name].pad(self.packed)
+                    if is_number:
+                        self.units[name] = "1"
+                    if is_number or kind == "int":
+                        self._numeric[name] = NumericField(kind)
+
+    def _make_room(self, name: str, values: list[Any]) -> None:
+        """Change the kind of a numeric column if it would round some of these values."""
+        field, column = self._numeric[name], self.columns[name]
+        was_rounded = field.is_rounded
+        field.add(values)
+        if (kind := field.kind(column.kind)) != column.kind:
+            self.columns[name] = column.converted(kind)
+            self.converted.add(name)
+        if field.is_rounded and not was_rounded:
+            warn_without_failing(
+                f"field {name!r} of {self.name} is stored as a float, which rounds its large "
+                "integers: it also has floats, or needs more than 64 bits. Pass ids as strings",
+                RuntimeWarning,
+            )
 
     def _add_value(self, name: str, value: Any) -> list[TypeMismatch]:
         column = self.columns[name]
@@ -184,7 +216,7 @@ class Table:
 def _as_untyped(event: Event | AdHoc) -> AdHoc:
     """Return an event as one without a class; lists and mappings are converted to text."""
     if isinstance(event, AdHoc):
-        if all(isinstance(value, _SCALARS) for value in event.metadata.values()):
+        if _EXACT_SCALARS.issuperset(map(type, event.metadata.values())):
             return event
         labels = {name: _frozen(value) for name, value in event.metadata.items()}
         return AdHoc(event.event_name, event.measurements, labels)
@@ -204,6 +236,7 @@ def _frozen(value: Any) -> Any:
 
 
 _SCALARS = (str, int, float, type(None))
+_EXACT_SCALARS = frozenset({*_SCALARS, bool})
 
 
 # -- Emitters --------------------------------------------------------------------------------------
@@ -304,7 +337,8 @@ class EmitterTable:
     def _correlation(self, text: str | None) -> int:
         if text is None:
             return NO_CODE
-        if (packed := _as_random_ids([text])) is None:
+        may_be_random = isinstance(text, str) and len(text) == 32
+        if not may_be_random or (packed := _as_random_ids([text])) is None:
             return self._code(text)
         self.random_ids += packed
         return RANDOM_ID

@@ -1,4 +1,4 @@
-"""What pages show of imported telemetry, so that a report can be passed on.
+"""What pages show of real telemetry, so that a report can be passed on.
 
 No list of forbidden names can be complete. So a page shows the values of a field only if its name
 is that of a known label, or if the user named it in `keep_fields`. Errors and operations must be
@@ -13,6 +13,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.recording.texts.field_names import is_private, words_of
+from foundation_lab.recording.texts.secrets import without_secrets
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -99,7 +100,7 @@ def is_shown(field: str, facts: Facts | None) -> bool:
     """
     if facts is None:
         return is_label(field)
-    return not facts.files or is_label(field) or is_named(field, facts.keep_fields)
+    return facts.is_simulated or is_label(field) or is_named(field, facts.keep_fields)
 
 
 def is_shown_of_metric(label: str, facts: Facts) -> bool:
@@ -147,7 +148,11 @@ def shown_error(error: str) -> str:
 
 def shown_errors(errors: pl.Series, facts: Facts) -> pl.Series:
     """Return a column of errors as pages show them; those of a simulation stay as they are."""
-    return each_shown(errors, shown_error) if facts.files else errors
+    if facts.is_simulated:
+        return errors
+    if facts.is_of_application:  # an import has removed them already
+        errors = each_shown(errors, without_secrets)
+    return each_shown(errors, shown_error)
 
 
 def each_shown(texts: pl.Series, shown: Callable[[str], str]) -> pl.Series:

@@ -376,6 +376,8 @@ def obstacle_to_derived_work(recording: Recording, kind: Kind = JOURNEYS) -> str
     """Return why a recording cannot have a `DERIVED` kind of work, and the remedy."""
     if recording.facts.files:
         return "they need a simulated run; for imported traces, use analytics.journeys"
+    if recording.facts.is_of_application:
+        return "they need a simulated run; lab.percentiles shows the latency of each span"
     if has_entities(recording) and kind == JOURNEYS and recording.facts.entities is None:
         return "an earlier version made this recording; record the model again"
     if whole_run(recording).facts.whole_run is not None:

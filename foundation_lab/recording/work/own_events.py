@@ -79,7 +79,16 @@ def own_work_of(recording: Recording) -> dict[str, OwnWork]:
     }
     timed = [name for name, each in schemas.items() if each.get("duration", pl.Null()).is_numeric()]
     of_spans = [name for name, each in schemas.items() if "span_id" in each]
-    return own_work_among(recording.counts, timed, of_spans)
+    found = own_work_among(recording.counts, timed, of_spans)
+    if not recording.facts.is_of_application:
+        return found
+    # Users wait for the outermost spans, so those are an application's main work.
+    inner = {
+        name
+        for name, work in found.items()
+        if "parent_span_id" in schemas.get(work.start or "", ())
+    }
+    return dict(sorted(found.items(), key=lambda item: item[0] in inner))
 
 
 def states_outcomes(recording: Recording, work: OwnWork) -> bool:

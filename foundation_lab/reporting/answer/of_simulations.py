@@ -129,7 +129,8 @@ def _without_faults(evidence: Evidence) -> Card:
     if _does_nothing(evidence):
         return Card("no request took any time or called a service; call services with `yield from`")
     card = evidence.analysis(api.percentiles)._card.without_advice()
-    footer = [*card.footer, "no fault was injected"]
+    is_simulated = evidence.recording.facts.is_simulated
+    footer = [*card.footer, "no fault was injected"] if is_simulated else card.footer
     return replace(card, footer=footer, findings=unannounced(evidence.recording))
 
 

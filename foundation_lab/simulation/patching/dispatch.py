@@ -52,9 +52,11 @@ _TESTED_VERSION: Final = "3.6"
 
 IN_REAL_TIME: Final = TOOLS | {
     *("subprocess", "multiprocessing.connection", "multiprocessing.queues", __name__),
+    "foundation_lab.lab.application",
     "foundation_lab.output.progress",
     "foundation_lab.simulation.asyncio_loop.poller",
     "foundation_lab.telemetry.metrics.service",
+    "foundation_lab.testing.following.real_time",
     "foundation_lab.testing.watchdog",
 }
 """Packages and modules that always get the real clock."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 import sys
 import warnings
 from collections.abc import Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, Final
 
@@ -36,8 +36,10 @@ class Recordings(Sequence["Recording"]):
     Within the block, these are the recordings so far.
     """
 
-    def __init__(self, name: str, seed: int, warm_up: float | None) -> None:
-        self._new_run = partial(Run, name=name, seed=seed, warm_up=warm_up)
+    def __init__(
+        self, name: str, seed: int, warm_up: float | None, row_limit: int | None = None
+    ) -> None:
+        self._new_run = partial(Run, name=name, seed=seed, warm_up=warm_up, row_limit=row_limit)
         self._runs: list[Run] = []
         self._final: list[Recording] | None = None
 
@@ -48,7 +50,10 @@ class Recordings(Sequence["Recording"]):
         if isinstance(index, slice):
             return [self[place] for place in range(len(self))[index]]
         if not len(self):
-            raise IndexError("no SimPy model was recorded; create and run it within the block")
+            raise IndexError(
+                "no SimPy model was recorded, and no application emitted an event; create and run "
+                "the model within the block"
+            )
         return self._runs[index].recording() if self._final is None else self._final[index]
 
     def __repr__(self) -> str:
@@ -64,10 +69,14 @@ _RUNS: Final[dict[int, Run]] = {}
 _WRAPPERS: Final = ExitStack()
 
 
-@contextmanager
-def recorded(name: str, seed: int, warm_up: float | None) -> Iterator[Recordings]:
+def recorded(name: str, seed: int, warm_up: float | None) -> AbstractContextManager[Recordings]:
     """Record the SimPy models that are created in the block; see `foundation_lab.lab.record`."""
-    block = Recordings(name, seed, warm_up)
+    return recorded_in(Recordings(name, seed, warm_up))
+
+
+@contextmanager
+def recorded_in(block: Recordings) -> Iterator[Recordings]:
+    """Like `recorded`, with recordings that exist already."""
     outer = set(_RUNS)
     if not _BLOCKS:
         _wrap_classes()
@@ -165,6 +174,8 @@ def _starting_in_simulation(start: Callable[..., Any]) -> Callable[..., Any]:
 
 def _running(run_model: Callable[..., Any]) -> Callable[..., Any]:
     def run(env: Any, *arguments: Any, **options: Any) -> Any:
+        if id(env) not in _RUNS and _only_keeps_time(env):
+            return run_model(env, *arguments, **options)
         if id(env) not in _RUNS and _has_parts_to_record(env):
             message = (
                 "the resources and processes of this environment are not recorded, because they "
@@ -182,6 +193,14 @@ def _running(run_model: Callable[..., Any]) -> Callable[..., Any]:
             raise
 
     return run
+
+
+def _only_keeps_time(env: Any) -> bool:
+    """Return whether an environment is the clock of a whole test suite, or follows real time."""
+    if not isinstance(env, Simulation) or env.components:
+        return False
+    poller = env._coroutines.poller
+    return env.telemetry.catch_up is not None or (poller is not None and poller.is_of_a_suite)
 
 
 def _has_parts_to_record(env: Any) -> bool:

@@ -57,7 +57,7 @@ _NEW_ITEMS: Final = (
 
 
 class NotRecorded(RuntimeWarning):
-    """A part of a SimPy model is missing from its recording."""
+    """A part of a SimPy model, or an event of an application, is missing from its recording."""
 
 
 class Run:
@@ -77,12 +77,16 @@ class Run:
         relations: See `Facts.entities`.
     """
 
-    def __init__(self, env: Any, name: str, seed: int, warm_up: float | None) -> None:
+    def __init__(
+        self, env: Any, name: str, seed: int, warm_up: float | None, row_limit: int | None
+    ) -> None:
         self.env = env
         self._start = float(env._now)
         is_simulation = isinstance(env, Simulation)
         self.sim: Simulation = (
-            env if is_simulation else Simulation(seed, name=name, initial_time=self._start)
+            env
+            if is_simulation
+            else Simulation(seed, name=name, initial_time=self._start, row_limit=row_limit)
         )
         self.sim.warm_up = warm_up
         self.request_numbers, self.event_numbers = count(1), count(1)

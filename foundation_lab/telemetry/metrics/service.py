@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import gc
 import threading
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
-from functools import partial
+from functools import partial, wraps
 from time import perf_counter  # noqa: TID251  (measures handlers, not the model)
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 
 from foundation_lab.errors import MissingExtra, UnknownName
 from foundation_lab.telemetry.callbacks import start_work
@@ -26,6 +27,20 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.metrics.series import Latest, Series
     from foundation_lab.telemetry.pattern import EventName
     from foundation_lab.telemetry.record import Record
+
+_P = ParamSpec("_P")
+_T = TypeVar("_T")
+
+
+def _locked(
+    method: Callable[Concatenate[TelemetryService, _P], _T],
+) -> Callable[Concatenate[TelemetryService, _P], _T]:
+    @wraps(method)
+    def locked(service: TelemetryService, /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
+        with service._lock:
+            return method(service, *args, **kwargs)
+
+    return locked
 
 
 @dataclass
@@ -72,6 +87,8 @@ class HandlerHealth:
 class TelemetryService:
     """Collects the samples of metrics while a simulation runs; `Simulation.observe` returns it.
 
+    For a real application, `observe` of the result of `lab.record` returns it.
+
     A sample is taken at each time ``k * every``, after all events at that time, and covers the
     events since the previous sample. Sampling changes neither the run nor its recording.
 
@@ -89,8 +106,14 @@ class TelemetryService:
         [(10.0, 20.0), (20.0, 40.0)]
     """
 
-    def __init__(self, sim: Simulation, samples: LiveSamples) -> None:
+    def __init__(
+        self,
+        sim: Simulation,
+        samples: LiveSamples,
+        lock: AbstractContextManager[object] | None = None,
+    ) -> None:
         self._sim = sim
+        self._lock = lock or nullcontext()  # held while the recorder is read, if threads emit
         self._samples = samples
         self._calls: list[Callable[[float], object]] = []
         self._health: dict[str, HandlerHealth] = {}
@@ -103,11 +126,13 @@ class TelemetryService:
         """The time between two samples in seconds."""
         return self._samples.every
 
+    @_locked
     def observe(self, *metrics: Metric) -> None:
         """Collect more metrics; if the simulation keeps events, from the beginning of the run."""
         for metric in metrics:
             self._samples.declare(metric)
 
+    @_locked
     def observe_runtime(self) -> None:
         """Collect figures about the Python interpreter and the engine, without any label.
 
@@ -121,6 +146,7 @@ class TelemetryService:
         for name, read in {**interpreter_figures(), **engine_figures(self._sim)}.items():
             self._samples.probe(name, read)
 
+    @_locked
     def series(
         self, metric: Metric | str, start: float | None = None, end: float | None = None
     ) -> pl.DataFrame:
@@ -134,19 +160,23 @@ class TelemetryService:
         """
         return self._samples.frame(metric, start, end)
 
+    @_locked
     def select(self, name: str, start: float, end: float) -> list[Series]:
         """Return the series that alert rules find under a name; see `SeriesSource`."""
         return self._samples.select(name, start, end)
 
     @property
+    @_locked
     def names(self) -> list[str]:
         """The names under which alert rules can find series."""
         return self._samples.names
 
+    @_locked
     def latest(self, name: str) -> Latest | None:
         """Return the newest sample of each series; see `Samples.latest`."""
         return self._samples.latest(name)
 
+    @_locked
     def distribution(
         self, metric: Metric | str, start: float | None = None, end: float | None = None
     ) -> Sketch:
@@ -176,6 +206,7 @@ class TelemetryService:
         self._health[handler_id] = health
         return health
 
+    @_locked
     def attach_batch(
         self, handler_id: str, event: EventName, handler: Callable[[pl.DataFrame], object]
     ) -> HandlerHealth:
@@ -202,6 +233,7 @@ class TelemetryService:
         health = self._health[handler_id] = HandlerHealth(handler_id, name)
         return health
 
+    @_locked
     def detach(self, handler_id: str) -> None:
         """Remove a handler; `handlers` still lists it.
 
@@ -220,6 +252,7 @@ class TelemetryService:
             self._sim.telemetry.detach(handler_id)
         self._health[handler_id].attached = False
 
+    @_locked
     def handlers(self) -> list[HandlerHealth]:
         """Return the health of all handlers that were attached here, detached ones included.
 
@@ -241,6 +274,7 @@ class TelemetryService:
 
     # -- Called by the simulation --------------------------------------------------------------
 
+    @_locked
     def tick(self, number: int) -> None:
         """Take samples, and call the handlers of batches and ticks."""
         self._samples.advance(number)
@@ -248,6 +282,7 @@ class TelemetryService:
         for call in self._calls:
             start_work(self._sim, call(number * self.every))
 
+    @_locked
     def deliver(self) -> None:
         """Call the handlers of batches with the events that wait for them."""
         for handler_id in list(self._batches):
@@ -294,6 +329,8 @@ def interpreter_figures() -> dict[str, Callable[[], float]]:
 
 def engine_figures(sim: Any) -> dict[str, Callable[[], float]]:
     """Return functions that read the size of a simulation: its queue, processes and events."""
+    if not hasattr(sim, "_later"):  # a real application
+        return {}
     return {
         "simulation_queued_events": lambda: len(sim._later) + len(sim._ready) + len(sim._urgent),
         "simulation_processes": lambda: len(sim._living),

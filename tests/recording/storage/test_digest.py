@@ -131,7 +131,7 @@ def test_digest_ignores_the_sign_of_zero_and_nan() -> None:
 @pytest.mark.parametrize("batch", [1, 13, 4096])
 def test_digest_is_independent_of_batch_size(monkeypatch: pytest.MonkeyPatch, batch: int) -> None:
     plain = busy(steps=12).recording
-    monkeypatch.setattr(recorder, "BATCH_SIZE", batch)
+    monkeypatch.setattr(recorder.Recorder, "batch_size", batch)
     monkeypatch.setattr(table, "BATCH_SIZE", batch)
     other = busy(steps=12).recording
     assert other.digest == plain.digest

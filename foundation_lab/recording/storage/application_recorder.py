@@ -1,0 +1,70 @@
+"""A recorder that neither fails nor stalls the application that it records."""
+
+from __future__ import annotations
+
+from importlib import import_module
+from threading import Thread
+from typing import TYPE_CHECKING
+
+from foundation_lab.recording.recorder import Recorder
+from foundation_lab.recording.storage.columns import ColumnTypeError
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.storage.parts import MemoryPart
+
+
+class ApplicationRecorder(Recorder):
+    """Notes its errors instead of raising them, and writes rows to disk in a thread.
+
+    A pause for writing would show up as latency in the recording. The application waits only if
+    it fills the memory again before the last write has ended, so at most twice `row_limit` rows
+    are in memory.
+
+    Args:
+        row_limit: As for `Recorder`.
+        in_background: Whether a thread writes; in virtual time, a pause does no harm.
+
+    Attributes:
+        problems: The first message for each type of error.
+    """
+
+    batch_size = 256  # packing these takes less than a millisecond
+
+    def __init__(self, row_limit: int | None, *, in_background: bool) -> None:
+        super().__init__(row_limit)
+        self.problems: dict[type[Exception], str] = {}
+        self._in_background = in_background
+        self._writer: Thread | None = None
+        if row_limit is not None:  # the first write would import it, and take long
+            import_module("foundation_lab.recording.storage.frames")
+
+    def flush(self) -> None:
+        """Pack all pending rows, and wait for those that are being written."""
+        try:
+            super().flush()
+        except ColumnTypeError as error:
+            self.problems.setdefault(ColumnTypeError, str(error))
+        self._await_writer()
+
+    def _spill(self) -> None:
+        self._await_writer()
+        number, rows = len(self.parts), self._rows_to_spill()
+        self._begin(after=rows)
+        if self._in_background:
+            self._writer = Thread(
+                target=self._write, args=(rows, number), name="foundation_lab writer"
+            )
+            self._writer.start()
+        else:
+            self._write(rows, number)
+
+    def _write(self, rows: MemoryPart, number: int) -> None:
+        try:
+            self.parts[number] = self._written(rows, number)
+        except OSError as error:
+            self.problems.setdefault(OSError, f"events stayed in memory despite row_limit: {error}")
+
+    def _await_writer(self) -> None:
+        if self._writer is not None:
+            self._writer.join()
+            self._writer = None

@@ -1,0 +1,189 @@
+"""The functions that an application calls: `emit` and `span`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, Self
+
+from foundation_lab.telemetry.application.caller import CONTEXTS, caller_in
+from foundation_lab.telemetry.application.listeners import (
+    EMITTING,
+    REAL_TIME_BUSES,
+    SIMULATIONS,
+    receiver,
+)
+from foundation_lab.telemetry.context import CONTEXT_FIELDS, Span, check_span_fields
+from foundation_lab.telemetry.event import Event
+from foundation_lab.telemetry.pattern import OwnName, as_own_name
+from foundation_lab.telemetry.record import split_fields
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+    from types import TracebackType
+
+    from foundation_lab.telemetry.application.real_time_bus import RealTimeBus
+    from foundation_lab.telemetry.bus import Telemetry
+    from foundation_lab.telemetry.pattern import EventName
+
+NO_SIMULATION: Final = -1
+"""The return value of `emit` when nothing records the event."""
+
+
+def emit(
+    event: Event | EventName,
+    /,
+    measurements: Mapping[str, float] | None = None,
+    metadata: Mapping[str, Any] | None = None,
+    cause: int | None = None,
+    **fields: Any,
+) -> int:
+    """Emit an event from application code; if nothing listens, return at once.
+
+    The event goes to the running simulation or test, to `lab.record`, and to OpenTelemetry after
+    `forward_events`. It is safe to call from any thread.
+
+    The arguments are those of ``sim.telemetry.emit``, but any name is allowed: ``cache.hit`` is the
+    built-in event only if it has that event's fields, and otherwise an event of your own.
+
+    Args:
+        event: An event, or the name of an event of your own, such as ``shop.order.paid``.
+        measurements: Numeric fields.
+        metadata: Label fields.
+        cause: The sequence number of the event that caused this one.
+        fields: Further fields: numbers become measurements, other values labels. `correlation_id`
+            and `node` fill the columns of these names, as text.
+
+    Returns:
+        The sequence number; -1 if nothing records the event.
+
+    Raises:
+        UnknownName: In a simulation: the name begins with ``foundation.``, but there is no such
+            event. `lab.record` warns instead, at the end of its block.
+
+    Examples:
+        >>> from foundation_lab import Simulation, telemetry
+        >>> async def pay():
+        ...     telemetry.emit("shop.order.paid", amount=9.5, customer="ann")
+        >>> sim = Simulation()
+        >>> sim.run_async(pay())
+        >>> sim.recording.frame("shop.order.paid", ["amount", "customer"]).rows()
+        [(9.5, 'ann')]
+    """
+    if not (SIMULATIONS or REAL_TIME_BUSES):
+        return NO_SIMULATION
+    numbers, labels = split_fields(measurements, metadata, fields)
+    return publish(event, numbers, labels, cause, REAL_TIME_BUSES)
+
+
+def publish(
+    event: Event | EventName,
+    numbers: Mapping[str, float],
+    labels: Mapping[str, Any],
+    cause: int | None,
+    buses: Iterable[RealTimeBus],
+) -> int:
+    """Pass an event to the listening simulation and to those of `buses` that accept it.
+
+    Sequence numbers, as the result and as `cause`, are those of the first that records the event.
+    """
+    simulation, sequence = receiver(), NO_SIMULATION
+    if simulation is not None:
+        named = event if isinstance(event, Event) else as_own_name(event)
+        with EMITTING:
+            _catch_up(simulation)
+            if CONTEXTS.get():
+                sequence = simulation.emit_as(caller_in(simulation), named, numbers, labels, cause)
+            else:
+                sequence = simulation.emit(named, numbers or None, labels or None, cause)
+    for bus in tuple(buses)[::-1]:
+        if bus.accepts(simulation):
+            is_first = sequence == NO_SIMULATION
+            own = bus.emit_as(bus.running, event, numbers, labels, cause if is_first else None)
+            sequence = own if is_first else sequence
+    return sequence
+
+
+def span(name: str, /, **fields: Any) -> ApplicationSpan:
+    """Time a block of application code; if nothing listens, do nothing.
+
+    The span emits ``name.start``, and then ``name.stop`` with its `duration`, or ``name.exception``
+    if the block raises. The analyses treat the spans of one name as a stream of requests. To count
+    a span as failed without an exception, call ``set(outcome="error")``.
+
+    Args:
+        name: A dotted name, such as ``shop.checkout``.
+        fields: Fields of the span's events, as in `emit`. `correlation_id` and `node` also apply to
+            all events within the block, including those of the tasks that it starts.
+
+    Raises:
+        ValueError: A field has a reserved name, such as ``duration`` or ``time``.
+
+    Examples:
+        >>> from foundation_lab import lab, telemetry
+        >>> with lab.record() as runs:
+        ...     with telemetry.span("shop.checkout", correlation_id="order-17") as checkout:
+        ...         _ = telemetry.emit("shop.card.declined")
+        ...         checkout.set(outcome="rejected")
+        >>> runs[0].work("shop.checkout").select("correlation_id", "outcome").rows()
+        [('order-17', 'rejected')]
+        >>> runs[0].frame("shop.card.declined")["correlation_id"].to_list()
+        ['order-17']
+    """
+    return ApplicationSpan(name, fields)
+
+
+class ApplicationSpan:
+    """The context manager that `span` returns; it opens a `Span` on each bus that listens."""
+
+    __slots__ = ("_fields", "_in_real_time", "_name", "_simulated")
+
+    def __init__(self, name: str, fields: dict[str, Any]) -> None:
+        check_span_fields(fields, allowed=CONTEXT_FIELDS)
+        self._name = name
+        self._fields = fields
+        self._simulated: Span | None = None
+        self._in_real_time: list[Span] = []
+
+    def set(self, **fields: Any) -> None:
+        """Add fields to the end event.
+
+        Raises:
+            ValueError: A field has a reserved name.
+        """
+        check_span_fields(fields)
+        self._fields = self._fields | fields
+        for opened in filter(None, (self._simulated, *self._in_real_time)):
+            opened.set(**fields)
+
+    def __enter__(self) -> Self:
+        if not (SIMULATIONS or REAL_TIME_BUSES):
+            return self
+        if self._simulated or self._in_real_time:
+            raise RuntimeError(f"span {self._name!r} is open already; call telemetry.span() again")
+        simulation, name = receiver(), self._name
+        if simulation is not None:
+            with EMITTING:
+                _catch_up(simulation)
+                opened = Span(simulation, OwnName(name), self._fields, caller_in(simulation))
+                self._simulated = opened.__enter__()
+        buses = [bus for bus in tuple(REAL_TIME_BUSES) if bus.accepts(simulation)]
+        self._in_real_time = [Span(bus, name, self._fields).__enter__() for bus in buses]
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        while self._in_real_time:
+            self._in_real_time.pop().__exit__(kind, error, traceback)
+        simulated, self._simulated = self._simulated, None
+        if simulated is not None:
+            with EMITTING:
+                _catch_up(simulated._telemetry)
+                simulated.__exit__(kind, error, traceback)
+
+
+def _catch_up(simulation: Telemetry) -> None:
+    if simulation.catch_up is not None:
+        simulation.catch_up()

@@ -1,0 +1,152 @@
+"""An event bus for an application whose threads emit at any time, without a simulation."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections import deque
+from typing import TYPE_CHECKING, Any, Final, Self
+
+from foundation_lab.telemetry.application.caller import Caller
+from foundation_lab.telemetry.application.listeners import EMITTING
+from foundation_lab.telemetry.bus import DISABLED, Telemetry
+from foundation_lab.telemetry.context import NO_CAUSE, UNRECORDED, Context, StandIn
+from foundation_lab.telemetry.event import Event
+from foundation_lab.telemetry.pattern import as_own_name
+from foundation_lab.telemetry.sink import slow_emitter
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from foundation_lab.telemetry.context import Emitter
+    from foundation_lab.telemetry.pattern import EventName
+    from foundation_lab.telemetry.record import AdHoc
+    from foundation_lab.telemetry.sink import FastEmitter, Sink
+
+_MOST_PROBLEMS: Final = 5
+
+
+class RealTimeBus(Telemetry):
+    """A thread-safe `Telemetry` whose time passes by itself.
+
+    Events are stamped, recorded and handled one at a time, in the emitting thread. The process of
+    an event is the name of that thread. An event that is emitted while its thread is busy with
+    another one, by a handler, a signal handler or a finalizer, is recorded right after that one.
+
+    To read the recorder, use the bus as a context manager: no event is recorded in that block.
+
+    Args:
+        now: Returns the seconds since the start.
+        sink: Records every event.
+
+    Attributes:
+        rejected: The number of the application's events that were invalid, and so not recorded.
+        problems: The first few reasons for that.
+    """
+
+    def __init__(self, now: Callable[[], float], sink: Sink | None) -> None:
+        super().__init__(_Clock(now), sink, None)
+        self.rejected = 0
+        self.problems: dict[str, None] = {}
+        self._caller = Caller(self, _CurrentThread())
+        self._depth = 0
+        self._postponed: deque[tuple[Emitter, Event | AdHoc, int | None]] = deque()
+
+    @property
+    def is_recorded(self) -> bool:
+        """Whether it has a recorder."""
+        return self._sink is not None
+
+    @property
+    def running(self) -> Emitter:
+        """The calling thread or task."""
+        return self._caller
+
+    def accepts(self, simulation: Telemetry | None) -> bool:  # noqa: ARG002  (for subclasses)
+        """Return whether it also wants an event that goes to this simulation, or to none."""
+        return True
+
+    def emit_as(
+        self,
+        emitter: Emitter,
+        name: Event | EventName,
+        measurements: Mapping[str, float],
+        metadata: Mapping[str, Any],
+        cause: int | None = None,
+    ) -> int:
+        """Emit an event of the application; an invalid one is counted, so that no request fails."""
+        try:
+            own = name if isinstance(name, Event) else as_own_name(name)
+            emitter, event = self._prepared(emitter, own, measurements, metadata, cause)
+        except (TypeError, ValueError) as error:
+            with EMITTING:
+                self.rejected += 1
+                if len(self.problems) < _MOST_PROBLEMS:
+                    self.problems[str(error)] = None
+            return DISABLED
+        return self._stamp(emitter, event, cause)
+
+    def new_id(self) -> str:
+        """Return a new random 128-bit id in hex."""
+        return os.urandom(16).hex()  # noqa: TID251  (ids of several processes must differ)
+
+    def __enter__(self) -> Self:
+        EMITTING.acquire()
+        self._depth += 1
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        try:
+            while self._depth == 1 and self._postponed:
+                super()._stamp(*self._postponed.popleft())
+        finally:
+            self._depth -= 1
+            EMITTING.release()
+
+    def _stamp(self, emitter: Emitter, event: Event | AdHoc, cause: int | None) -> int:
+        with self:
+            if not self._enabled:
+                return DISABLED
+            if self._depth == 1:
+                return super()._stamp(emitter, event, cause)
+            cause = self._handling if cause is None else cause
+            self._postponed.append((StandIn(emitter, emitter.context), event, cause))
+            return DISABLED
+
+    def _fast_emitter(self, cls: Callable[..., Event]) -> FastEmitter:
+        return self._known.setdefault(cls, slow_emitter(self, cls))
+
+    def _changed(self) -> None:
+        """Keep the fast path closed, because it takes no lock."""
+
+
+class _Clock:
+    def __init__(self, now: Callable[[], float]) -> None:
+        self._now = now
+
+    @property
+    def now(self) -> float:
+        return self._now()
+
+    @property
+    def emitter(self) -> None:
+        return None
+
+
+class _CurrentThread:
+    """Any thread as an emitter. It serves many requests, so an event does not cause its next."""
+
+    context = Context()
+    origin = UNRECORDED
+
+    @property
+    def name(self) -> str:
+        return threading.current_thread().name
+
+    @property
+    def cause(self) -> int:
+        return NO_CAUSE
+
+    @cause.setter
+    def cause(self, _sequence: int) -> None:
+        pass
