@@ -4,6 +4,7 @@ import re
 import shutil
 import signal
 import sys
+import threading
 import warnings
 from collections import defaultdict
 from collections.abc import Generator, Iterator
@@ -17,6 +18,7 @@ from zlib import crc32
 import pytest
 from hypothesis import HealthCheck, settings
 
+from foundation_lab.testing.following import real_work
 from tests import bytecode, downloads, sizes
 from tests.plugins import RARE_COLLECTIONS, WITHOUT_SLOW_PLUGINS
 
@@ -105,6 +107,19 @@ def clocks_start_at_the_present() -> None:
     """Forget the times that earlier tests have shown, so that no test depends on their order."""
     if start_times := sys.modules.get("foundation_lab.simulation.asyncio_loop.clocks.start_times"):
         start_times.HISTORY.forget()
+
+
+@pytest.fixture(autouse=True)
+def earlier_threads_are_hidden() -> Iterator[pytest.MonkeyPatch]:
+    """Keep checks from waiting for the threads and processes that other tests have left behind."""
+    threads, children = real_work.real_threads, real_work.child_processes
+    older = {*threading.enumerate(), *children()}
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(
+            real_work, "real_threads", lambda *sim: [t for t in threads(*sim) if t not in older]
+        )
+        patch.setattr(real_work, "child_processes", lambda: children() - older)
+        yield patch
 
 
 FOLDER_NUMBERS: defaultdict[str, Iterator[int]] = defaultdict(count)

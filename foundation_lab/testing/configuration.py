@@ -10,7 +10,15 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
+
+
+class _Default(float):
+    """A default that can be told from the same number in a call."""
+
+
+DEFAULT_WITHIN: Final[float] = _Default(5.0)
+"""The default timeout of assertions, which a refutation does not wait out in real time."""
 
 
 @dataclass(frozen=True)
@@ -21,8 +29,8 @@ class Settings:
         same_instant: Maximum number of steps at one instant, counted in thousands; more are a
             livelock.
         wall: Limit of real time for a wait in seconds, or ``None``.
-        real_wait: The longest time in real seconds for which a check waits for real threads or a
-            real event loop.
+        real_wait: The longest time in real seconds for which a check waits for real threads, tasks
+            or child processes.
         verbose: Whether failure messages show all details (``-vv``).
         folders: Pytest's root directory and the folder in which pytest was called, or ``None`` if
             they are the same. They are stored because a test may change its working directory.

@@ -25,20 +25,15 @@ _FIXTURES: Final[WeakKeyDictionary[threading.Thread, str]] = WeakKeyDictionary()
 _REQUESTED: Final[set[str]] = set()
 """The fixtures that the running test asks for, as opposed to those that every test gets."""
 
-_IN_USE: Final[set[str]] = set()
-"""All fixtures of the running test."""
-
 SUITES: Final[list[VirtualSession]] = []
 """The runs of pytest whose tests share a clock, the innermost last."""
 
 
-def begin_test(requested: Iterable[str] = (), in_use: Iterable[str] = ()) -> None:
+def begin_test(requested: Iterable[str] = ()) -> None:
     """Note the threads that are older than the test that begins, and its fixtures."""
     _OLDER[:] = [set(threading.enumerate())]
     _REQUESTED.clear()
     _REQUESTED.update(requested)
-    _IN_USE.clear()
-    _IN_USE.update(in_use)
 
 
 @contextmanager
@@ -66,14 +61,14 @@ def is_of_this_test(thread: threading.Thread) -> bool:
 
 
 def is_requested(thread: threading.Thread) -> bool:
-    """Return whether a thread is the running test's own, or that of a fixture that it asks for."""
+    """Return whether a thread is the running test's own, or that of a fixture that it asks for.
+
+    Outside of a test, all threads are the program's own.
+    """
+    if not _OLDER:
+        return True
     fixture = _FIXTURES.get(thread)
     return is_of_this_test(thread) if fixture is None else fixture in _REQUESTED
-
-
-def is_of_another_fixture(thread: threading.Thread) -> bool:
-    """Return whether a thread is that of a fixture that the running test does not use."""
-    return thread in _FIXTURES and _FIXTURES[thread] not in _IN_USE
 
 
 def threads_of(fixture: str) -> list[threading.Thread]:

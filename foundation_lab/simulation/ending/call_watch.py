@@ -11,7 +11,7 @@ from __future__ import annotations
 import sys
 import threading
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import WRAPPER_ASSIGNMENTS, lru_cache, partial, wraps
 from inspect import (
@@ -65,13 +65,16 @@ class CallWatch:
     def look_at(self, root: object) -> None:
         """Find the suspicious calls in the user's code that a function or simulation refers to."""
         user = UserCode(root, self._package)
-        bindings, methods = [], set()
+        bindings, methods, collected = [], set(), set()
         for function in user.functions:
             for code in with_inner_code(function.__code__):
                 sites = call_sites(code).unused
                 self._suspects[id(code)] = code, call_sites(code)
+                collected |= {site.name for site in call_sites(code).collected}
                 methods |= {site.name for site in sites if site.is_method}
                 bindings += [_variable(function, site.name) for site in sites if not site.is_method]
+        for name in sorted(collected) if self.is_of_a_test else ():
+            bindings += _built_in_calls(len(sys.modules)).get(name, ())
         for name in sorted(methods):
             bindings += _built_in_calls(len(sys.modules)).get(name, ())
             members = [_Binding(owner, name) for owner in user.owners if name in vars(owner)]
@@ -102,7 +105,10 @@ class CallWatch:
         code, sites = self._suspects[id(caller.f_code)]
         # Keeping a coroutine alive would move Python's "never awaited" warning to another line.
         can_be_kept = isinstance(result, GeneratorType)
-        for site in sites.unused if can_be_kept else sites.lost:
+        # A collected generator of the user's may be data, which nothing needs to read.
+        is_a_call = name is None or name in _built_in_calls(len(sys.modules))
+        collected = sites.collected if self.is_of_a_test and is_a_call else ()
+        for site in (*sites.unused, *collected) if can_be_kept else sites.lost:
             if name in {site.name, None} and caller.f_lasti in site.offsets:
                 place = code.co_filename, caller.f_lineno
                 if place not in self._first_calls:
@@ -114,6 +120,12 @@ class CallWatch:
                 _, calls = self._first_calls[place]
                 if can_be_kept and len(calls) < _MOST_KEPT_CALLS:
                     calls.append(result)
+
+    def forget(self, reported: Collection[object]) -> None:
+        """Drop the lines of calls that have been reported in another way."""
+        for place, (_, calls) in list(self._first_calls.items()):
+            if any(call in reported for call in calls):
+                del self._first_calls[place]
 
     def unstarted(self) -> list[str]:
         """Return a sentence on each line whose calls never started."""

@@ -3,13 +3,14 @@
 If such a call returns a generator, nothing will start it. The same is true if a process mistakes
 the generator for the call's answer, and returns or emits it. A result that is stored in an object
 or passed to another function counts as used, so a call that is prepared and then not needed is
-never reported.
+never reported. Tests are stricter, and also watch the calls whose results go into a container.
 """
 
 from __future__ import annotations
 
+from bisect import bisect
 from dataclasses import dataclass, replace
-from dis import Instruction
+from dis import Instruction, get_instructions, stack_effect
 from functools import lru_cache
 from inspect import CO_COROUTINE, CO_GENERATOR
 from types import CodeType
@@ -22,6 +23,10 @@ _COMPARISONS: Final = ("COMPARE_OP", "IS_OP")
 _DISCARDS: Final = ("POP_TOP", "POP_JUMP", "TO_BOOL", "UNARY_NOT", "FORMAT_", *_COMPARISONS)
 _INSPECTING_FUNCTIONS: Final = frozenset({"len", "print", "str", "repr", "bool"})
 _METHODS_THAT_TAKE_DATA: Final = frozenset({"emit", "reply", "complete"})
+_DISPLAYS: Final = frozenset(
+    {"BUILD_LIST", "BUILD_TUPLE", "BUILD_SET", "BUILD_CONST_KEY_MAP", "BUILD_MAP"}
+)
+_ADDITIONS: Final = frozenset({"LIST_APPEND", "SET_ADD", "MAP_ADD"})
 
 
 class CallSite(NamedTuple):
@@ -47,24 +52,48 @@ class CallSites(NamedTuple):
         unused: Those whose results are unused, or only returned or emitted as if they were data.
         lost: Those of them whose results cannot leave the function.
         returned: Those whose results it returns.
+        collected: Those whose results become items of a container or a generator expression.
     """
 
     unused: tuple[CallSite, ...]
     lost: tuple[CallSite, ...]
     returned: tuple[CallSite, ...]
+    collected: tuple[CallSite, ...]
 
 
 @lru_cache(maxsize=4096)
 def call_sites(code: CodeType) -> CallSites:
     """Return the calls in a function, without those of its inner functions."""
     reader = _Reader(code, steps_of(code), counts_answers=True)
+    instructions = list(get_instructions(code))  # with those that only prepare a call
     strict = replace(reader, counts_answers=False)
     calls = {index: site for index in range(len(reader.steps)) if (site := reader.site_at(index))}
     return CallSites(
         unused=tuple(site for index, site in calls.items() if reader.is_unused(index)),
         lost=tuple(site for index, site in calls.items() if strict.is_unused(index)),
         returned=tuple(site for index, site in calls.items() if reader.is_returned(index)),
+        collected=tuple(
+            site for site in calls.values() if _is_collected(code, site.offsets.start, instructions)
+        ),
     )
+
+
+def _is_collected(code: CodeType, call: int, steps: list[Instruction]) -> bool:
+    """Return whether the value of the call at an offset goes into a container.
+
+    Branches are read one after the other, so a conditional item may be missed.
+    """
+    above = 0  # the values that lie on the stack above it
+    for position in range(bisect(steps, call, key=lambda step: step.offset), len(steps)):
+        step = steps[position]
+        if step.opname == "YIELD_VALUE" and not above:
+            return code.co_name == "<genexpr>"
+        above += stack_effect(step.opcode, step.arg, jump=False)
+        if (step.opname in _DISPLAYS and above <= 0) or above < 0:
+            return step.opname in _DISPLAYS | _ADDITIONS
+        if not above and step.opname.startswith((*CALLS, "GET_")):
+            return False
+    return False
 
 
 @dataclass

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import math
+from contextlib import nullcontext
 from types import CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Any, Self
 
+from foundation_lab.telemetry.application import EMITTING
+from foundation_lab.testing.configuration import DEFAULT_WITHIN
 from foundation_lab.testing.expecting.listener import Listener
 from foundation_lab.testing.expecting.pending import begin_to_wait, stop_waiting
+from foundation_lab.testing.following.application import PAUSE
 from foundation_lab.testing.following.instant_hooks import Window
+from foundation_lab.testing.following.real_time import real_time_of
 from foundation_lab.testing.following.run_until import (
     DONE,
     Ending,
@@ -25,7 +30,7 @@ from foundation_lab.testing.following.run_until import (
     waits_later,
 )
 from foundation_lab.testing.formatting import seconds
-from foundation_lab.testing.guarding.vacuous import warn
+from foundation_lab.testing.guarding.activity import doubt_about_result
 from foundation_lab.testing.past_events import now_in_test
 
 if TYPE_CHECKING:
@@ -60,7 +65,7 @@ class Expectation(Listener):
         since: Mark | int | None = None,
         block: Callable[[], object] | None = None,
     ) -> None:
-        self.within = require_seconds(within)
+        self.within = within if within is DEFAULT_WITHIN else require_seconds(within)
         super().__init__(sim, wanted, since)
         self.result: Any = None
         self.bound: dict[str, Any] = {}
@@ -185,11 +190,13 @@ class Expectation(Listener):
 
     def _go_on(self) -> Ending:
         self._idle = None if self._period is None else self._period.why_elsewhere()
-        self._runs = True
-        try:
-            return run_until_settled(self._sim, lambda: self._settled, self.within)
-        finally:
-            self._runs = False
+        # The clock of an unused simulation visits the deadline; no real thread may see it there.
+        with EMITTING if real_time_of(self._sim).is_in_charge else nullcontext():
+            self._runs = True
+            try:
+                return run_until_settled(self._sim, lambda: self._settled, self.within)
+            finally:
+                self._runs = False
 
     # -- private -------------------------------------------------------------------------------
 
@@ -291,10 +298,9 @@ class Expectation(Listener):
 
         quiet = Ending("quiet")
         await asyncio.sleep(0)  # as in virtual time, the steps of this instant count
-        for pause in self._pauses_for_other_clocks(quiet, loop):
-            began = loop.time()
-            await asyncio.sleep(pause)
-            self._catch_up(loop.time() - began, None)
+        for passed in self._pauses_for_other_clocks(quiet, loop):
+            self._catch_up(passed, None)
+            await asyncio.sleep(PAUSE)
         return self._last(quiet)
 
     async def _wait_in_virtual_time(self, loop: Any) -> Ending:
@@ -316,7 +322,7 @@ class Expectation(Listener):
         if ending.kind not in {"quiet", "deadline"}:
             return
         for passed in self._application.pauses(
-            lambda: self._settled, self.within, is_absence=self._guards, real_loop=real_loop
+            lambda: self._settled, self.within, is_absence=lambda: self._guards, real_loop=real_loop
         ):
             yield passed if ending.kind == "quiet" else 0.0  # else its time is used up
 
@@ -358,13 +364,27 @@ class Expectation(Listener):
         if failure is not None:
             raise self._failure(failure)
         self._warn_of_a_stray_event()
-        forbids_more = self._guards and self._decisive is None
-        if forbids_more and (reason := self._why_on_another_clock(has_waited=self.within > 0)):
-            doubt = "may have missed events" if self.records else "could not have failed"
-            warn(f"{self} {doubt}: {reason}")
-        elif self.passes_on_absence and not self.records:
+        if self._warn_of_unstarted_calls():
+            return
+        if self.passes_on_absence and not self.records:
             period = self._period if self.within == 0 else None
-            self._warn_if_vacuous(self._idle, period.why_too_short() if period else None)
+            if self._warn_if_vacuous(self._idle, period.why_too_short() if period else None):
+                return
+        forbids_more = self._guards and self._decisive is None
+        if forbids_more and (doubt := self._doubt(has_waited=self.within > 0)):
+            doubt.warn(f"{self} may have missed events")
+
+    def _warn_of_unstarted_calls(self) -> bool:
+        doubt = doubt_about_result(self._sim, self.result)
+        if doubt is not None:
+            doubt.warn(f"{self} may have checked nothing")
+        return doubt is not None
+
+    def _failure(self, message: str) -> AssertionError:
+        headline, newline, details = message.partition("\n")
+        if doubt := doubt_about_result(self._sim, self.result):
+            headline += f"\n{doubt.reason}"
+        return super()._failure(headline + newline + details)
 
     def _raise_unseen(self) -> None:
         """Raise the exception of the block's task, unless it was retrieved already."""

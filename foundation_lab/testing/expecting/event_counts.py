@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, Self
 
 from foundation_lab.quantities import as_whole_number, plain
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.configuration import current
@@ -21,6 +22,8 @@ from foundation_lab.testing.expecting.failure_message import (
 )
 from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.listener import Listener
+from foundation_lab.testing.expecting.pending import is_kept
+from foundation_lab.testing.following.real_time import Stopwatch, real_time_of
 from foundation_lab.testing.following.run_until import Ending
 from foundation_lab.testing.formatting import describe_record, record_lines
 from foundation_lab.testing.past_events import now_in_test
@@ -219,6 +222,13 @@ class Capture(Listener):
         super().__init__(sim, wanted, since)
         self._consume = consume
         self._is_empty = True  # unlike `records`, this is not changed by `pop`
+        self._stopwatch: Stopwatch | None = None
+
+    def __enter__(self) -> Self:
+        real_time = real_time_of(self._sim)
+        if real_time.is_in_charge and not real_time.stamps_every_event:
+            self._stopwatch = Stopwatch(self._sim)
+        return super().__enter__()
 
     def __len__(self) -> int:
         return len(self.records)
@@ -273,15 +283,26 @@ class Capture(Listener):
     def _see(self, record: Record) -> None:
         super()._see(record)
         self._is_empty = self._is_empty and not self.records
+        if self._stopwatch is not None:
+            self._stopwatch.note(record)
+
+    def _use_real_times(self, stopwatch: Stopwatch) -> None:
+        """Retime the records of a real application, unless the test emits them for its model."""
+        is_for_a_model = is_kept(self._sim) and real_time_of(self._sim).may_get_a_model
+        if stopwatch.has_skipped_time and (stopwatch.has_other_threads or not is_for_a_model):
+            with EMITTING:
+                timed = {record.sequence: record for record in stopwatch.records}
+                self.records[:] = [timed.get(each.sequence, each) for each in self.records]
 
     def _leave(self) -> None:
+        if self._stopwatch is not None and self._stopwatch.decides:
+            self._use_real_times(self._stopwatch)
         if self._is_empty and self._broken is None and not self._missed_events:
             # Between two runs, a test may well check that a plain function emits nothing.
             period, has_run = self._period, self._sim._runs > 0
             idle = period.why_idle(only_new_work=has_run) if period else None
-            self._warn_if_vacuous(
-                idle or (period.why_in_real_time(self._wanted) if period else None)
-            )
+            if not self._warn_if_vacuous(idle) and period and (doubt := period.doubt(self._wanted)):
+                doubt.warn(f"{self} may have missed events")
         self._warn_of_a_stray_event()
         if self._consume and (self._missed_events or not self._receives_events):
             raise AssertionError(

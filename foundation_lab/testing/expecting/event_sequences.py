@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Sequence
 from typing import Self
 
@@ -17,8 +18,10 @@ from foundation_lab.testing.expecting.failure_message import (
 )
 from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.steps import Rules, Search, SequenceStep
+from foundation_lab.testing.following.real_time import LATE_IN_REAL_TIME, Stopwatch
 from foundation_lab.testing.following.run_until import Ending
-from foundation_lab.testing.formatting import describe_record
+from foundation_lab.testing.formatting import describe_record, record_lines
+from foundation_lab.testing.guarding.vacuous import Doubt
 from foundation_lab.testing.past_events import now_in_test, past_records
 
 
@@ -46,8 +49,13 @@ class SequenceExpectation(Expectation):
         self._steps = steps
         self._rules = rules
         self._search = Search(steps, rules, now_in_test(sim))
+        limits = [rules.gap, rules.total, *(step.within for step in steps)]
+        self._shortest_limit = min(limits)
+        self._stopwatch: Stopwatch | None = None
 
     def __enter__(self) -> Self:
+        if self._shortest_limit < math.inf:
+            self._stopwatch = Stopwatch(self._sim)
         self._search = Search(self._steps, self._rules, now_in_test(self._sim))
         return super().__enter__()
 
@@ -56,6 +64,8 @@ class SequenceExpectation(Expectation):
         if search.settled:
             return
         search.take(record)
+        if self._stopwatch is not None:
+            self._stopwatch.note(record)
         self.records, self.bound = search.furthest.records, search.furthest.bound
         if search.settled:
             self._settle(record)
@@ -63,7 +73,7 @@ class SequenceExpectation(Expectation):
     def _verdict(self, ending: Ending) -> str | None:
         search = self._search
         if search.found is not None:
-            return None
+            return self._verdict_in_real_time()
         place = search.missing()[0]
         total, step = len(self._steps), self._steps[place]
         if search.intruder is not None:
@@ -87,6 +97,26 @@ class SequenceExpectation(Expectation):
             [] if early is None else [f"it was {describe_record(early)}"],
             self._progress(),
             self._near(place),
+            describe_simulation(self._sim),
+        )
+
+    def _verdict_in_real_time(self) -> str | None:
+        """Return a failure message if the steps kept their limits only on a clock that stood."""
+        stopwatch = self._stopwatch
+        if stopwatch is None or not stopwatch.may_have_missed(self._shortest_limit):
+            return None
+        again = Search(self._steps, self._rules, stopwatch.start)
+        for record in stopwatch.records:
+            again.take(record)
+        if again.found is not None:
+            return None
+        if not stopwatch.decides:
+            Doubt(LATE_IN_REAL_TIME).warn(f"{self} may be wrong")
+            return None
+        place = again.missing()[0]
+        return compose(
+            f"step {place + 1} of {len(self._steps)}, {self._steps[place]}, came too late",
+            ["in real time:", *record_lines(stopwatch.records)],
             describe_simulation(self._sim),
         )
 

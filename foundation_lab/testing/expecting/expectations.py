@@ -23,6 +23,7 @@ from foundation_lab.quantities import Seconds
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Record
+from foundation_lab.testing.configuration import DEFAULT_WITHIN
 from foundation_lab.testing.expecting.event_counts import (
     CountExpectation,
     EventExpectation,
@@ -42,7 +43,7 @@ def assert_event(
     wanted: Mapping[str, Any] | None = None,
     /,
     *,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     where: Callable[[Record], object] | None = None,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
@@ -105,7 +106,7 @@ def refute_event(
     wanted: Mapping[str, Any] | None = None,
     /,
     *,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     where: Callable[[Record], object] | None = None,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
@@ -118,6 +119,9 @@ def refute_event(
 
     If no events are left, the clock does not advance; `Clock.advance` does that.
     The assertion fails even if telemetry was disabled for only a part of the time.
+
+    Beside real threads, tasks or child processes, pass a short `within`, which is then waited out
+    in real time. With the default or a long one, the refutation returns early and warns.
 
     Raises:
         AssertionError: A matching event was emitted, the run was stopped early, or telemetry was
@@ -145,7 +149,7 @@ def assert_count(
     exactly: int | None = None,
     at_least: int | None = None,
     at_most: int | None = None,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     where: Callable[[Record], object] | None = None,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
@@ -187,7 +191,7 @@ def assert_sequence(
     steps: Iterable[Step],
     /,
     *,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     order: Order = "simple",
     gap: float = math.inf,
     total: float = math.inf,
@@ -250,7 +254,7 @@ def assert_any(
     choices: Iterable[Step],
     /,
     *,
-    within: Seconds = 5.0,
+    within: Seconds = DEFAULT_WITHIN,
     since: Mark | int | None = None,
     block: Callable[[], object] | None = None,
 ) -> EventExpectation:

@@ -13,11 +13,11 @@ from foundation_lab.testing.expecting.history import sequence_at
 from foundation_lab.testing.expecting.pending import attempt
 from foundation_lab.testing.following import crashes
 from foundation_lab.testing.following.application import Application
-from foundation_lab.testing.following.real_threads import stray_thread
+from foundation_lab.testing.following.real_work import stray_thread
 from foundation_lab.testing.guarding.activity import Period, unstarted_calls
 from foundation_lab.testing.guarding.guard import warn_if_vacuous
 from foundation_lab.testing.guarding.subject import Subject
-from foundation_lab.testing.guarding.vacuous import warn
+from foundation_lab.testing.guarding.vacuous import Doubt
 from foundation_lab.testing.past_events import past_records, timed_in_test
 
 if TYPE_CHECKING:
@@ -160,26 +160,25 @@ class Listener:
         """Finish at the end of the block of a coroutine."""
         self._leave()
 
-    def _warn_if_vacuous(self, idle: str | None, short: str | None = None) -> None:
-        """Warn if no event could have matched; the arguments are those of `warn_if_vacuous`."""
-        warn_if_vacuous(self, Subject(self._sim), self._wanted, idle, short)
+    def _warn_if_vacuous(self, idle: str | None, short: str | None = None) -> bool:
+        """Warn if no event could have matched; arguments and result are as in `warn_if_vacuous`."""
+        return warn_if_vacuous(self, Subject(self._sim), self._wanted, idle, short)
 
-    def _why_on_another_clock(self, *, has_waited: bool = True) -> str | None:
-        """Return a reason if the application could not act while the simulation's time passed."""
-        blocks = self._blocks_its_loop
-        return self._application.why_unseen(has_waited=has_waited, blocks_its_loop=blocks)
+    def _doubt(self, *, has_waited: bool = True) -> Doubt | None:
+        """Return a doubt if the application could not act while the simulation's time passed."""
+        return self._application.doubt(has_waited=has_waited, blocks_its_loop=self._blocks_its_loop)
 
     def _failure(self, message: str) -> AssertionError:
         """Return the error of a failed check, which begins with what the code did."""
         headline, *details = message.split("\n")
         causes = [*crashes.describe_crashes(self._sim), *unstarted_calls(self._sim)]
-        reason = self._stray or self._why_on_another_clock()
-        reasons = [reason] if reason and reason not in details else []
+        doubt = self._application.doubt_of_a_failure(blocks_its_loop=self._blocks_its_loop)
+        reasons = [self._stray] if self._stray else [doubt.reason] if doubt else []
         return AssertionError("\n".join([headline, *causes, *reasons, *details]))
 
     def _warn_of_a_stray_event(self) -> None:
         if self._stray is not None:
-            warn(f"{self} counted an event of another test: {self._stray}")
+            Doubt(self._stray).warn(f"{self} counted an event of another test")
 
     # -- private -------------------------------------------------------------------------------
 

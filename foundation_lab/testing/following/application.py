@@ -1,38 +1,28 @@
-"""Decides on which clock an expectation waits.
+"""Decides on which clock an expectation waits, and for how long.
 
 An expectation first runs the simulation that it watches, which takes almost no real time. If that
 decides nothing, the application may still have work on another clock:
 
 - With ``--lab-virtual``, the threads of wider fixtures are on the clock of the suite, while a test
   with `sim` or `virtual_time` has a clock of its own. The expectation then runs the suite's clock.
-- Real threads and real event loops need real time. The expectation waits for them while they have
-  work, and for at most its timeout.
-
-Many processes have threads that are unrelated to a test, such as heartbeats and exporters. They
-must not slow it down, so the more of a test is simulated, the more evidence a thread needs.
+- Real threads, tasks and child processes need real time. While there are any, an assertion waits
+  until its timeout, which slows only tests that fail. A refutation would slow sound tests, so it
+  waits out only a short, explicit timeout, and otherwise warns.
 """
 
 from __future__ import annotations
 
 import math
 from enum import Enum, auto
-from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final
-from weakref import WeakKeyDictionary
 
+from foundation_lab.formatting import first_few
 from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.telemetry.application import receiving
 from foundation_lab.testing import thread_origins
-from foundation_lab.testing.configuration import current
-from foundation_lab.testing.following.real_threads import (
-    RealThread,
-    State,
-    child_processes,
-    is_running,
-    is_stuck,
-    real_threads,
-    work_of,
-)
+from foundation_lab.testing.configuration import DEFAULT_WITHIN, current
+from foundation_lab.testing.following.real_time import real_now, real_sleep, real_time_of
+from foundation_lab.testing.following.real_work import Origin, RealWork, Worker, work_of
 from foundation_lab.testing.following.run_until import (
     Ending,
     advance,
@@ -41,27 +31,24 @@ from foundation_lab.testing.following.run_until import (
     running_loop,
 )
 from foundation_lab.testing.formatting import seconds
+from foundation_lab.testing.guarding.vacuous import Doubt, Evidence
+from foundation_lab.testing.past_events import now_in_test
 
 if TYPE_CHECKING:
-    import threading
     from collections.abc import Callable, Iterator, Sequence
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.expecting.expected_event import Wanted
 
 PAUSE: Final = 0.002
-"""Real seconds between two looks at real threads; a check returns at most this much too late."""
+"""Real seconds between two looks at a check, which returns at most this much too late."""
 
-WAKING_UP: Final = 0.03
-"""Real seconds for which a pool, a server or a loop must seem idle, because its stack does not show
-work that it has just got. This is six of Python's intervals for switching threads."""
+SHORT: Final = 2.0
+"""The longest timeout that a refutation waits out for threads that may be unrelated to the test."""
 
-GLANCE: Final = 1.0
-"""Real seconds for which a check of an absence waits if its timeout is too long for real time.
-Work that ends meanwhile decides the check; otherwise it warns, however long it has waited."""
-
-_REAL_UNTIL: Final[WeakKeyDictionary[Simulation, float]] = WeakKeyDictionary()
-"""The time to which waits for other clocks have moved a simulation that has no work of its own."""
+GLANCE: Final = {Origin.ACTION: 1.0, Origin.TEST: 0.03, Origin.ELSEWHERE: PAUSE}
+"""Real seconds after which a refutation gives up if it does not wait out its timeout. What the
+action has started usually ends soon. Older workers do not, and only get time to take a job."""
 
 
 class Simulated(Enum):
@@ -93,13 +80,12 @@ class Application:
         self._sim = sim
         self.wanted = wanted
         self._runs = sim._runs
+        self._real_time = real_time_of(sim)
+        self._real_time.begin_check()
         self._simulated = self._simulated_now()
-        self._states = {real.thread: real.state for real in real_threads(sim)}
-        self._emitted_names: dict[threading.Thread, set[str] | None] = {}
-        self._is_covered = False  # whether real time has passed for the whole timeout
-        self._was_cut = False
+        self._work = RealWork(sim)
+        self._unfinished: list[Worker] | None = None  # after a wait in real time
         self._has_awaited = self._has_run_the_suite = False
-        self._children: list[Any] = []
 
     @property
     def is_simulated(self) -> bool:
@@ -116,31 +102,32 @@ class Application:
         is_settled: Callable[[], bool],
         within: float,
         *,
-        is_absence: bool,
+        is_absence: Callable[[], bool],
         real_loop: Any = None,
     ) -> Iterator[float]:
-        """Wait for the work on other clocks; now and then, yield the seconds that have passed.
+        """Wait for the work on other clocks; now and then, yield seconds of virtual time.
 
-        The caller then lets the watched simulation catch up.
+        The caller then runs the watched simulation for these seconds.
 
         Args:
             is_settled: Returns whether the check is decided.
             within: Its timeout.
-            is_absence: Whether it passes if nothing happens.
-            real_loop: The event loop of the caller, if that sleeps there for the yielded seconds.
+            is_absence: Returns whether it passes if nothing more happens.
+            real_loop: The event loop of the caller, if that sleeps there for a `PAUSE` each time.
         """
         self._has_awaited = real_loop is not None
         if within == 0 or self._is_about_components:
             return
         with receiving(self._sim.telemetry):
-            yield from self._on_the_clock_of_the_suite(is_settled, within, is_absence=is_absence)
+            yield from self._on_the_clock_of_the_suite(is_settled, within, is_absence=is_absence())
             if not self.is_simulated:
-                yield from self._in_real_time(is_settled, within, real_loop, is_absence=is_absence)
-        if not self.is_simulated:
-            _REAL_UNTIL[self._sim] = self._sim.now
+                try:
+                    yield from self._in_real_time(is_settled, within, real_loop, is_absence)
+                finally:
+                    self._real_time.is_awaited = False
 
-    def why_unseen(self, *, has_waited: bool = True, blocks_its_loop: bool = False) -> str | None:
-        """Return a reason if the application has work for which the check has not waited.
+    def doubt(self, *, has_waited: bool = True, blocks_its_loop: bool = False) -> Doubt | None:
+        """Return a doubt if the application may have work for which the check has not waited.
 
         Args:
             has_waited: Whether the check covers a span of time. If not, only its own threads count.
@@ -149,31 +136,27 @@ class Application:
         if self._is_about_components:
             return None
         if has_waited and (reason := self._why_the_loop_stood_still(blocks=blocks_its_loop)):
-            return reason
-        if self._is_covered:
-            return None
-        if self._was_cut and self.ending is not None:
-            return self.ending.details[0]
-        return self._why_threads_are_unseen(has_waited=has_waited)
-
-    def _why_threads_are_unseen(self, *, has_waited: bool) -> str | None:
-        for real in real_threads(self._sim):
-            is_new = real.thread not in self._states
-            if real.state >= State.TIMED and (is_new or (has_waited and self._is_involved(real))):
-                return (
-                    f"{real} still runs, in real time: what it emits later is not seen here. Start "
-                    "it in a test or fixture that takes 'virtual_time', or use --lab-virtual"
-                )
-        if (
-            has_waited
-            and not self._has_run_the_suite
-            and (threads := self._involved_threads_of_the_suite())
-        ):
-            return (
-                f"the thread {threads[0]!r} has work on the clock of the suite, which stands still "
+            return Doubt(reason, Evidence.CERTAIN)
+        if self._unfinished:
+            return self._doubt_after_waiting(self._unfinished)
+        if self._unfinished is None and (workers := self._unawaited(has_waited=has_waited)):
+            return Doubt(
+                f"{_still_run(workers)}, in real time, and later events are not seen here. Start "
+                "threads in a test or fixture that takes 'virtual_time', or use --lab-virtual"
+            )
+        if has_waited and not self._has_run_the_suite and (names := self._threads_of_the_suite()):
+            return Doubt(
+                f"the thread {names[0]!r} has work on the clock of the suite, which stands still "
                 "in a test that takes 'sim' or 'virtual_time'. Leave out that fixture"
             )
         return None
+
+    def doubt_of_a_failure(self, *, blocks_its_loop: bool) -> Doubt | None:
+        """Return a doubt that may explain a failure, unless the `ending` has the same facts."""
+        doubt = self.doubt(blocks_its_loop=blocks_its_loop)
+        return (
+            None if doubt and self._unfinished and doubt.evidence is not Evidence.CERTAIN else doubt
+        )
 
     # -- what is simulated ---------------------------------------------------------------------
 
@@ -187,32 +170,27 @@ class Application:
         sim, clock = self._sim, self._sim._coroutines.clock
         if sim.components or any(blocker_of(process) is None for process in sim._living):
             return Simulated.ALL
-        has_work = bool(sim._living) or next_instant(sim) < math.inf
         if clock is not None and clock.is_in_a_block:
+            has_work = bool(sim._living) or next_instant(sim) < math.inf
             return Simulated.SOME if has_work or sim._runs != self._runs else Simulated.NOTHING
-        # Without virtual time, only a model gives a simulation work or moves its clock.
-        is_used = has_work or clock is not None or sim.now != _REAL_UNTIL.get(sim, 0.0)
-        return Simulated.ALL if is_used else Simulated.NOTHING
+        return Simulated.NOTHING if self._real_time.is_in_charge else Simulated.ALL
 
     # -- the clock of the suite ----------------------------------------------------------------
 
-    def _involved_threads_of_the_suite(self) -> list[str]:
-        """Return the paused threads that the test has woken, or whose timers may emit the event."""
+    def _threads_of_the_suite(self) -> list[str]:
+        """Return the paused threads that the test has woken or requested, if any has work."""
         suite = thread_origins.paused_suite(self._sim)
-        if suite is None:
+        if suite is None or next_instant(suite.sim) == math.inf:
             return []
         due = {id(event) for event in (*suite.sim._urgent, *suite.sim._ready)}
-        names = []
-        for process, thread in suite.threads.items():
-            is_requested = thread is not None and thread_origins.is_requested(thread)
-            if id(process._target) in due:
-                names.append(process.name)
-            elif is_requested and not self.is_simulated:
-                frames = [frame for frame, _ in walk_stack(process._generator._green.gr_frame)]
-                paused = RealThread(thread, frames)
-                if paused.state >= State.TIMED and self._may_emit_the_event(paused):
-                    names.append(process.name)
-        return names
+        return [
+            process.name
+            for process, thread in suite.threads.items()
+            if id(process._target) in due
+            or (
+                thread is not None and thread_origins.is_requested(thread) and not self.is_simulated
+            )
+        ]
 
     def _on_the_clock_of_the_suite(
         self, is_settled: Callable[[], bool], within: float, *, is_absence: bool
@@ -224,7 +202,7 @@ class Application:
         is_woken = next_instant(shared) == shared.now
         # Timers that were set before belong to the application unless the test has its own.
         is_plain = self._simulated is Simulated.NOTHING or not (is_absence or self.is_simulated)
-        if not (is_woken or is_plain or self._involved_threads_of_the_suite()):
+        if not (is_woken or is_plain or self._threads_of_the_suite()):
             return
         self._has_run_the_suite = True
         deadline, lead = shared.now + within, own.now - shared.now
@@ -238,7 +216,7 @@ class Application:
             return False
 
         while not is_settled():
-            with suite.resumed(), receiving(own.telemetry):
+            with suite.resumed(), receiving(own.telemetry), self._real_time.yielded():
                 ending = advance(shared, must_return, deadline - shared.now)
             yield 0.0
             if ending.kind != "done":
@@ -250,122 +228,100 @@ class Application:
     # -- real time -----------------------------------------------------------------------------
 
     def _in_real_time(
-        self, is_settled: Callable[[], bool], within: float, loop: Any, *, is_absence: bool
+        self,
+        is_settled: Callable[[], bool],
+        within: float,
+        loop: Any,
+        is_absence: Callable[[], bool],
     ) -> Iterator[float]:
-        if not self.wanted and not is_settled():  # another process emits no events
-            self._children = child_processes()
-        if loop is None and not self._children and not real_threads(self._sim):
-            is_settled()  # the last of them may have done its work and ended during the search
-            return
-        from foundation_lab.simulation.patching.dispatch import real  # noqa: PLC0415  (heavy)
-
-        allowed = current().real_wait
-        limit = within if within <= allowed else min(allowed, GLANCE) if is_absence else allowed
-        began = last = quiet_since = real("monotonic")
-        work = latest_work = None
+        began, waited, absent_since = real_now(), 0.0, 0.0
         while True:
-            threads = self._look_at_threads()
-            work = self._real_work(threads, loop, is_absence=is_absence)
-            if is_settled():  # asked after the look, because a thread may emit and then rest
+            workers = self._work.workers(loop, is_for_a_condition=not self.wanted)
+            if loop is not None and not (workers or is_absence()):  # a signal may wake it
+                workers = [Worker("the event loop", Origin.ELSEWHERE)]
+            if is_settled():  # asked after the look, because a thread may emit and then end
                 return
-            now = real("monotonic")
-            if work is not None:
-                latest_work, quiet_since = work, now
-            elif now - quiet_since >= self._time_to_wake_up(threads, has_worked=bool(latest_work)):
-                break
-            if now - began >= limit:
-                break
+            if not workers:
+                self._unfinished = []
+                if waited:
+                    self.ending = Ending(
+                        "real", ("the application has no work left, in real time",)
+                    )
+                return
+            origin, self._real_time.is_awaited = workers[0].origin, not is_absence()
+            if is_absence():
+                limit = self._limit_of_a_refutation(within, origin, absent_since)
+            else:
+                limit, absent_since = current().real_wait, waited
+            if waited >= min(within, limit):
+                self._give_up(workers, min(within, limit), is_whole=limit >= within)
+                return
             if loop is None:
-                real("sleep", PAUSE)
-            # Without work, the clock stays where it is, as it does when a simulation has none.
-            yield PAUSE if loop is not None else (real("monotonic") - last) * bool(latest_work)
-            last = real("monotonic")
-        if latest_work is not None:
-            self._end_real_wait(work, latest_work, limit, is_whole=limit == within)
+                real_sleep(PAUSE)
+            before, waited = waited, real_now() - began
+            # Waiting for unrelated or idle threads must not change the times of a later model.
+            moves_the_clock = not is_absence() and origin is not Origin.ELSEWHERE
+            yield self._virtual_share(waited - before, moves_the_clock=moves_the_clock)
 
-    def _look_at_threads(self) -> list[RealThread]:
-        threads = real_threads(self._sim)
-        for real in threads:
-            if real.thread in self._states:  # at the beginning, it may have been ending older work
-                self._states[real.thread] = min(self._states[real.thread], real.state)
-        return threads
+    def _limit_of_a_refutation(self, within: float, origin: Origin, since: float) -> float:
+        """Return the real seconds to wait for a worker; a glance begins at `since`."""
+        allowed = current().real_wait
+        if origin is Origin.ELSEWHERE:
+            allowed = min(allowed, SHORT if self._sim._coroutines.clock is None else 0.0)
+        is_meant_for_real_time = (
+            within is not DEFAULT_WITHIN and self._simulated is Simulated.NOTHING
+        )
+        if is_meant_for_real_time and within <= allowed:
+            return within
+        return since + min(allowed, GLANCE[origin])
 
-    def _time_to_wake_up(self, threads: list[RealThread], *, has_worked: bool) -> float:
-        """Return how long all must seem idle: work may be on its way from one thread to another."""
-        listens = any(real.state is State.LISTENING for real in threads)
-        return WAKING_UP if listens else PAUSE if has_worked else 0.0
+    def _virtual_share(self, passed: float, *, moves_the_clock: bool) -> float:
+        """Return for how long the simulation must run after some real seconds."""
+        if not self._real_time.is_in_charge:
+            return passed if moves_the_clock or next_instant(self._sim) < math.inf else 0.0
+        if moves_the_clock:
+            self._real_time.is_following = True
+            self._real_time.catch_up()
+        return 0.0
 
-    def _end_real_wait(
-        self, work: str | None, latest_work: str, limit: float, *, is_whole: bool
-    ) -> None:
-        if work is None:
-            self.ending = Ending("real", (f"{latest_work} has no work left, in real time",))
-            return
-        self._is_covered, self._was_cut = is_whole, not is_whole
-        words = f"{work} still runs after {seconds(limit)} s of real time"
+    def _give_up(self, workers: list[Worker], waited: float, *, is_whole: bool) -> None:
+        self._unfinished = [] if is_whole else workers
+        words = (
+            f"nothing is left to run at t={seconds(now_in_test(self._sim))} in the simulation; "
+            f"{_still_run(workers)} after {seconds(waited)} s of real time"
+        )
         if not is_whole:
             words += (
-                ". To wait longer, give --lab-real-wait or settings(real_wait=...); with "
+                ". To wait longer, pass --lab-real-wait or settings(real_wait=...); with "
                 "--lab-virtual, the wait takes no real time"
             )
         self.ending = Ending("real", (words,))
 
-    def _real_work(self, threads: list[RealThread], loop: Any, *, is_absence: bool) -> str | None:
-        """Describe some work that is worth waiting for."""
-        for real in threads:
-            if self._is_worth_waiting_for(real, is_absence=is_absence):
-                return str(real)
-        if any(map(is_running, self._children)):
-            return "a child process"
-        if loop is None or (is_absence and is_stuck(loop)):
-            return None
-        # A loop may also have a server, or a callback that a socket or a process will trigger.
-        return next(work_of(loop), None if is_absence else "the event loop")
-
-    def _is_worth_waiting_for(self, real: RealThread, *, is_absence: bool) -> bool:
-        is_requested = thread_origins.is_requested(real.thread)
-        is_all_real = self._simulated is Simulated.NOTHING
-        if real.state is State.LISTENING:  # another process may call a server
-            return is_requested and is_all_real and not is_absence and not real.is_of_a_pool
-        if real.state is State.IDLE:
-            return False
-        has_new_work = real.state > self._states.get(real.thread, State.IDLE)
-        if has_new_work or (is_requested and real.is_of_a_pool) or self._may_emit_the_event(real):
-            return True
-        is_own = thread_origins.is_of_this_test(real.thread) or real.work_of_its_loop is not None
-        if is_absence:  # the check would pass, so a needless wait slows down a sound test
-            return is_all_real and (is_own or (is_requested and real.runs_a_library))
-        # Any thread may fulfil a condition, and the code of a library may emit any event.
-        is_foreign = thread_origins.is_of_another_fixture(real.thread)
-        is_unknown = not is_foreign and (not self.wanted or real.runs_a_library)
-        return is_requested or (is_all_real and (is_own or is_unknown))
-
-    def _is_involved(self, real: RealThread) -> bool:
-        """Return whether a thread with work is clearly a part of the test."""
-        was_woken = self._states.get(real.thread, State.IDLE) <= State.LISTENING
-        is_requested = thread_origins.is_requested(real.thread) and not self.is_simulated
-        return (
-            real.work_of_its_loop is not None
-            or thread_origins.is_of_this_test(real.thread)
-            or ((was_woken or is_requested) and self._may_emit_the_event(real))
+    def _doubt_after_waiting(self, workers: list[Worker]) -> Doubt:
+        is_own = workers[0].origin is not Origin.ELSEWHERE
+        if self._sim._coroutines.clock is not None:
+            remedy = "Start the application's threads in virtual time"
+        else:
+            longest = min(current().real_wait, math.inf if is_own else SHORT)
+            remedy = f"Pass a 'within' of at most {seconds(longest)} s to wait it out"
+        return Doubt(
+            f"{_still_run(workers)} in real time, and could emit later. {remedy}, or pass within=0 "
+            "if only the block matters",
+            Evidence.OWN_WORK if is_own else Evidence.OTHER_WORK,
         )
 
-    def _may_emit_the_event(self, real: RealThread) -> bool:
-        """Return whether a thread's code emits a wanted name, or names that it does not spell."""
-        if real.thread not in self._emitted_names:
-            self._emitted_names[real.thread] = real.emitted_names()
-        names = self._emitted_names[real.thread]
-        if names is None or not self.wanted:
-            return False
-        beginnings = tuple(name for name in names if name.endswith("."))  # as in f"shop.{step}"
-        return not names or any(
-            any(map(wanted.matches_name, names)) or wanted.pattern.startswith(beginnings)
-            for wanted in self.wanted
-        )
+    def _unawaited(self, *, has_waited: bool) -> list[Worker]:
+        """Return the workers that put in doubt a check that takes no real time."""
+        workers = self._work.workers()
+        if not has_waited:
+            return [each for each in workers if each.origin is Origin.ACTION]
+        if self.is_simulated:
+            return [each for each in workers if each.is_new]
+        return [each for each in workers if each.origin is not Origin.ELSEWHERE]
 
     def _why_the_loop_stood_still(self, *, blocks: bool) -> str | None:
         loop = running_loop()
-        if loop is None or (work := next(work_of(loop), None)) is None:
+        if loop is None or (work := next((name for _, name in work_of(loop)), None)) is None:
             return None
         if blocks and (is_on_the_clock(loop, self._sim) or not self.is_simulated):
             return (
@@ -378,3 +334,8 @@ class Application:
             f"{work} waits on another event loop, where the simulation's time does not pass. Let "
             "the test take the fixture 'virtual_time', and write 'async with'"
         )
+
+
+def _still_run(workers: list[Worker]) -> str:
+    names = list(dict.fromkeys(worker.name for worker in workers))
+    return f"{first_few(names, 3)} still {'runs' if len(names) == 1 else 'run'}"

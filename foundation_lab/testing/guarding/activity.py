@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import math
+from collections import deque
 from functools import partial
 from types import CellType, FunctionType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final
@@ -13,10 +14,12 @@ from foundation_lab.simulation.ending.call_watch import is_unstarted
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import STARTING
 from foundation_lab.testing.following.application import Application
+from foundation_lab.testing.following.real_time import real_time_of
 from foundation_lab.testing.guarding.subject import INTRODUCTIONS, is_of_this_package
+from foundation_lab.testing.guarding.vacuous import Doubt, Evidence
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator, Sequence
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.testing.expecting.expected_event import Wanted
@@ -24,6 +27,8 @@ if TYPE_CHECKING:
 DEPTH: Final = 5
 """How many references are followed from a process to a service. The longest usual path has five:
 frame, function, closure, cell and bound method."""
+
+_CONTAINERS: Final[tuple[Any, ...]] = (list, tuple, dict, set, frozenset, deque, type({}.values()))
 
 
 class Period:
@@ -86,13 +91,14 @@ class Period:
             "Give the time that this work needs, as in within=5"
         )
 
-    def why_in_real_time(self, absent: Iterable[Wanted]) -> str | None:
-        """Return a reason if time has passed, but not for the code that emits some events."""
-        if self._sim.now == self._began[1]:
+    def doubt(self, absent: Sequence[Wanted]) -> Doubt | None:
+        """Return a doubt if virtual time has passed, but not for the code that emits the events."""
+        is_real_time = real_time_of(self._sim).is_in_charge
+        if not absent or self._sim.now == self._began[1] or is_real_time:
             return None
-        self._application.wanted = list(absent)
+        self._application.wanted = absent
         self._application.end_block()
-        return self._application.why_unseen()
+        return self._application.doubt()
 
     @property
     def _has_events(self) -> bool:
@@ -110,6 +116,40 @@ def unstarted_calls(sim: Simulation) -> list[str]:
     """Return a sentence on each line whose calls never started, as the end of a run would."""
     calls = sim._ending._calls
     return [] if calls is None else calls.unstarted()
+
+
+def doubt_about_result(sim: Simulation, result: object) -> Doubt | None:
+    """Return a doubt if a block has returned containers with calls that nothing has started."""
+    handed_over = set(unstarted(sim))
+    calls = [each for each in _items_in(result) if is_unstarted(each) and each not in handed_over]
+    if not calls:
+        return None
+    if sim._ending._calls is not None:
+        sim._ending._calls.forget(set(calls))
+    frame = getattr(calls[0], "gi_frame", None)  # a generator of the user's may be data
+    is_a_call = frame is None or frame.f_globals["__name__"].startswith("foundation_lab.")
+    name = calls[0].__qualname__.rpartition("<locals>.")[2].partition("._")[0]
+    return Doubt(
+        f"its block returned calls that never started, such as one of {name}. Pass "
+        "each to sim.process(...), or to sim.task(...) if it is a coroutine",
+        Evidence.CERTAIN if is_a_call else Evidence.OWN_WORK,
+    )
+
+
+def _items_in(result: object) -> Iterator[Any]:
+    """Yield the items of nested containers, without running any code of the user's."""
+    pending: deque[Any] = deque([result])
+    seen = set()
+    while pending:
+        each = pending.popleft()
+        kind = next((kind for kind in _CONTAINERS if issubclass(type(each), kind)), None)
+        if kind is not None and id(each) not in seen:
+            seen.add(id(each))
+            items = (
+                [*dict.keys(each), *dict.values(each)] if kind is dict else [*kind.__iter__(each)]
+            )
+            pending += items
+            yield from items
 
 
 def why_nothing_ran(sim: Simulation, test: str) -> str | None:

@@ -22,8 +22,8 @@ def warn_if_vacuous(
     absent: Iterable[Wanted],
     idle: str | None = None,
     short: str | None = None,
-) -> None:
-    """Warn if a check could not have failed.
+) -> bool:
+    """Warn if a check could not have failed, and return whether that is so.
 
     Args:
         check: The check, for the message.
@@ -37,4 +37,5 @@ def warn_if_vacuous(
             reason = idle or why_no_event(wanted, subject) or why_no_match(wanted, subject) or short
         if reason is not None:
             warn(f"{check} could not have failed: {reason}")
-            return
+            return True
+    return False

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import sys
 import warnings
+from enum import Enum, auto
+from typing import NamedTuple
 
 from foundation_lab.errors import ModelDefect
 
@@ -18,7 +20,9 @@ class VacuousWait(UserWarning):
     before the action. The fixture `sim` warns of calls of services that never started.
 
     To make the warning an error in pytest, set ``filterwarnings =
-    ["error::foundation_lab.testing.VacuousWait"]``.
+    ["error::foundation_lab.testing.VacuousWait"]``. A warning about real threads that may merely be
+    idle is raised only by such a filter, not by a plain ``error``; and one about threads that may
+    be unrelated to the test is never raised.
 
     Examples:
         >>> import pytest
@@ -33,6 +37,42 @@ class VacuousWait(UserWarning):
 
 class UnstartedCall(VacuousWait, ModelDefect):
     """A call in a test never started, so the model is defective and the test may check nothing."""
+
+
+class Evidence(Enum):
+    """How sure it is that a check has missed work, and so which filters make that an error."""
+
+    CERTAIN = auto()
+    """Any filter does."""
+
+    OWN_WORK = auto()
+    """The test's own threads may be idle, so only a filter that names `VacuousWait` does."""
+
+    OTHER_WORK = auto()
+    """The threads may be unrelated to the test, so the warning is only shown."""
+
+
+class Doubt(NamedTuple):
+    """A reason why a check that passed may have missed events."""
+
+    reason: str
+    evidence: Evidence = Evidence.OWN_WORK
+
+    def warn(self, headline: str) -> None:
+        """Issue a `VacuousWait` that is never silent, but fails no test that may be sound."""
+        message = f"{headline}: {self.reason}"
+        try:
+            warn(message)
+        except VacuousWait:
+            is_named = any(
+                each[0] == "error" and each[2] is VacuousWait for each in warnings.filters
+            )
+            if self.evidence is Evidence.CERTAIN or (
+                self.evidence is Evidence.OWN_WORK and is_named
+            ):
+                raise
+            with warnings.catch_warnings(action="always"):
+                warn(message)
 
 
 def warn(message: str) -> None:

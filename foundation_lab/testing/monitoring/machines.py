@@ -91,7 +91,10 @@ class Machine:
 
     Attributes:
         why: The reason for a violation; empty while there is none.
+        time_limit: The property's `within`, if it has one.
     """
+
+    time_limit = math.inf
 
     def __init__(self, property_: Property, start: float) -> None:
         self.why = ""
@@ -176,7 +179,7 @@ class Eventually(Machine):
 
     def __init__(self, property_: Property, start: float, within: float) -> None:
         super().__init__(property_, start)
-        self._end = start + within
+        self._end, self.time_limit = start + within, within
 
     def absent(self) -> tuple[Wanted, ...]:
         """Return nothing: the absence of the event is a violation."""
@@ -264,7 +267,7 @@ class LeadsTo(Machine):
 
     def __init__(self, property_: Property, start: float, within: float) -> None:
         super().__init__(property_, start)
-        self._within = within
+        self.time_limit = within
         self._longest_wait = 0.0
         first, self._then = property_.wanted
         self._waiting = OpenCases(first, [self._then])
@@ -275,13 +278,13 @@ class LeadsTo(Machine):
 
     def why_too_short(self, end: float) -> str | None:
         """Return a reason if no answer came, and the whole run is shorter than the time limit."""
-        if not self._is_all_open or passed(self._start + self._within, end):
+        if not self._is_all_open or passed(self._start + self.time_limit, end):
             return None
         return f"nothing followed, but it watched for only {end - self._start:.9g} s"
 
     def is_cut_off(self, end: float) -> bool:
         """Return whether there is no time limit, and no open case is far older than others got."""
-        if self._within < math.inf or not self._waiting:
+        if self.time_limit < math.inf or not self._waiting:
             return False
         age = end - self._waiting.oldest.time
         return age <= max(_PATIENCE * self._longest_wait, (end - self._start) / _PATIENCE)
@@ -302,7 +305,7 @@ class LeadsTo(Machine):
 
     def _at_the_end(self, end: float) -> tuple[str, tuple[Record, ...], int]:
         late = self._first_late(end)
-        if late is None and self._waiting and self._within == math.inf:
+        if late is None and self._waiting and self.time_limit == math.inf:
             late = self._waiting.oldest
         if late is not None:
             why, record = self._nothing_followed(late)
@@ -310,12 +313,12 @@ class LeadsTo(Machine):
         return "", (), len(self._waiting)
 
     def _first_late(self, now: float) -> Record | None:
-        if self._waiting and passed(self._waiting.oldest.time + self._within, now):
+        if self._waiting and passed(self._waiting.oldest.time + self.time_limit, now):
             return self._waiting.oldest
         return None
 
     def _nothing_followed(self, record: Record) -> tuple[str, Record]:
-        limit = "" if self._within == math.inf else f" by t={record.time + self._within:.9g}"
+        limit = "" if self.time_limit == math.inf else f" by t={record.time + self.time_limit:.9g}"
         return f"nothing followed it{limit}", record
 
 

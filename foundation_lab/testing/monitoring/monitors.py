@@ -5,18 +5,21 @@ from __future__ import annotations
 import math
 import sys
 import warnings
+from contextlib import ExitStack
 from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.quantities import seconds as length_of_time
 from foundation_lab.recording.replay import records
+from foundation_lab.telemetry.application import EMITTING, receiver, receiving
 from foundation_lab.testing.expecting.failure_message import compose, describe_simulation
 from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.expecting.pending import attempt, gather, is_kept, keep
+from foundation_lab.testing.following.real_time import LATE_IN_REAL_TIME, Stopwatch, real_time_of
 from foundation_lab.testing.formatting import record_lines
 from foundation_lab.testing.guarding.activity import Period, why_too_early
 from foundation_lab.testing.guarding.guard import warn_if_vacuous
 from foundation_lab.testing.guarding.subject import Subject
-from foundation_lab.testing.guarding.vacuous import warn
+from foundation_lab.testing.guarding.vacuous import Doubt, warn
 from foundation_lab.testing.monitoring.message_history import Traffic, message_history
 from foundation_lab.testing.monitoring.properties import as_property
 from foundation_lab.testing.past_events import now_in_test, timed_in_test
@@ -118,6 +121,8 @@ class Monitor:
         self._gathered = False
         self._is_in_block = False
         self._period: Period | None = None
+        self._stopwatch: Stopwatch | None = None
+        self._receiving = ExitStack()
 
     def attach(self) -> Self:
         """Start to receive events.
@@ -127,6 +132,8 @@ class Monitor:
         """
         if self._machines:
             raise RuntimeError("this monitor has been attached before; make a new one for each run")
+        if any(one.begin(0.0).time_limit < math.inf for one in self._properties):
+            self._stopwatch = Stopwatch(self._sim)
         self._machines = [one.begin(now_in_test(self._sim)) for one in self._properties]
         self._period = Period(self._sim)
         telemetry = self._sim.telemetry
@@ -247,7 +254,10 @@ class Monitor:
 
     def __enter__(self) -> Self:
         self._is_in_block = True
-        return self.attach()
+        self.attach()
+        if receiver() is None and real_time_of(self._sim).is_in_charge:  # outside of pytest
+            self._receiving.enter_context(receiving(self._sim.telemetry))
+        return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         """Check the properties, unless the block raised an exception, and detach."""
@@ -257,6 +267,7 @@ class Monitor:
             else:
                 self._read = self._verdicts()  # the run was cut short, so no verdict is reported
         finally:
+            self._receiving.close()
             self.detach()
 
     def __del__(self) -> None:
@@ -289,17 +300,38 @@ class Monitor:
 
     def _guard(self, idle: str | None) -> None:
         """Warn at the end of the properties that hold, but could not have been violated."""
-        subject, end = Subject(self._sim), now_in_test(self._sim)
-        for machine in self._machines:
-            if machine.verdict(end).holds:
-                short = machine.why_too_short(end)
-                if short is None and self._period is not None:
-                    short = self._period.why_in_real_time(machine.absent())
-                warn_if_vacuous(f"'{machine}'", subject, machine.absent(), idle, short)
+        verdicts, subject, end = self._verdicts(), Subject(self._sim), now_in_test(self._sim)
+        for one, machine, verdict in zip(self._properties, self._machines, verdicts, strict=True):
+            name, absent = f"'{machine}'", machine.absent()
+            if not verdict.holds or warn_if_vacuous(
+                name, subject, absent, idle, machine.why_too_short(end)
+            ):
+                continue
+            if not self._in_real_time(one, machine, verdict).holds:
+                Doubt(LATE_IN_REAL_TIME).warn(f"{name} may be violated")
+            elif self._period is not None and (doubt := self._period.doubt(absent)):
+                doubt.warn(f"{name} may have missed events")
 
     def _verdicts(self) -> list[Verdict]:
-        end = now_in_test(self._sim)
-        return [machine.verdict(end) for machine in self._machines]
+        stopwatch = self._stopwatch
+        with EMITTING:
+            if stopwatch is not None:
+                stopwatch.catch_up()
+            end = now_in_test(self._sim)
+            verdicts = [machine.verdict(end) for machine in self._machines]
+            if stopwatch is None or not stopwatch.decides:
+                return verdicts
+            return list(map(self._in_real_time, self._properties, self._machines, verdicts))
+
+    def _in_real_time(self, property_: Property, machine: Machine, verdict: Verdict) -> Verdict:
+        """Return the verdict by the stopwatch if a time limit may have been missed unnoticed."""
+        stopwatch = self._stopwatch
+        if not (verdict.holds and stopwatch and stopwatch.may_have_missed(machine.time_limit)):
+            return verdict
+        again = property_.begin(stopwatch.start)
+        for record in tuple(stopwatch.records):
+            again.take(record)
+        return again.verdict(stopwatch.now)
 
     def _judgement(self, verdicts: list[Verdict]) -> Judgement:
         sim = self._sim
@@ -314,6 +346,8 @@ class Monitor:
         if self._broken is not None:
             return
         record = timed_in_test(self._sim, record)
+        if self._stopwatch is not None:
+            self._stopwatch.note(record)
         for machine in self._machines:
             try:
                 machine.take(record)

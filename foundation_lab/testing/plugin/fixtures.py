@@ -64,6 +64,7 @@ def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Si
     from foundation_lab.simulation.asyncio_loop.blocking import refuse_blocking_clients  # noqa: PLC0415  (as the others)
     from foundation_lab.telemetry.application import receiving  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.expecting.pending import collecting_monitors  # noqa: PLC0415  (as the others)
+    from foundation_lab.testing.following.real_time import real_time_of  # noqa: PLC0415  (as the others)
 
     order = None if bench.run is None else bench.run.order
     name, failures = request.node.nodeid, bench.plan.failures
@@ -73,6 +74,9 @@ def _own_simulation(request: pytest.FixtureRequest, bench: Bench) -> Iterator[Si
     simulation._ending.purpose = "experiment" if bench.is_a_round else "run"
     if bench.run is None:
         simulation._ending.watch_calls()
+    real_time = real_time_of(simulation)
+    real_time.may_get_a_model = not is_needed_only_by(request.node, "sim", (*BOUND, "events"))
+    real_time.is_repeated = bench.is_a_round
     bench.sims.append(simulation)
     watch(request.config, simulation)
     with (

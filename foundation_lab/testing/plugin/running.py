@@ -126,7 +126,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if _REFUSAL in item.stash:
         pytest.fail(item.stash[_REFUSAL], pytrace=False)
     item.stash[_ATTEMPT] = begin_attempt()
-    thread_origins.begin_test(requested_fixtures(item), getattr(item, "fixturenames", ()))
+    thread_origins.begin_test(requested_fixtures(item))
     try:
         if is_virtual(item):
             bench_of(item)

@@ -16,7 +16,6 @@ from foundation_lab import analytics, lab
 from foundation_lab.experiments.running import pool, warm
 from foundation_lab.experiments.running.process import Process
 from foundation_lab.testing import virtual_time
-from foundation_lab.testing.following.real_threads import child_processes
 from tests.experiments.models import shop, sweep_here
 from tests.systems import needs
 
@@ -71,12 +70,11 @@ def test_sweep_changes_neither_the_caller_nor_the_next_model():
     assert values(lambda seed: decimal.getcontext().prec) == [decimal.getcontext().prec] == [28]
 
 
-def test_repeated_sweep_reuses_its_worker_and_leaves_nothing_to_wait_for():
-    threads, children = set(threading.enumerate()), child_processes()
+def test_repeated_sweep_reuses_its_worker_and_leaves_no_thread():
+    threads = set(threading.enumerate())
     assert values(process_id) == values(process_id, {"size": [1]}) != [os.getpid()]
     for thread in set(threading.enumerate()) - threads:
         thread.join()
-    assert child_processes() == children
 
 
 def test_analysis_reuses_the_worker_of_its_sweep(started):

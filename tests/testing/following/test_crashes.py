@@ -30,11 +30,13 @@ def second_line(failure):
 
 
 def in_a_thread(_pool):
-    threading.Thread(target=pay, name="cashier").start()
+    thread = threading.Thread(target=pay, name="cashier")
+    thread.start()
+    thread.join()
 
 
 def in_a_pool(pool):
-    pool.submit(pay)
+    pool.submit(pay).exception()
 
 
 @pytest.mark.parametrize("block", [nullcontext, testing.virtual_time])
@@ -45,7 +47,7 @@ def test_failure_begins_with_the_exception_of_a_thread_or_a_job(block, start):
         ThreadPoolExecutor(1, "cashier") as pool,
         pytest.raises(AssertionError) as failure,
     ):
-        testing.assert_event(sim, "shop.paid", block=lambda: start(pool))
+        testing.assert_event(sim, "shop.paid", within=0.01, block=lambda: start(pool))
     assert "thread 'cashier" in second_line(failure)
     assert f"raised KeyError: 'price', at {__file__}:" in second_line(failure)
 

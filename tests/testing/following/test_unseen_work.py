@@ -1,6 +1,5 @@
 # lab: allow-sleep-in-file no sleep is awaited to its end in real time
 import asyncio
-import queue
 import subprocess
 import sys
 import threading
@@ -13,6 +12,7 @@ from anyio.from_thread import start_blocking_portal
 
 from foundation_lab import Backend, Simulation, telemetry, testing
 from foundation_lab.testing import VacuousWait, thread_origins
+from foundation_lab.testing.following import real_work
 from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]
@@ -88,7 +88,7 @@ def test_check_beside_a_loop_in_another_thread_warns(check, block):
     with (
         application_in_a_thread(),
         block(Simulation()) as sim,
-        pytest.warns(VacuousWait, match=r"charge_later\(\) in the thread .* still runs"),
+        pytest.warns(VacuousWait, match=r"the thread .* still runs"),
     ):
         check(sim)
 
@@ -111,9 +111,6 @@ def test_checks_that_need_no_time_of_the_application_are_quiet(sim, recwarn):
     with application_in_a_thread():
         testing.refute_event(sim, EVENT, within=0, block=int)
         testing.refute_event(sim, db.Stopped, within=5, block=db.request)
-    with ThreadPoolExecutor() as pool:
-        pool.submit(int).result()
-        refutation(sim)
     assert not recwarn
 
 
@@ -121,7 +118,7 @@ def test_timer_that_the_test_started_before_the_check_warns(sim):
     timer = threading.Timer(500, telemetry.emit, [EVENT])
     timer.start()
     try:
-        with pytest.warns(VacuousWait, match=r"still runs after 0\.01 s of real time"):
+        with pytest.warns(VacuousWait, match="still runs in real time"):
             refutation(sim)
     finally:
         timer.cancel()
@@ -135,7 +132,7 @@ def test_thread_of_an_earlier_test_is_named(pytester):
         from foundation_lab import telemetry
 
         orders = queue.Queue()
-        NAMED = "'cashier', which the earlier test .*::test_first left behind"
+        NAMED = "'cashier' .which the earlier test .*::test_first left behind"
 
         def work():
             for _ in range(2):
@@ -182,7 +179,7 @@ def test_busy_worker_of_a_pool_warns(sim):
         pool.submit(lambda: (began.set(), stop.wait(500)))
         began.wait()
         try:
-            with pytest.warns(VacuousWait, match=r"still runs after 0\.01 s of real time"):
+            with pytest.warns(VacuousWait, match="still runs in real time"):
                 refutation(sim)
         finally:
             stop.set()
@@ -249,29 +246,12 @@ def report_a_beat():
     telemetry.emit("heart.beaten")
 
 
-def report_a_charge():
-    for order in []:
-        telemetry.emit("shop.card.charged", order=order)
-
-
-def report_a_step(step="declined"):
-    telemetry.emit(f"shop.card.{step}")
-
-
-def report_anything(name="shop.card.declined"):
-    telemetry.emit(name)
-
-
 def with_a_component(sim):
     Backend(sim, "db", service_time=1)
 
 
 def with_a_process(sim):
     sim.process(seconds for seconds in [1])
-
-
-def with_a_virtual_thread(sim):
-    threading.Thread(target=time.sleep, args=[1]).start()
 
 
 @pytest.mark.parametrize("beat", [int, report_a_beat])
@@ -281,7 +261,6 @@ def with_a_virtual_thread(sim):
         (nullcontext, with_a_component),
         (nullcontext, with_a_process),
         (testing.virtual_time, with_a_process),
-        (testing.virtual_time, with_a_virtual_thread),
     ],
 )
 def test_simulated_subject_never_waits_for_another_thread(block, build, beat, recwarn):
@@ -291,43 +270,6 @@ def test_simulated_subject_never_waits_for_another_thread(block, build, beat, re
             testing.assert_event(sim, EVENT, block=lambda: sim.components or build(sim))
     assert "heart'" not in str(failure.value)
     assert not recwarn  # a wait in real time would have been cut short, with a warning
-
-
-@pytest.mark.parametrize("beat", [int, report_a_beat])
-def test_check_ignores_an_older_thread_that_cannot_emit_the_event(beat, recwarn):
-    with heartbeat(beat):
-        refutation(Simulation())
-        with pytest.raises(AssertionError, match="nothing is left to run"):
-            testing.assert_event(Simulation(), EVENT, block=int)
-    assert not recwarn
-
-
-@pytest.mark.parametrize("beat", [report_a_charge, report_a_step, report_anything])
-def test_refutation_waits_for_an_older_thread_that_can_emit_the_event(beat):
-    with heartbeat(beat), pytest.warns(VacuousWait, match="'heart' still runs after"):
-        refutation(Simulation())
-
-
-def test_refutation_finds_the_job_in_the_queue_of_a_worker_that_sleeps():
-    jobs = queue.Queue()
-    jobs.put(report_a_charge)
-    with heartbeat(lambda: jobs.qsize()), pytest.warns(VacuousWait, match="'heart' still runs"):  # noqa: PLW0108  (a closure)
-        refutation(Simulation())
-
-
-def test_refutation_that_has_waited_for_its_whole_time_is_quiet(recwarn):
-    with heartbeat(report_a_charge):
-        testing.refute_event(sim := Simulation(), EVENT, within=0.01, block=int)
-    assert sim.now > 0
-    assert not recwarn
-
-
-def test_refutation_ends_when_the_real_work_does(recwarn):
-    with testing.settings(real_wait=600), ThreadPoolExecutor(1) as pool:
-        with testing.refute_event(Simulation(), EVENT, within=600):
-            job = pool.submit(time.sleep, 0.05)
-        assert job.done()
-    assert not recwarn
 
 
 def test_events_of_real_threads_have_their_real_distance():
@@ -412,7 +354,8 @@ def test_test_whose_application_is_elsewhere_stays_off_the_clock_of_the_suite(py
     run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=4)
 
 
-def test_wait_follows_a_child_process(tmp_path):
+def test_wait_follows_a_child_process(tmp_path, earlier_threads_are_hidden):
+    earlier_threads_are_hidden.undo()  # on some systems, children cannot be told apart
     code = f"open({str(tmp_path / 'done')!r}, 'w').close()"
     with testing.settings(real_wait=60), subprocess.Popen([sys.executable, "-S", "-c", code]):
         assert testing.wait_for(Simulation(), (tmp_path / "done").exists, within=60)
@@ -423,12 +366,10 @@ def test_wait_sees_the_work_of_a_child_that_ends_while_it_is_looked_for(monkeypa
 
     def end_the_child():
         done.append(True)
-        return []
+        return set()
 
-    module = "foundation_lab.testing.following.application"
-    monkeypatch.setattr(f"{module}.child_processes", end_the_child)
-    monkeypatch.setattr(f"{module}.real_threads", lambda sim: [])
-    assert testing.wait_for(Simulation(), lambda: done)
+    with testing.assert_condition(Simulation(), lambda: done):
+        monkeypatch.setattr(real_work, "child_processes", end_the_child)
 
 
 @pytest.mark.parametrize("options", [[], ["--lab-virtual"]])
@@ -456,25 +397,6 @@ def test_check_that_cannot_wait_names_the_worker_of_its_fixture(pytester, option
         def test_second(postman, virtual_time, capture_events):
             with pytest.warns(testing.VacuousWait, match="'postman'"), capture_events("post.sent"):
                 time.sleep(1)
-            with capture_events("bank.paid"):
-                time.sleep(1)
         """
     )
     run_pytest(pytester, *options).assert_outcomes(passed=2)
-
-
-def test_refutation_does_not_wait_for_tasks_that_only_wait_for_each_other(recwarn):
-    async def consume():
-        await asyncio.Queue().get()
-
-    async def test():
-        consumer = asyncio.create_task(consume())
-        await testing.refute_event(Simulation(), EVENT, within=600)
-        consumer.cancel()
-
-    asyncio.run(test())
-    with testing.settings(real_wait=5), start_blocking_portal() as portal:
-        consumer = portal.start_task_soon(consume)
-        refutation(Simulation())
-        consumer.cancel()
-    assert not recwarn

@@ -4,10 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import warnings
+from collections import deque
 
 import pytest
 
-from foundation_lab import CircuitBreaker, Retry, Server, Workload, poisson
+from foundation_lab import (
+    Backend,
+    CircuitBreaker,
+    Retry,
+    Server,
+    Simulation,
+    Workload,
+    poisson,
+    testing,
+)
 from foundation_lab.errors import ModelDefect
 from foundation_lab.testing import VacuousWait
 from tests.testing.inner import run_pytest
@@ -58,6 +69,33 @@ def beside_a_sound_call(sim, db, breaker):
     db.request()
 
 
+def in_a_comprehension(sim, db, breaker):
+    [breaker.call(db.request) for _ in range(3)]
+
+
+def in_a_dict_comprehension(sim, db, breaker):
+    return {number: db.request() for number in range(3)}
+
+
+def in_nested_displays(sim, db, breaker):
+    return {"first": (db.request(), len(db.name), 2), "second": None}
+
+
+def in_a_generator_expression(sim, db, breaker):
+    return set(db.request() for _ in range(3))  # noqa: C401  (the form under test)
+
+
+def started_from_a_display(sim, db, breaker):
+    sim.process(sim.quorum(1, [db.request(), breaker.call(db.request)]))
+
+
+def data_in_a_display(sim, db, breaker):
+    def rows():
+        yield 1
+
+    return [rows(), (sim.process(db.request()), 2)]
+
+
 def in_a_timer(sim, db, breaker):
     sim.call_in(1, db.request)
 
@@ -101,8 +139,14 @@ UNSTARTED = [
     of_a_server,
     of_an_endpoint,
     beside_a_sound_call,
+    in_a_comprehension,
+    in_a_dict_comprehension,
+    in_nested_displays,
+    in_a_generator_expression,
 ]
 MEANT_SO = [
+    started_from_a_display,
+    data_in_a_display,
     in_a_timer,
     started_later,
     closed,
@@ -169,6 +213,58 @@ def test_failure_names_the_call_that_never_started(sim, assert_event) -> None:
         breaker.call(int)
     assert str(failure.value).splitlines()[1].startswith("The call breaker.call() in test_failure")
     sim._ending._calls = None  # or the fixture would warn of it, too
+
+
+CONTAINERS = {
+    "list": lambda call: [call],
+    "tuple": lambda call: (1, call),
+    "set": lambda call: {call},
+    "dict": lambda call: {"a": call},
+    "key": lambda call: {call: "a"},
+    "nested": lambda call: {"a": [deque([call])]}.values(),
+}
+CHECKS = {
+    "refutation": lambda sim, block: testing.refute_event(sim, "backend.served", block=block),
+    "count": lambda sim, block: testing.assert_count(sim, "backend.served", at_most=1, block=block),
+    "condition": lambda sim, block: testing.assert_condition(sim, lambda: sim.now, block=block),
+    "wait": lambda sim, block: testing.wait_for(sim, lambda: sim.now, block=block),
+}
+
+
+@pytest.mark.parametrize("check", CHECKS.values(), ids=CHECKS)
+@pytest.mark.parametrize("pack", CONTAINERS.values(), ids=CONTAINERS)
+def test_block_that_returns_unstarted_calls_warns(pack, check) -> None:
+    sim = Simulation()
+    db = Backend(sim, "db", service_time=1)
+    sim.call_in(1, int)
+    with pytest.raises(VacuousWait, match="never started"):  # this suite's warnings are errors
+        check(sim, lambda: pack(db.request()))
+
+
+def test_returned_calls_are_reported_once_and_explain_a_failure(sim, refute_event, assert_event):
+    db = Backend(sim, "db", service_time=1)
+    with pytest.warns(VacuousWait, match="never started"):
+        refute_event("backend.served", block=lambda: [db.request()])
+    with pytest.raises(AssertionError, match="never started"):
+        assert_event("backend.served", block=lambda: [db.request()])
+
+
+def test_block_may_return_calls_that_it_has_handed_over() -> None:
+    sim = Simulation()
+    calls = [Backend(sim, "db", service_time=1).request()]
+    calls.append(calls)
+
+    def act():
+        sim.process(calls[0])
+        sim.telemetry.emit("shop.opened")
+        return calls
+
+    assert testing.assert_event(sim, "shop.opened", block=act).result is calls
+
+
+def test_returned_generator_that_may_be_data_fails_no_test() -> None:
+    with pytest.warns(VacuousWait), warnings.catch_warnings(action="error"):
+        testing.refute_event(Simulation(), "shop.paid", block=lambda: [(row for row in "ab")])
 
 
 def test_watching_calls_leaves_the_methods_as_they_were(pytester) -> None:

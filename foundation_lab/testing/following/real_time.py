@@ -1,0 +1,197 @@
+"""Gives events their real time while nothing of a test is simulated.
+
+An unused simulation may still get a model, whose times must not depend on the machine. So its clock
+follows real time only once the application is known to be real: the test cannot reach the
+simulation, another thread or task of the test emits, or an assertion waits for it.
+
+Until then, events keep their time. A check with a deadline also times them with a `Stopwatch`, and
+uses that if, in the end, nothing was simulated.
+"""
+
+from __future__ import annotations
+
+import math
+import threading
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from foundation_lab.simulation.kernel.instant_hooks import next_instant
+from foundation_lab.simulation.patching.originals import CLOCKS, running_thread
+from foundation_lab.telemetry.application import EMITTING
+from foundation_lab.testing import thread_origins
+from foundation_lab.testing.following.real_work import current_task, follows
+from foundation_lab.testing.past_events import now_in_test
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.telemetry.record import Record
+
+_ANY_TASK: Final = object()
+
+
+def real_now() -> float:
+    """Return real seconds, also in virtual time and while a test has mocked or frozen `time`."""
+    return CLOCKS["perf_counter"]()  # type: ignore[no-any-return]
+
+
+def real_sleep(seconds: float) -> None:
+    """Sleep in real time, under the same conditions."""
+    CLOCKS["sleep"](seconds)
+
+
+class RealTime:
+    """Advances the clock of an unused simulation in step with real time; see `real_time_of`.
+
+    Attributes:
+        may_get_a_model: Whether the test has access to the simulation.
+        is_repeated: Whether the test runs several times and must have the same digest, so that
+            events alone do not start the clock.
+        has_events: Whether the application has emitted while the simulation was unused.
+        is_awaited: Whether an assertion waits in real time, so that any thread's event counts.
+        is_following: Whether the clock follows real time.
+    """
+
+    def __init__(self, sim: Simulation) -> None:
+        self.may_get_a_model = True
+        self.is_repeated = False
+        self.has_events = False
+        self.is_awaited = False
+        self.is_following = False
+        self._sim = sim
+        self._now = 0.0  # where the simulation's clock stands unless a model has moved it
+        self._read_at = real_now()
+        self._is_yielded = False
+        self._thread, self._task = running_thread(), _ANY_TASK
+
+    def __call__(self) -> None:
+        """Advance the clock for an event of the application; the bus calls this."""
+        if self._sim.running or self._is_yielded or not self.is_in_charge:
+            return
+        self.has_events = True
+        self.is_following = self.is_following or self._shows_a_real_application()
+        self.catch_up()
+
+    @property
+    def is_in_charge(self) -> bool:
+        """Whether the simulation has no model and no virtual time."""
+        sim = self._sim
+        if sim.components or sim._living or sim._coroutines.clock is not None:
+            return False
+        with EMITTING:
+            return sim.now == self._now and next_instant(sim) == math.inf
+
+    @property
+    def stamps_every_event(self) -> bool:
+        """Whether even the next event of the test's own thread gets its real time."""
+        return self.is_following or not (self.may_get_a_model or self.is_repeated)
+
+    @property
+    def is_in_another_thread(self) -> bool:
+        """Whether the caller is a real thread other than the test's."""
+        is_another = running_thread() != self._thread
+        return is_another and not follows(threading.current_thread(), self._sim)
+
+    def begin_check(self) -> None:
+        """Take the caller for the test; a clock that starts later counts from here."""
+        with EMITTING:
+            self._thread, self._task = running_thread(), current_task()
+            if not self.is_following:
+                self._read_at = real_now()
+
+    def catch_up(self) -> None:
+        """Add the real time since the last call to the clock, if that follows real time."""
+        with EMITTING:
+            before, self._read_at = self._read_at, real_now()
+            if self.is_following and self.is_in_charge:
+                self._now += self._read_at - before
+                self._sim._now = self._now  # nothing is scheduled, so no step is skipped
+
+    @contextmanager
+    def yielded(self) -> Iterator[None]:
+        """Let another virtual clock set the time during the block."""
+        was_in_charge, self._is_yielded = self.is_in_charge, True
+        try:
+            yield
+        finally:
+            self._is_yielded, self._read_at = False, real_now()
+            if was_in_charge:
+                self._now = self._sim.now
+
+    def _shows_a_real_application(self) -> bool:
+        if self.stamps_every_event or self.is_awaited:
+            return True
+        if self.is_repeated:
+            return False
+        if self.is_in_another_thread:
+            return thread_origins.is_requested(threading.current_thread())
+        return self._task is not _ANY_TASK and current_task() is not self._task
+
+
+def real_time_of(sim: Simulation) -> RealTime:
+    """Return the `RealTime` of a simulation, which the first call attaches to its bus."""
+    known = sim.telemetry.catch_up
+    if not isinstance(known, RealTime):
+        known = sim.telemetry.catch_up = RealTime(sim)
+    return known
+
+
+class Stopwatch:
+    """Times the events of one check in real time, in case the simulation's clock does not.
+
+    Attributes:
+        start: The time in the test at which the check began.
+        records: The check's records with their real times, except for those of a running model.
+        has_other_threads: Whether some of them came from other real threads.
+        has_skipped_time: Whether some of them came while the clock stood still.
+    """
+
+    def __init__(self, sim: Simulation) -> None:
+        self._sim = sim
+        self._real_time = real_time = real_time_of(sim)
+        real_time.catch_up()
+        real_time.is_following = real_time.stamps_every_event
+        self._is_needed = not (real_time.is_following and real_time.is_in_charge)
+        self._began, self._first = real_now(), sim.telemetry.sequence
+        self.start = now_in_test(sim)
+        self.records: list[Record] = []
+        self.has_other_threads = self.has_skipped_time = False
+
+    @property
+    def now(self) -> float:
+        """The time in the test, had the clock followed real time since the start."""
+        return self.start + (real_now() - self._began)
+
+    @property
+    def decides(self) -> bool:
+        """Whether real time is all that has passed, so that its times are the right ones."""
+        return self._real_time.has_events and self._real_time.is_in_charge
+
+    def note(self, record: Record) -> None:
+        """Keep a record; call this in the thread that emits it."""
+        is_of_another_thread = self._real_time.is_in_another_thread
+        if self._is_needed and (is_of_another_thread or not self._sim.running):
+            self.has_other_threads |= is_of_another_thread
+            self.has_skipped_time |= not self._real_time.is_following
+            is_past = record.sequence < self._first
+            self.records.append(record if is_past else replace(record, time=self.now))
+
+    def may_have_missed(self, limit: float) -> bool:
+        """Return whether real time may have exceeded a time limit that the clock has kept."""
+        is_real = self.decides or self.has_other_threads
+        return self._is_needed and is_real and 0 < limit < self.now - self.start
+
+    def catch_up(self) -> None:
+        """Advance a clock that follows real time, so that deadlines expire without an event."""
+        if self._real_time.has_events:
+            self._real_time.catch_up()
+
+
+LATE_IN_REAL_TIME: Final = (
+    "real threads missed its time limit in real time, which the simulation's clock does not show. "
+    "Start them in virtual time, or test them without a simulation"
+)
+"""The doubt about a check whose `Stopwatch` disagrees, but does not decide."""

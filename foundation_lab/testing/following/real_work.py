@@ -1,0 +1,203 @@
+"""Lists the real threads, tasks and child processes that could still emit an event.
+
+Only plain facts count: what exists, and who started it. Whether a thread is busy, and what it may
+emit, cannot be known from outside.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import threading
+from contextlib import suppress
+from enum import IntEnum
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from foundation_lab.simulation.patching.originals import TOOLS, running_thread
+from foundation_lab.testing import thread_origins
+from foundation_lab.testing.following.run_until import running_loop
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.simulation.engine import Simulation
+
+_TOOLS: Final = (TOOLS - {"trio"}) | {
+    *("foundation_lab", "pytest_asyncio", "IPython", "zmq", "tqdm", "playwright"),
+}
+"""Packages whose threads and tasks run beside many tests and in every notebook."""
+
+_POOLS: Final = frozenset({"concurrent", "multiprocessing", "loky", "anyio", "asyncio"})
+"""Packages whose threads outlive their jobs, and work for any caller."""
+
+
+class Origin(IntEnum):
+    """Who started a worker; the higher, the more surely it belongs to the application."""
+
+    ELSEWHERE = 0
+    """An import, an earlier test, or a wider fixture that the test does not request."""
+
+    TEST = 1
+    """The test or a fixture that it requests; outside of pytest, the program."""
+
+    ACTION = 2
+    """The block of the check. The workers of pools count as the test's."""
+
+
+class Worker(NamedTuple):
+    """A thread, a task, an event loop or a child process.
+
+    Attributes:
+        name: Its description.
+        origin: Who started it.
+        is_new: Whether it was started during this test or this check.
+    """
+
+    name: str
+    origin: Origin
+    is_new: bool = False
+
+
+class RealWork:
+    """The work in real time around a check, which begins at the construction."""
+
+    def __init__(self, sim: Simulation) -> None:
+        self._sim = sim
+        self._older = {*threading.enumerate(), *_tasks(running_loop()), *child_processes()}
+
+    def workers(self, loop: Any = None, *, is_for_a_condition: bool = False) -> list[Worker]:
+        """Return what runs now, the most likely part of the application first.
+
+        Args:
+            loop: The caller's event loop, if it runs while the check waits.
+            is_for_a_condition: Whether older child processes count; they can only change a state.
+        """
+        found = list(map(self._of_thread, real_threads(self._sim)))
+        if loop is not None:
+            found += self._of_loop(loop)
+        children = child_processes()
+        if children - self._older - {None}:
+            found.append(Worker("a child process", Origin.TEST, is_new=True))
+        elif is_for_a_condition and children:
+            found.append(Worker("a child process", Origin.ELSEWHERE))
+        return sorted(found, key=lambda worker: -worker.origin)
+
+    def _of_thread(self, thread: threading.Thread) -> Worker:
+        name = described(thread)
+        if thread not in self._older:
+            is_of_a_pool = _package(_job_of(thread)) in _POOLS
+            return Worker(name, Origin.TEST if is_of_a_pool else Origin.ACTION, is_new=True)
+        origin = Origin.TEST if thread_origins.is_requested(thread) else Origin.ELSEWHERE
+        return Worker(name, origin, thread_origins.is_of_this_test(thread))
+
+    def _of_loop(self, loop: Any) -> list[Worker]:
+        work = [
+            Worker(name, Origin.TEST if part in self._older else Origin.ACTION)
+            for part, name in work_of(loop)
+        ]
+        return work or [Worker("the event loop", Origin.ELSEWHERE)] * _can_be_woken(loop)
+
+
+def real_threads(sim: Simulation | None = None) -> list[threading.Thread]:
+    """Return the other threads, except for those of tools and those on a virtual clock."""
+    if threading.active_count() == 1:
+        return []
+    real = sys._current_frames().keys() - {running_thread(), threading.main_thread().ident}
+    return [
+        thread
+        for thread in threading.enumerate()
+        if thread.ident in real and not (_is_a_tool(_job_of(thread)) or follows(thread, sim))
+    ]
+
+
+def follows(thread: threading.Thread, sim: Simulation | None) -> bool:
+    """Return whether a real thread is on a simulation's clock, because a coroutine started it."""
+    clock = None if sim is None else sim._coroutines.clock
+    return clock is not None and thread in clock.threads
+
+
+def child_processes() -> set[int | None]:
+    """Return the ids of the child processes, and ``None`` if the system may have further ones."""
+    if sys.platform != "win32" and hasattr(os, "waitid"):
+        try:
+            os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+        except ChildProcessError:
+            return set()
+    with suppress(OSError):  # a thread may end meanwhile
+        if lists := [path.read_bytes() for path in Path("/proc/self/task").glob("*/children")]:
+            return set(map(int, b" ".join(lists).split()))
+    children = getattr(sys.modules.get("multiprocessing"), "active_children", list)()
+    return {None, *(child.pid for child in children)}
+
+
+def work_of(loop: Any) -> Iterator[tuple[object, str]]:
+    """Yield the application's tasks and callbacks on the running loop, with their descriptions."""
+    coroutines = {task: task.get_coro() for task in _tasks(loop)}
+    names = {task: getattr(each, "__qualname__", "") for task, each in coroutines.items()}
+    for task in sorted(names, key=names.__getitem__):
+        module = _module_of_coroutine(coroutines[task])
+        is_of_anyios_plugin = names[task].startswith("TestRunner.")
+        if module and not (
+            _is_a_tool(module) or _package(module) == "tornado" or is_of_anyios_plugin
+        ):
+            yield task, f"the task {names[task].rpartition('<locals>.')[2]}()"
+    for timer in (*getattr(loop, "_scheduled", ()), *getattr(loop, "_ready", ())):
+        function = getattr(timer._callback, "func", timer._callback)  # it may be a `partial`
+        module = getattr(function, "__module__", None) or "asyncio"
+        if not (_is_a_tool(module) or _package(module) in {*_POOLS, "tornado"}):
+            yield timer, f"the callback {getattr(function, '__name__', function)}()"
+
+
+def current_task() -> object:
+    """Return the task that runs in this thread, or ``None``."""
+    return None if running_loop() is None else sys.modules["asyncio"].current_task()
+
+
+def stray_thread() -> str | None:
+    """Describe the running thread if an earlier test left it behind, and it serves no others."""
+    thread = threading.current_thread()
+    if thread_origins.earlier_test_of(thread) is None:
+        return None
+    serves = running_loop() is not None or _package(_job_of(thread)) in {*_POOLS, "socketserver"}
+    return None if serves else described(thread)
+
+
+def described(thread: threading.Thread) -> str:
+    """Return the name of a thread, and that of the earlier test that left it behind."""
+    test = thread_origins.earlier_test_of(thread)
+    origin = "" if test is None else f" (which the earlier test {test} left behind)"
+    return f"the thread {thread.name!r}{origin}"
+
+
+def _tasks(loop: Any) -> set[Any]:
+    """Return the tasks of the running loop, except for the caller's."""
+    return set() if loop is None else sys.modules["asyncio"].all_tasks(loop) - {current_task()}
+
+
+def _can_be_woken(loop: Any) -> bool:
+    """Return whether a loop has timers or sockets; only asyncio's selector loop says so."""
+    files = getattr(getattr(loop, "_selector", None), "get_map", None)
+    if files is None:
+        return True
+    has_sockets = len(files()) > 1  # one is the pipe through which other threads wake it
+    return has_sockets or not all(timer.cancelled() for timer in loop._scheduled)
+
+
+def _job_of(thread: threading.Thread) -> str:
+    """Return the module of the function that a thread was given, or else that of its class."""
+    job = getattr(thread, "_target", None) or getattr(thread, "function", None) or type(thread)
+    return str(getattr(job, "__module__", None))
+
+
+def _module_of_coroutine(coroutine: Any) -> str | None:
+    frame = getattr(coroutine, "cr_frame", None)
+    return None if frame is None else str(frame.f_globals.get("__name__"))
+
+
+def _is_a_tool(module: str) -> bool:
+    return _package(module) in _TOOLS and not module.startswith("foundation_lab.telemetry.")
+
+
+def _package(module: str) -> str:
+    return module.partition(".")[0]

@@ -1,0 +1,228 @@
+"""How long a check waits for real threads, tasks and processes, and when it warns."""
+
+# lab: allow-sleep-in-file real time is replaced by the fixture `wall`
+import asyncio
+import queue
+import subprocess
+import sys
+import threading
+import warnings
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from multiprocessing.pool import ThreadPool
+
+import pytest
+
+from foundation_lab import Backend, Simulation, telemetry, testing
+from foundation_lab.testing import VacuousWait, thread_origins
+
+EVENT = "shop.paid"
+
+
+def pay(*_):
+    telemetry.emit(EVENT)
+
+
+@pytest.fixture
+def start(wall):
+    """Return a function that starts an idle worker, which pays at a time of `wall`."""
+
+    def start(pays_at=None, ends_at=None, module=__name__):
+        jobs = queue.Queue()
+
+        def serve():
+            while job := jobs.get():
+                job()
+                jobs.task_done()
+
+        def stop():
+            jobs.put(None)
+            thread.join()
+
+        serve.__module__ = module
+        thread = threading.Thread(target=serve)
+        thread.start()
+        stack.callback(stop)
+        if pays_at is not None:
+            wall.at(pays_at, lambda: (jobs.put(pay), jobs.join()))
+        if ends_at is not None:
+            wall.at(ends_at, stop)
+
+    with ExitStack() as stack:
+        yield start
+
+
+@contextmanager
+def beside(origin, start, check, **times):
+    """Enter a check beside a worker that the action, the test or something else has started."""
+    if origin != "action":
+        start(**times)
+    if origin == "elsewhere":
+        thread_origins.begin_test()
+    with check() as entered:
+        if origin == "action":
+            start(**times)
+        yield entered
+
+
+def refutation(**options):
+    return lambda: testing.refute_event(Simulation(), EVENT, **options)
+
+
+ORIGINS = ["action", "test", "elsewhere"]
+
+
+@pytest.mark.parametrize("origin", ORIGINS)
+def test_assertion_waits_for_its_event_whoever_started_the_thread(origin, start, wall):
+    with beside(
+        origin, start, lambda: testing.assert_event(Simulation(), EVENT), pays_at=4
+    ) as paid:
+        pass
+    assert (paid.time, wall.now) == pytest.approx((4, 4), abs=0.01)
+
+
+@pytest.mark.parametrize(("within", "waited"), [(3, 3), (600, 10)])
+def test_assertion_fails_after_its_timeout_or_the_limit(within, waited, start, wall):
+    start()
+    with pytest.raises(AssertionError):
+        testing.assert_event(Simulation(), EVENT, within=within, block=int)
+    assert wall.now == pytest.approx(waited, abs=0.01)
+
+
+@pytest.mark.parametrize(
+    ("origin", "within"), [("action", 10), ("test", 5), ("test", 5.0), ("elsewhere", 2)]
+)
+def test_refutation_waits_out_a_short_explicit_timeout(origin, within, start, wall, recwarn):
+    with beside(origin, start, refutation(within=within)):
+        pass
+    assert wall.now == pytest.approx(within, abs=0.01)
+    assert not recwarn
+
+
+@pytest.mark.parametrize("origin", ORIGINS)
+def test_refutation_fails_at_a_late_event(origin, start):
+    with pytest.raises(AssertionError), beside(origin, start, refutation(within=2), pays_at=1.9):
+        pass
+
+
+@pytest.mark.parametrize(
+    ("origin", "options", "waited"),
+    [
+        ("action", {}, 1),
+        ("action", {"within": 11}, 1),
+        ("action", {"within": 0}, 0),
+        ("test", {}, 0.03),
+        ("elsewhere", {}, 0.002),
+        ("elsewhere", {"within": 3}, 0.002),
+    ],
+)
+def test_refutation_that_cannot_wait_warns_soon(origin, options, waited, start, wall):
+    with pytest.warns(VacuousWait), beside(origin, start, refutation(**options)):
+        pass
+    assert wall.now == pytest.approx(waited, abs=0.003)
+
+
+@pytest.mark.parametrize(
+    ("origin", "category", "is_raised"),
+    [("test", Warning, False), ("test", VacuousWait, True), ("elsewhere", VacuousWait, False)],
+)
+def test_warning_is_raised_only_by_name_and_for_own_threads(origin, category, is_raised, start):
+    expected = pytest.raises if is_raised else pytest.warns
+    with expected(VacuousWait), warnings.catch_warnings():
+        warnings.resetwarnings()
+        warnings.simplefilter("error", category)
+        with beside(origin, start, refutation()):
+            pass
+
+
+def test_refutation_ends_quietly_with_the_last_thread(start, wall, recwarn):
+    with beside("action", start, refutation(), ends_at=0.5):
+        pass
+    assert wall.now == pytest.approx(0.5, abs=0.01)
+    assert not recwarn
+
+
+def test_new_worker_of_a_pool_is_not_expected_to_end(wall):
+    with ThreadPoolExecutor() as pool, pytest.warns(VacuousWait), refutation()():
+        pool.submit(int)
+    assert wall.now < 0.1
+
+
+def test_exact_count_waits_for_its_events_and_then_like_a_refutation(start, wall):
+    start(pays_at=3)
+    with pytest.warns(VacuousWait):
+        testing.assert_count(Simulation(), EVENT, exactly=1, block=int)
+    assert wall.now == pytest.approx(3.03, abs=0.01)
+
+
+@pytest.mark.parametrize("module", ["pytest_timeout", "ipykernel.iostream", None])
+def test_nothing_waits_without_threads_of_the_application(module, start, wall, recwarn):
+    if module:
+        start(module=module)
+    testing.refute_event(Simulation(), EVENT, within=1, block=int)
+    with pytest.raises(AssertionError):
+        testing.assert_event(Simulation(), EVENT, block=int)
+    assert wall.now == 0
+    assert not recwarn
+
+
+def test_simulated_subject_warns_of_a_thread_of_its_test_without_waiting(sim, start, wall):
+    Backend(sim, "db", service_time=1)
+    start()
+    with pytest.warns(VacuousWait):
+        testing.refute_event(sim, EVENT, within=1, block=int)
+    assert wall.now == 0
+
+
+def test_refutation_in_virtual_time_does_not_wait_for_a_thread_from_elsewhere(start, wall):
+    start()
+    thread_origins.begin_test()
+    with testing.virtual_time(Simulation()) as sim, pytest.warns(VacuousWait):
+        testing.refute_event(sim, EVENT, within=1, block=int)
+    assert wall.now == 0
+
+
+def test_waits_for_idle_or_unrelated_threads_leave_the_clock_to_a_later_model(sim, start):
+    start()
+    testing.refute_event(sim, EVENT, within=1, block=int)
+    thread_origins.begin_test()
+    with pytest.raises(AssertionError):
+        testing.assert_event(sim, EVENT, block=int)
+    assert sim.now == 0
+
+
+def test_refutation_warns_of_a_child_process_that_its_block_starts(wall):
+    if sys.platform != "linux":
+        pytest.skip("only Linux lists the children that `subprocess` starts")
+    command = [sys.executable, "-S", "-c", "import sys; sys.stdin.read()"]
+    with ExitStack() as stack, pytest.warns(VacuousWait, match="child process"), refutation()():
+        stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE))
+
+
+def in_a_process_pool(stack):
+    stack.enter_context(ProcessPoolExecutor(1)).submit(int).add_done_callback(pay)
+
+
+def in_a_thread_pool(stack):
+    stack.enter_context(ThreadPool(1)).apply_async(int, callback=pay)
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+@pytest.mark.parametrize("submit", [in_a_process_pool, in_a_thread_pool])
+def test_checks_see_the_callbacks_of_pools(submit):
+    with ExitStack() as stack:
+        testing.assert_event(Simulation(), EVENT, within=10, block=lambda: submit(stack))
+        with pytest.raises(AssertionError):
+            testing.refute_event(Simulation(), EVENT, within=10, block=lambda: submit(stack))
+
+
+def test_refutation_on_a_real_loop_warns_only_if_something_can_wake_it(recwarn):
+    async def test():
+        await testing.refute_event(Simulation(), EVENT)
+        assert not recwarn or sys.platform == "win32"  # its loop does not tell
+        timer = asyncio.get_running_loop().call_later(500, asyncio.Event().set)
+        with pytest.warns(VacuousWait, match="the event loop"):
+            await testing.refute_event(Simulation(), EVENT)
+        timer.cancel()
+
+    asyncio.run(test())
