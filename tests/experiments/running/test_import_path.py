@@ -7,16 +7,21 @@ from pathlib import Path
 import pytest
 
 from foundation_lab import lab
+from foundation_lab.experiments.look_ahead import rerun
 from foundation_lab.experiments.running import warm
 from foundation_lab.experiments.running.import_path import ImportPath
 
 pytestmark = pytest.mark.usefixtures("one_worker_process")
 
-WHERE = "import os\ndef model(seed): return f'{os.getpid()} {os.path.abspath(__file__)}'"
+WHERE = (
+    "import os, sys\ndef model(seed): return f'{os.getpid()} {sys._getframe().f_code.co_filename}'"
+)
 LONG_JOB = """
 import foundation_lab as fl
+__import__(__name__ + "_plugin")
 
 def model():
+    __import__(__name__ + "_plugin")  # the model is sent as a copy, but not this module
     sim = fl.Simulation(seed=1)
     fl.Workload(sim, "exports", fl.timestamps([50]), lambda: sim.sleep(90))
     return sim
@@ -68,10 +73,12 @@ def test_worker_is_not_reused_for_a_copy_in_another_folder(load, tmp_path):
         assert worker_and_file(load(folder, "moved.py"))[1].parent == tmp_path / folder
 
 
-def test_look_ahead_finds_the_model_with_a_worker_of_an_earlier_one(load):
+def test_look_ahead_finds_the_model_with_a_worker_of_an_earlier_one(load, monkeypatch):
     for name in ("moved_first", "moved_second"):
+        load(name, f"{name}_plugin.py")
         run = lab.run(load(name, f"{name}.py", LONG_JOB).model, until=100)
         assert run.facts.later_work
+        monkeypatch.setattr(rerun, "Process", pytest.fail)
 
 
 def test_modules_on_the_path_and_installed_ones_are_not_listed(load, tmp_path):

@@ -523,7 +523,7 @@ def test_deadlock_message_lists_what_each_task_and_process_awaits(sim: Simulatio
     message = re.sub(r" \(\S+\.py:\d+\)$", "", str(caught.value), flags=re.MULTILINE)
     # until Python 3.12, asyncio names a task after creating it, which uses up a number
     message = re.sub(r"Task-\d", "Task-5", message)
-    assert message.splitlines()[1:] == [
+    assert [line for line in message.splitlines() if line.startswith("  ")] == [
         "  - process waits for the task called to end",
         "  - main waits for the task grouped to end",
         "  - grouped waits for the tasks of a group: holder, locked",

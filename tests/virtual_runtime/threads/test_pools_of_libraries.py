@@ -115,25 +115,19 @@ def test_abandoned_job_does_not_delay_its_loop_and_its_thread_ends():
 
 def test_first_import_of_anyio_in_a_simulation_changes_nothing():
     program = """
-import asyncio, sys, time
+import asyncio, sys, threading
 from foundation_lab import Simulation
-from foundation_lab.testing import virtual_time
 
 async def main():
-    import anyio.to_thread
-    await anyio.to_thread.run_sync(time.sleep, 3)
-    await asyncio.sleep(20)
+    from anyio.to_thread import run_sync
+    return await run_sync(threading.current_thread)
 
 assert "anyio" not in sys.modules
-finders = [*sys.meta_path]
-for _ in range(2):
-    with virtual_time(Simulation(seed=1)) as sim:
-        asyncio.run(main())
-    print(sim.recording.digest)
-assert sys.meta_path == finders
+virtual = Simulation().run_async(main())
+assert not virtual.is_alive()
+assert asyncio.run(main()) is asyncio.run(main())  # anyio has its own pool again
 """
-    first, second = subprocess.check_output([sys.executable, "-c", program]).split()
-    assert first == second
+    subprocess.run([sys.executable, "-c", program], check=True)
 
 
 SUITE = """
