@@ -5,13 +5,11 @@ from __future__ import annotations
 import math
 from contextlib import contextmanager, nullcontext
 from numbers import Real
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.experiments.running.seeding import seeded
-from foundation_lab.lab.application import ApplicationRun
-from foundation_lab.quantities import PositiveSeconds, converts_arguments
-from foundation_lab.simulation.simpy_models.block import Recordings, recorded_in
+from foundation_lab.lab.application.runs import Runs
 from foundation_lab.simulation.simpy_models.script import run_script
 from foundation_lab.simulation.streams import model_seed
 
@@ -20,9 +18,6 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.telemetry.bus import Telemetry
-    from foundation_lab.telemetry.metrics.metric import Metric
-    from foundation_lab.telemetry.metrics.service import TelemetryService
 
 
 @explains_keywords
@@ -93,81 +88,12 @@ def record(
         ('till', 0.6, 1.5)
     """
     warm_up = _checked(warm_up)
-    shown = (keep_fields,) if isinstance(keep_fields, str) else tuple(keep_fields)
+    names = keep_fields.split(",") if isinstance(keep_fields, str) else keep_fields
+    shown = tuple(map(str.strip, names))
     with nullcontext() if seed is None else seeded(seed):
         runs = Runs(name, model_seed(), warm_up, row_limit, shown)
-        application = runs._open_application
-        try:
-            with recorded_in(runs):
-                try:
-                    yield runs
-                finally:
-                    application.finish()
-                    is_of_application = not runs._runs
-        finally:
-            runs._application = None
-        if is_of_application:
-            application.warn_of_losses()
-
-
-class Runs(Recordings):
-    """The recordings of a `record` block: one for each model, or else that of the application.
-
-    Within the block, these are snapshots of the events so far.
-    """
-
-    def __init__(
-        self,
-        name: str,
-        seed: int,
-        warm_up: float | None,
-        row_limit: int | None,
-        keep_fields: tuple[str, ...],
-    ) -> None:
-        super().__init__(name, seed, warm_up, row_limit)
-        self._application: ApplicationRun | None = ApplicationRun(
-            name, warm_up, row_limit, keep_fields=keep_fields, has_models=lambda: bool(self._runs)
-        )
-
-    @property
-    def telemetry(self) -> Telemetry:
-        """The event bus of the application, to which you can attach handlers within the block."""
-        return self._open_application.telemetry
-
-    @converts_arguments
-    def observe(
-        self,
-        *metrics: Metric,
-        every: PositiveSeconds | None = None,
-        keep_for: PositiveSeconds | None = None,
-        keep_samples: int | None = None,
-    ) -> TelemetryService:
-        """Sample metrics of the application's events until the block ends.
-
-        The arguments and the result are those of `Simulation.observe`. A background thread takes
-        the samples, and calls the handlers of batches and ticks.
-        """
-        application = self._open_application
-        with application.telemetry:
-            return application.observation.observe(metrics, every, keep_for, keep_samples)
-
-    def __len__(self) -> int:
-        return super().__len__() or int(self._has_events)
-
-    def __getitem__(self, index: Any) -> Any:
-        if self._has_events and not super().__len__():
-            return [self._open_application.recording][index]
-        return super().__getitem__(index)
-
-    @property
-    def _has_events(self) -> bool:
-        return self._application is not None and self._application.has_events
-
-    @property
-    def _open_application(self) -> ApplicationRun:
-        if self._application is None:
-            raise RuntimeError("the recording has ended; attach handlers and metrics in the block")
-        return self._application
+        with runs._recording():
+            yield runs
 
 
 def script_recording(

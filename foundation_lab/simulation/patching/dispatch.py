@@ -52,7 +52,7 @@ _TESTED_VERSION: Final = "3.6"
 
 IN_REAL_TIME: Final = TOOLS | {
     *("subprocess", "multiprocessing.connection", "multiprocessing.queues", __name__),
-    "foundation_lab.lab.application",
+    "foundation_lab.lab.application.bus",
     "foundation_lab.output.progress",
     "foundation_lab.simulation.asyncio_loop.poller",
     "foundation_lab.telemetry.metrics.service",

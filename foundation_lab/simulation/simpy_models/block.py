@@ -6,6 +6,7 @@ the classes are as before.
 
 from __future__ import annotations
 
+import math
 import sys
 import warnings
 from collections.abc import Sequence
@@ -17,6 +18,7 @@ import simpy
 from simpy.resources.base import BaseResource
 
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.simulation.simpy_models.plain_events import Waiters, is_plain_event
 from foundation_lab.simulation.simpy_models.run import NotRecorded, Run
 from foundation_lab.simulation.streams import replaced
@@ -174,7 +176,8 @@ def _starting_in_simulation(start: Callable[..., Any]) -> Callable[..., Any]:
 
 def _running(run_model: Callable[..., Any]) -> Callable[..., Any]:
     def run(env: Any, *arguments: Any, **options: Any) -> Any:
-        if id(env) not in _RUNS and _only_keeps_time(env):
+        has_end = bool(arguments) or "until" in options
+        if id(env) not in _RUNS and _is_clock_of_tests(env, has_end=has_end):
             return run_model(env, *arguments, **options)
         if id(env) not in _RUNS and _has_parts_to_record(env):
             message = (
@@ -195,12 +198,14 @@ def _running(run_model: Callable[..., Any]) -> Callable[..., Any]:
     return run
 
 
-def _only_keeps_time(env: Any) -> bool:
-    """Return whether an environment is the clock of a whole test suite, or follows real time."""
+def _is_clock_of_tests(env: Any, *, has_end: bool) -> bool:
+    """Return whether a run is no model's: it is that of ``--lab-virtual``, or of an idle check."""
     if not isinstance(env, Simulation) or env.components:
         return False
-    poller = env._coroutines.poller
-    return env.telemetry.catch_up is not None or (poller is not None and poller.is_of_a_suite)
+    if (poller := env._coroutines.poller) is not None and poller.is_of_a_suite:
+        return True
+    is_checked = env.telemetry.catch_up is not None
+    return is_checked and not has_end and next_instant(env) == math.inf
 
 
 def _has_parts_to_record(env: Any) -> bool:

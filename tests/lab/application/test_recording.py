@@ -274,6 +274,15 @@ def test_model_is_recorded_instead_of_the_application():
     assert isinstance(run._parts[0], parts.FolderPart)
 
 
+@pytest.mark.parametrize("until", [None, 5])
+def test_simulation_of_a_test_is_a_model_once_it_runs(sim, until):
+    if until is None:
+        sim.call_in(5, lambda: telemetry.emit("shop.paid"))
+    with lab.record() as runs:
+        sim.run(until=until)
+    assert (runs[0].facts.is_simulated, runs[0].facts.until) == (True, 5)
+
+
 async def _order():
     await asyncio.sleep(30)  # lab: allow-sleep it is on the virtual clock
     telemetry.emit("shop.paid")

@@ -74,7 +74,7 @@ def test_events_reach_the_analyses_and_the_report(wall, tmp_path):
 
 
 def test_named_fields_may_be_shown():
-    with lab.record(keep_fields="table") as runs:
+    with lab.record(keep_fields="plan, table") as runs:
         telemetry.emit("db.query", table="orders", pin=PASSWORD)
     assert [is_shown(field, runs[0].facts) for field in ("table", "pin")] == [True, False]
 

@@ -1,0 +1,63 @@
+"""Decides which events belong to the application, and which clock times them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from foundation_lab.simulation.patching.originals import CLOCKS
+from foundation_lab.telemetry.application.listeners import EMITTING, receiver
+from foundation_lab.telemetry.application.real_time_bus import RealTimeBus
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from foundation_lab.recording.recorder import Recorder
+    from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.telemetry.bus import Telemetry
+
+
+class ApplicationBus(RealTimeBus):
+    """Leaves the events of models to their simulations.
+
+    Args:
+        recorder: Records the events.
+        timekeeper: The simulation whose virtual time the application is in, if any.
+        has_models: Returns whether SimPy models are recorded instead of the application.
+    """
+
+    def __init__(
+        self, recorder: Recorder, timekeeper: Simulation | None, has_models: Callable[[], bool]
+    ) -> None:
+        self._has_models = has_models
+        self._timekeeper = timekeeper
+        read: Callable[[], float] = _real_time if timekeeper is None else lambda: timekeeper.now
+        start = read()
+        super().__init__(lambda: read() - start, recorder)
+
+    def accepts(self, simulation: Telemetry | None) -> bool:
+        """Return whether the event is on the application's clock."""
+        if self._timekeeper is not None:
+            return simulation is self._timekeeper.telemetry
+        if self._has_models():
+            return False
+        if simulation is None:
+            return True
+        with EMITTING:  # a check holds it while it runs an unused simulation
+            return not _is_in_virtual_time(simulation)
+
+
+def _real_time() -> float:
+    return CLOCKS["perf_counter"]()  # type: ignore[no-any-return]
+
+
+def simulation_that_keeps_time() -> Simulation | None:
+    """Return the simulation in whose virtual time the caller runs, if any."""
+    bus = receiver()
+    return bus._clock if bus is not None and _is_in_virtual_time(bus) else None
+
+
+def _is_in_virtual_time(bus: Telemetry) -> bool:
+    """Return whether the code that runs now is on the clock of a bus's simulation."""
+    sim: Simulation = bus._clock
+    clock = sim._coroutines.clock
+    return sim._observation.is_running or (clock is not None and clock.is_in_a_block)

@@ -1,0 +1,100 @@
+"""The recording of one application, from the start of a block to its end."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from foundation_lab.errors import warn
+from foundation_lab.lab.application.bus import ApplicationBus, simulation_that_keeps_time
+from foundation_lab.lab.application.recorder import ApplicationRecorder
+from foundation_lab.lab.application.sampling import ApplicationObservation
+from foundation_lab.recording.schema import Facts
+from foundation_lab.simulation.simpy_models.run import NotRecorded
+from foundation_lab.telemetry.application.listeners import REAL_TIME_BUSES
+from foundation_lab.telemetry.event import REVISION
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from foundation_lab.recording.recording import Recording
+
+
+class ApplicationRun:
+    """Records what the application emits, from now until `finish`.
+
+    Times are those of the application's clock: the real one, unless virtual time has begun before.
+
+    Args:
+        name: The name of the recording.
+        warm_up: The seconds from which figures count.
+        row_limit: The number of events to keep in memory.
+        keep_fields: The fields whose values pages may show.
+        has_models: Returns whether SimPy models are recorded instead.
+    """
+
+    keep = "events"
+
+    def __init__(
+        self,
+        name: str,
+        warm_up: float | None,
+        row_limit: int | None,
+        *,
+        keep_fields: tuple[str, ...],
+        has_models: Callable[[], bool],
+    ) -> None:
+        timekeeper = simulation_that_keeps_time()
+        self.name = name
+        self.recorder = ApplicationRecorder(row_limit, in_background=timekeeper is None)
+        start = datetime.now().astimezone()  # noqa: TID251  (the application's wall clock)
+        self._facts = Facts(
+            name=name,
+            start=start.isoformat(),
+            exact_parents=True,
+            revision=REVISION,
+            warm_up=warm_up,
+            keep_fields=keep_fields,
+            is_of_application=True,
+        )
+        self._until: float | None = None
+        self.telemetry = ApplicationBus(self.recorder, timekeeper, has_models)
+        self.observation = ApplicationObservation(self)
+        REAL_TIME_BUSES.append(self.telemetry)
+
+    @property
+    def has_events(self) -> bool:
+        """Whether the application has emitted anything."""
+        return bool(self.telemetry.sequence or self.telemetry.rejected)
+
+    @property
+    def recording(self) -> Recording:
+        """The events so far, as a snapshot."""
+        from foundation_lab.recording.recording import Recording  # noqa: PLC0415  (polars is heavy)
+
+        with self.telemetry:
+            until = self.telemetry.now if self._until is None else self._until
+            return Recording.of(self.recorder, replace(self._facts, until=until))
+
+    def finish(self) -> None:
+        """Stop recording, and pass the last events to the handlers of batches."""
+        REAL_TIME_BUSES.remove(self.telemetry)
+        try:
+            self.observation.stop()
+        finally:
+            with self.telemetry:
+                self._until = self.telemetry.now
+                self.telemetry.seal()
+
+    def warn_of_losses(self) -> None:
+        """Warn if events or values are missing from the recording."""
+        if self.telemetry.rejected:
+            reasons = "\n".join(self.telemetry.problems)
+            warn(
+                f"invalid events were not recorded ({self.telemetry.rejected}):\n{reasons}",
+                NotRecorded,
+            )
+        for problem in self.recorder.problems.values():
+            warn(problem, NotRecorded)

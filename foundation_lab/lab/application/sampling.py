@@ -1,0 +1,56 @@
+"""Samples the metrics of an application while it runs."""
+
+from __future__ import annotations
+
+import threading
+from typing import TYPE_CHECKING, Any
+
+from foundation_lab.instants import window_number
+from foundation_lab.simulation.observation import Observation
+from foundation_lab.telemetry.application.real_time_bus import RealTimeBus
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.metrics.live import LiveSamples
+    from foundation_lab.telemetry.metrics.service import TelemetryService
+
+
+class ApplicationObservation(Observation):
+    """Takes the samples of the telemetry service in a thread of its own."""
+
+    def __init__(self, run: Any) -> None:
+        super().__init__(run)
+        self._bus: RealTimeBus = run.telemetry
+        self._stopping = threading.Event()
+        self._sampler: threading.Thread | None = None
+        self._next_tick = 0
+
+    def stop(self) -> None:
+        """End the thread, after the samples that are due."""
+        if self._service is None or self._sampler is None:
+            return
+        self._stopping.set()
+        self._sampler.join()
+        self._catch_up(self._service)
+        self._service.deliver()
+
+    def _serve(self, samples: LiveSamples) -> TelemetryService:
+        from foundation_lab.telemetry.metrics.service import TelemetryService  # noqa: PLC0415
+
+        service = TelemetryService(self._sim, samples, lock=self._bus)
+        self._next_tick = window_number(self._bus.now, service.every) + 1
+        self._sampler = threading.Thread(
+            target=self._sample, args=(service,), name="foundation_lab sampler", daemon=True
+        )
+        self._sampler.start()
+        return service
+
+    def _sample(self, service: TelemetryService) -> None:
+        while not self._stopping.wait(self._next_tick * service.every - self._bus.now):
+            self._catch_up(service)
+
+    def _catch_up(self, service: TelemetryService) -> None:
+        """Take all samples that are due; if the handlers are too slow, they miss some ticks."""
+        tick = window_number(self._bus.now, service.every)
+        if tick >= self._next_tick:
+            self._next_tick = tick + 1
+            service.tick(tick)
