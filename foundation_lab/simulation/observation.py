@@ -67,6 +67,12 @@ class Observation:
             if self._service is not None:
                 self._service.deliver()
 
+    def skip_to(self, time: float) -> None:
+        """Move the clock of a simulation that has nothing scheduled, and take the due samples."""
+        if self._ticks is not None:
+            self._ticks.call_until(time)
+        self._sim._now = time
+
     def _start(
         self, every: float, keep_for: float | None, keep_samples: int | None
     ) -> TelemetryService:
@@ -110,6 +116,14 @@ class Ticks(InstantEndHook):
             if passed(self._next * self._every, self._sim.now):
                 self._next = tick_number(self._sim.now, self._every)
             self.arm(max(self._next * self._every, self._sim.now))
+
+    def call_until(self, time: float) -> None:
+        """Make the calls that are due before a time, outside of a run."""
+        self.cancel()
+        while passed(self._next * self._every, time):
+            tick, self._next = self._next, self._next + 1
+            self._sim._now = max(self._sim.now, tick * self._every)
+            self._call(tick)
 
     def _run(self, before: float) -> None:
         if only_hooks_left(self._sim):

@@ -71,6 +71,11 @@ def is_requested(thread: threading.Thread) -> bool:
     return is_of_this_test(thread) if fixture is None else fixture in _REQUESTED
 
 
+def fixture_of(thread: threading.Thread) -> str | None:
+    """Return the fixture of a wider scope that started a thread, if one did."""
+    return _FIXTURES.get(thread)
+
+
 def threads_of(fixture: str) -> list[threading.Thread]:
     """Return the living threads that a fixture of a wider scope has started."""
     return [thread for thread, name in _FIXTURES.items() if name == fixture and thread.is_alive()]

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import math
-from contextlib import nullcontext
 from types import CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Any, Self
 
-from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.testing.configuration import DEFAULT_WITHIN
 from foundation_lab.testing.expecting.listener import Listener
 from foundation_lab.testing.expecting.pending import begin_to_wait, stop_waiting
@@ -24,6 +22,7 @@ from foundation_lab.testing.following.run_until import (
     require_its_loop,
     require_outside,
     require_seconds,
+    run_empty,
     run_until_settled,
     running_loop,
     thread_of,
@@ -31,6 +30,7 @@ from foundation_lab.testing.following.run_until import (
 )
 from foundation_lab.testing.formatting import seconds
 from foundation_lab.testing.guarding.activity import doubt_about_result
+from foundation_lab.testing.guarding.vacuous import warn_of
 from foundation_lab.testing.past_events import now_in_test
 
 if TYPE_CHECKING:
@@ -190,13 +190,13 @@ class Expectation(Listener):
 
     def _go_on(self) -> Ending:
         self._idle = None if self._period is None else self._period.why_elsewhere()
-        # The clock of an unused simulation visits the deadline; no real thread may see it there.
-        with EMITTING if real_time_of(self._sim).is_in_charge else nullcontext():
-            self._runs = True
-            try:
-                return run_until_settled(self._sim, lambda: self._settled, self.within)
-            finally:
-                self._runs = False
+        if real_time_of(self._sim).is_in_charge:
+            return run_empty(self._sim)
+        self._runs = True
+        try:
+            return run_until_settled(self._sim, lambda: self._settled, self.within)
+        finally:
+            self._runs = False
 
     # -- private -------------------------------------------------------------------------------
 
@@ -372,12 +372,12 @@ class Expectation(Listener):
                 return
         forbids_more = self._guards and self._decisive is None
         if forbids_more and (doubt := self._doubt(has_waited=self.within > 0)):
-            doubt.warn(f"{self} may have missed events")
+            warn_of(doubt, f"{self} may have missed events")
 
     def _warn_of_unstarted_calls(self) -> bool:
         doubt = doubt_about_result(self._sim, self.result)
         if doubt is not None:
-            doubt.warn(f"{self} may have checked nothing")
+            warn_of(doubt, f"{self} may have checked nothing")
         return doubt is not None
 
     def _failure(self, message: str) -> AssertionError:

@@ -26,6 +26,7 @@ from foundation_lab.testing.expecting.pending import is_kept
 from foundation_lab.testing.following.real_time import Stopwatch, real_time_of
 from foundation_lab.testing.following.run_until import Ending
 from foundation_lab.testing.formatting import describe_record, record_lines
+from foundation_lab.testing.guarding.vacuous import warn_of
 from foundation_lab.testing.past_events import now_in_test
 
 
@@ -302,7 +303,7 @@ class Capture(Listener):
             period, has_run = self._period, self._sim._runs > 0
             idle = period.why_idle(only_new_work=has_run) if period else None
             if not self._warn_if_vacuous(idle) and period and (doubt := period.doubt(self._wanted)):
-                doubt.warn(f"{self} may have missed events")
+                warn_of(doubt, f"{self} may have missed events")
         self._warn_of_a_stray_event()
         if self._consume and (self._missed_events or not self._receives_events):
             raise AssertionError(

@@ -13,11 +13,12 @@ from foundation_lab.testing.expecting.history import sequence_at
 from foundation_lab.testing.expecting.pending import attempt
 from foundation_lab.testing.following import crashes
 from foundation_lab.testing.following.application import Application
+from foundation_lab.testing.following.doubt import Doubt
 from foundation_lab.testing.following.real_work import stray_thread
 from foundation_lab.testing.guarding.activity import Period, unstarted_calls
 from foundation_lab.testing.guarding.guard import warn_if_vacuous
 from foundation_lab.testing.guarding.subject import Subject
-from foundation_lab.testing.guarding.vacuous import Doubt
+from foundation_lab.testing.guarding.vacuous import warn_of
 from foundation_lab.testing.past_events import past_records, timed_in_test
 
 if TYPE_CHECKING:
@@ -178,7 +179,7 @@ class Listener:
 
     def _warn_of_a_stray_event(self) -> None:
         if self._stray is not None:
-            Doubt(self._stray).warn(f"{self} counted an event of another test")
+            warn_of(Doubt(self._stray), f"{self} counted an event of another test")
 
     # -- private -------------------------------------------------------------------------------
 

@@ -21,17 +21,18 @@ from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.telemetry.application import receiving
 from foundation_lab.testing import thread_origins
 from foundation_lab.testing.configuration import DEFAULT_WITHIN, current
+from foundation_lab.testing.following.doubt import Doubt, Evidence
 from foundation_lab.testing.following.real_time import real_now, real_sleep, real_time_of
 from foundation_lab.testing.following.real_work import Origin, RealWork, Worker, work_of
 from foundation_lab.testing.following.run_until import (
     Ending,
     advance,
     blocker_of,
+    is_of_a_suite,
     is_on_the_clock,
     running_loop,
 )
 from foundation_lab.testing.formatting import seconds
-from foundation_lab.testing.guarding.vacuous import Doubt, Evidence
 from foundation_lab.testing.past_events import now_in_test
 
 if TYPE_CHECKING:
@@ -267,13 +268,20 @@ class Application:
         """Return the real seconds to wait for a worker; a glance begins at `since`."""
         allowed = current().real_wait
         if origin is Origin.ELSEWHERE:
-            allowed = min(allowed, SHORT if self._sim._coroutines.clock is None else 0.0)
+            allowed = min(allowed, SHORT if self._may_be_all_real else 0.0)
         is_meant_for_real_time = (
             within is not DEFAULT_WITHIN and self._simulated is Simulated.NOTHING
         )
         if is_meant_for_real_time and within <= allowed:
             return within
         return since + min(allowed, GLANCE[origin])
+
+    @property
+    def _may_be_all_real(self) -> bool:
+        """Whether the test was written for real time, runs once, and has no virtual loop."""
+        is_real = self._sim._coroutines.clock is None
+        is_unchanged = is_of_a_suite(self._sim) and running_loop() is None
+        return (is_real or is_unchanged) and not self._real_time.is_repeated
 
     def _virtual_share(self, passed: float, *, moves_the_clock: bool) -> float:
         """Return for how long the simulation must run after some real seconds."""

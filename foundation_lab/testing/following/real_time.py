@@ -10,14 +10,13 @@ uses that if, in the end, nothing was simulated.
 
 from __future__ import annotations
 
-import math
 import threading
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from foundation_lab.simulation.kernel.instant_hooks import next_instant
+from foundation_lab.simulation.kernel.instant_hooks import nothing_left
 from foundation_lab.simulation.patching.originals import CLOCKS, running_thread
 from foundation_lab.telemetry.application import EMITTING
 from foundation_lab.testing import thread_origins
@@ -82,7 +81,7 @@ class RealTime:
         if sim.components or sim._living or sim._coroutines.clock is not None:
             return False
         with EMITTING:
-            return sim.now == self._now and next_instant(sim) == math.inf
+            return sim.now == self._now and nothing_left(sim)
 
     @property
     def stamps_every_event(self) -> bool:
@@ -108,7 +107,7 @@ class RealTime:
             before, self._read_at = self._read_at, real_now()
             if self.is_following and self.is_in_charge:
                 self._now += self._read_at - before
-                self._sim._now = self._now  # nothing is scheduled, so no step is skipped
+                self._sim._observation.skip_to(self._now)
 
     @contextmanager
     def yielded(self) -> Iterator[None]:

@@ -77,7 +77,8 @@ class RealWork:
         if loop is not None:
             found += self._of_loop(loop)
         children = child_processes()
-        if children - self._older - {None}:
+        is_in_real_time = self._sim._coroutines.clock is None  # virtual time waits for children
+        if children - self._older - {None} and (is_in_real_time or is_for_a_condition):
             found.append(Worker("a child process", Origin.TEST, is_new=True))
         elif is_for_a_condition and children:
             found.append(Worker("a child process", Origin.ELSEWHERE))
@@ -127,7 +128,7 @@ def child_processes() -> set[int | None]:
     with suppress(OSError):  # a thread may end meanwhile
         if lists := [path.read_bytes() for path in Path("/proc/self/task").glob("*/children")]:
             return set(map(int, b" ".join(lists).split()))
-    children = getattr(sys.modules.get("multiprocessing"), "active_children", list)()
+    children: list[Any] = getattr(sys.modules.get("multiprocessing"), "active_children", list)()
     return {None, *(child.pid for child in children)}
 
 

@@ -14,7 +14,7 @@ from foundation_lab.instants import passed
 from foundation_lab.quantities import as_seconds
 from foundation_lab.simulation.kernel.instant_hooks import is_alive
 from foundation_lab.simulation.kernel.process import Process
-from foundation_lab.simulation.kernel.run_loop import PROGRESS_EVERY
+from foundation_lab.simulation.kernel.run_loop import PROGRESS_EVERY, note_use
 from foundation_lab.simulation.kernel.waiting import innermost_line
 from foundation_lab.testing.configuration import current
 from foundation_lab.testing.following.instant_hooks import Window
@@ -73,6 +73,18 @@ def run_until_settled(sim: Simulation, settled: Callable[[], bool], within: floa
     if window is not None and window.over is not None:
         return Ending(window.over)
     return Ending("quiet" if not sim.stopped and sim.peek() == math.inf else "stopped")
+
+
+def run_empty(sim: Simulation) -> Ending:
+    """Count a run of a simulation that has nothing scheduled, without touching its clock.
+
+    A true run would visit the deadline, where real threads could stamp their events.
+    """
+    sim._runs += 1
+    note_use(sim)
+    sim.go_on()
+    with sim._observation.running():  # its end delivers batches of events
+        return Ending("quiet")
 
 
 def advance(sim: Simulation, done: Callable[[], object], within: float) -> Ending:

@@ -14,9 +14,9 @@ from foundation_lab.simulation.ending.call_watch import is_unstarted
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import STARTING
 from foundation_lab.testing.following.application import Application
+from foundation_lab.testing.following.doubt import Doubt, Evidence
 from foundation_lab.testing.following.real_time import real_time_of
 from foundation_lab.testing.guarding.subject import INTRODUCTIONS, is_of_this_package
-from foundation_lab.testing.guarding.vacuous import Doubt, Evidence
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence

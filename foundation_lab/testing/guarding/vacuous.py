@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import sys
 import warnings
-from enum import Enum, auto
-from typing import NamedTuple
 
 from foundation_lab.errors import ModelDefect
+from foundation_lab.testing.following.doubt import Doubt, Evidence
 
 _OURS = "foundation_lab.testing"
 
@@ -39,40 +38,17 @@ class UnstartedCall(VacuousWait, ModelDefect):
     """A call in a test never started, so the model is defective and the test may check nothing."""
 
 
-class Evidence(Enum):
-    """How sure it is that a check has missed work, and so which filters make that an error."""
-
-    CERTAIN = auto()
-    """Any filter does."""
-
-    OWN_WORK = auto()
-    """The test's own threads may be idle, so only a filter that names `VacuousWait` does."""
-
-    OTHER_WORK = auto()
-    """The threads may be unrelated to the test, so the warning is only shown."""
-
-
-class Doubt(NamedTuple):
-    """A reason why a check that passed may have missed events."""
-
-    reason: str
-    evidence: Evidence = Evidence.OWN_WORK
-
-    def warn(self, headline: str) -> None:
-        """Issue a `VacuousWait` that is never silent, but fails no test that may be sound."""
-        message = f"{headline}: {self.reason}"
-        try:
+def warn_of(doubt: Doubt, headline: str) -> None:
+    """Issue a `VacuousWait` that is never silent, but fails no test that may be sound."""
+    message = f"{headline}: {doubt.reason}"
+    try:
+        warn(message)
+    except VacuousWait:
+        is_named = any(each[0] == "error" and each[2] is VacuousWait for each in warnings.filters)
+        if doubt.evidence is Evidence.CERTAIN or (doubt.evidence is Evidence.OWN_WORK and is_named):
+            raise
+        with warnings.catch_warnings(action="always"):
             warn(message)
-        except VacuousWait:
-            is_named = any(
-                each[0] == "error" and each[2] is VacuousWait for each in warnings.filters
-            )
-            if self.evidence is Evidence.CERTAIN or (
-                self.evidence is Evidence.OWN_WORK and is_named
-            ):
-                raise
-            with warnings.catch_warnings(action="always"):
-                warn(message)
 
 
 def warn(message: str) -> None:

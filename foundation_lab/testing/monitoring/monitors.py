@@ -14,12 +14,13 @@ from foundation_lab.telemetry.application import EMITTING, receiver, receiving
 from foundation_lab.testing.expecting.failure_message import compose, describe_simulation
 from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.expecting.pending import attempt, gather, is_kept, keep
+from foundation_lab.testing.following.doubt import Doubt
 from foundation_lab.testing.following.real_time import LATE_IN_REAL_TIME, Stopwatch, real_time_of
 from foundation_lab.testing.formatting import record_lines
 from foundation_lab.testing.guarding.activity import Period, why_too_early
 from foundation_lab.testing.guarding.guard import warn_if_vacuous
 from foundation_lab.testing.guarding.subject import Subject
-from foundation_lab.testing.guarding.vacuous import Doubt, warn
+from foundation_lab.testing.guarding.vacuous import warn, warn_of
 from foundation_lab.testing.monitoring.message_history import Traffic, message_history
 from foundation_lab.testing.monitoring.properties import as_property
 from foundation_lab.testing.past_events import now_in_test, timed_in_test
@@ -308,9 +309,9 @@ class Monitor:
             ):
                 continue
             if not self._in_real_time(one, machine, verdict).holds:
-                Doubt(LATE_IN_REAL_TIME).warn(f"{name} may be violated")
+                warn_of(Doubt(LATE_IN_REAL_TIME), f"{name} may be violated")
             elif self._period is not None and (doubt := self._period.doubt(absent)):
-                doubt.warn(f"{name} may have missed events")
+                warn_of(doubt, f"{name} may have missed events")
 
     def _verdicts(self) -> list[Verdict]:
         stopwatch = self._stopwatch

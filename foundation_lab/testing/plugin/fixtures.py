@@ -45,9 +45,11 @@ def _shared_simulation(
     request: pytest.FixtureRequest, bench: Bench, simulation: Simulation
 ) -> Iterator[Simulation]:
     from foundation_lab.testing.expecting.pending import collecting_monitors  # noqa: PLC0415  (as the others)
+    from foundation_lab.testing.following.real_time import real_time_of  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.past_events import forget_the_past  # noqa: PLC0415  (heavy)
 
     forget_the_past(simulation)
+    real_time_of(simulation).is_repeated = bench.is_a_round
     older = {handler.id for handler in simulation.telemetry.handlers()}
     with collecting_monitors(simulation) as monitors:
         yield simulation

@@ -117,20 +117,20 @@ def runs_unchanged(item: pytest.Item) -> bool:
 def locate_the_application(item: pytest.Item) -> None:
     """Before a test with assertions runs, find out whether its application is on the shared clock.
 
-    It is not if its fixtures have real threads, or if the test enters virtual time itself.
+    It is not if its threads have started in real time, or if the test enters virtual time itself.
     A test that reads the `sequence` of events leaves that clock, too, so that they count from 0.
     """
     if not (_has_our_fixtures(item) and runs_unchanged(item)):
         return
-    from foundation_lab.testing.following.real_work import real_threads  # noqa: PLC0415
+    from foundation_lab.testing.following.older_threads import has_a_real_application  # noqa: PLC0415
 
     thread_origins.begin_test(requested_fixtures(item))
     code = getattr(unwrap(getattr(item, "function", int)), "__code__", None)
     codes = with_inner_code(code) if isinstance(code, CodeType) else ()
     names = {name for inner in codes for name in (*inner.co_names, *inner.co_consts)}
     has_own_clock = not names.isdisjoint({"virtual_time", "virtual_threads", "sequence"})
-    item.stash[_IS_ELSEWHERE] = has_own_clock or any(
-        map(thread_origins.is_requested, real_threads())
+    item.stash[_IS_ELSEWHERE] = has_own_clock or has_a_real_application(
+        getattr(item, "fixturenames", ())
     )
 
 

@@ -1,13 +1,12 @@
 """Events of a real application have real times, and those of a model keep theirs."""
 
-# lab: allow-sleep-in-file real time is replaced by the fixture `wall`
 import asyncio
 import threading
 from contextlib import nullcontext
 
 import pytest
 
-from foundation_lab import Backend, Simulation, telemetry, testing
+from foundation_lab import Backend, Counter, Simulation, telemetry, testing
 from foundation_lab.testing import VacuousWait, eventually, leads_to, thread_origins
 from tests.testing.inner import run_pytest
 
@@ -104,6 +103,13 @@ def test_recording_has_the_real_times_of_other_threads_and_tasks(any_sim, order,
     with testing.capture_events(any_sim):
         place(order)
     assert any_sim.recording.events["time"].to_list() == [0.25, 0.75]
+
+
+def test_metrics_are_sampled_in_real_time(order, sim):
+    placed = Counter("placed_total", "shop.placed")
+    service = sim.observe(placed, every=0.3)
+    in_a_thread(order)
+    assert service.series(placed).rows() == [(0.3, 1), (0.6, 1)]
 
 
 def test_events_by_hand_keep_their_times_before_a_model(order, sim):

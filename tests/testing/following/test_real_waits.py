@@ -15,6 +15,9 @@ import pytest
 
 from foundation_lab import Backend, Simulation, telemetry, testing
 from foundation_lab.testing import VacuousWait, thread_origins
+from tests.testing.inner import run_pytest
+
+pytest_plugins = ["pytester"]
 
 EVENT = "shop.paid"
 
@@ -226,3 +229,34 @@ def test_refutation_on_a_real_loop_warns_only_if_something_can_wake_it(recwarn):
         timer.cancel()
 
     asyncio.run(test())
+
+
+@pytest.mark.parametrize(
+    ("job", "is_virtual"),
+    [
+        ("stop.wait() or jobs.get()", False),
+        ("stop.wait() or telemetry.emit('shop.opened')", False),
+        ("stop.wait()", True),
+    ],
+    ids=["worker", "emitter", "heartbeat"],
+)
+def test_only_an_imported_application_keeps_its_tests_in_real_time(pytester, wall, job, is_virtual):
+    pytester.makepyfile(
+        f"""
+        import queue, threading
+        from foundation_lab import telemetry
+
+        stop, jobs = threading.Event(), queue.Queue()
+        thread = threading.Thread(target=lambda: {job}, daemon=True)
+        thread.start()
+
+        def test_it(request, refute_event):
+            refute_event("shop.paid", within=1, block=int)
+            assert (request.getfixturevalue("sim").name == "pytest") is {is_virtual}
+
+        def teardown_module():
+            stop.set()
+        """
+    )
+    run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=1)
+    assert wall.now == pytest.approx(1, abs=0.01)

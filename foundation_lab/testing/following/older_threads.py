@@ -1,0 +1,45 @@
+"""Decides whether real threads keep a test off the clock of ``--lab-virtual``.
+
+Virtual time does not wait for a thread that started before it, such as a worker that an import has
+started. A test that needs one must run in real time, but a heartbeat must not have that effect.
+No wait or verdict depends on this decision.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from foundation_lab._user_code.bytecode import with_inner_code
+from foundation_lab.simulation.ending.user_code import UserCode
+from foundation_lab.testing import thread_origins
+from foundation_lab.testing.following import real_work
+
+if TYPE_CHECKING:
+    import threading
+    from collections.abc import Collection, Iterable
+
+
+def has_a_real_application(fixtures: Collection[str]) -> bool:
+    """Return whether a test with these fixtures may depend on a thread that is in real time."""
+    return any(
+        thread_origins.is_requested(thread) or _emits_or_takes_jobs(thread)
+        for thread in real_work.real_threads()
+        if thread_origins.fixture_of(thread) in {None, *fixtures}
+    )
+
+
+def _emits_or_takes_jobs(thread: threading.Thread) -> bool:
+    code = _CodeOfAThread([thread, *vars(thread).values()], None)
+    inner = (each for function in code.functions for each in with_inner_code(function.__code__))
+    takes_jobs = code.has_a_queue and bool(code.functions)
+    return takes_jobs or any({"emit", "span"} & {*each.co_names} for each in inner)
+
+
+class _CodeOfAThread(UserCode):
+    """The user's code that a thread was given, and whether it refers to a queue."""
+
+    has_a_queue = False
+
+    def _parts_of(self, value: Any) -> Iterable[object]:
+        self.has_a_queue |= type(value).__module__ in {"queue", "_queue"}
+        return super()._parts_of(value)
