@@ -114,6 +114,16 @@ def test_opentelemetry_spans_become_events(virtual_time, assert_event):
     assert ended.event.metadata["attributes"]["order"] == 7
 
 
+def test_opentelemetry_spans_are_recorded_with_their_seconds():
+    from opentelemetry.sdk import trace
+
+    provider = trace.TracerProvider(shutdown_on_exit=False)
+    provider.add_span_processor(SpanEvents())
+    with lab.record() as runs:
+        provider.get_tracer("shop").start_span("checkout", start_time=10**9).end(3 * 10**9)
+    assert runs[0].frame("otel.span")["duration"].to_list() == [2]
+
+
 @pytest.fixture
 def exported():
     """The log records that OpenTelemetry's SDK gets while events are forwarded."""

@@ -49,6 +49,16 @@ def test_integers_stay_exact(values, dtype, row_limit, tmp_path):
     assert [record.get("order") for record in past_records(sim, bool)] == values
 
 
+@pytest.mark.parametrize(("values", "dtype"), EXACT.values(), ids=EXACT)
+def test_packed_rows_are_converted_and_earlier_snapshots_stay(values, dtype):
+    sim, snapshots = Simulation(), []
+    for value in values:
+        sim.telemetry.emit("shop.paid", measurements={"order": value})
+        snapshots.append(sim.recording)
+    for count, snapshot in enumerate(snapshots, 1):
+        assert snapshot.frame("shop.paid")["order"].to_list() == values[:count]
+
+
 @pytest.mark.parametrize("values", ROUNDED.values(), ids=ROUNDED)
 @pytest.mark.parametrize("row_limit", [None, 1])
 def test_rounding_warns_once(values, row_limit):

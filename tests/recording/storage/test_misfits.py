@@ -222,3 +222,11 @@ def test_row_limit_above_the_batch_size_is_respected() -> None:
         sizes(1.0)
         most = max(most, sim.recorder.rows - sim.recorder.first)
     assert most == BATCH_SIZE + 499
+
+
+def test_error_names_the_earliest_misfit_among_several_fields():
+    sim = Simulation()
+    for first, second in [(1, 1), (1, "early"), ("late", 1)]:
+        sim.telemetry.emit("shop.paid", first=first, second=second)
+    with pytest.raises(ColumnTypeError, match="'early'"):
+        sim.recorder.flush()
