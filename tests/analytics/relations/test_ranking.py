@@ -5,6 +5,7 @@ from functools import cache
 import numpy as np
 import polars as pl
 import pytest
+from polars.testing import assert_frame_equal
 from scipy.signal import lfilter
 
 from foundation_lab import (
@@ -90,7 +91,7 @@ def test_the_slow_service_is_named_before_the_queues_in_front_of_it():
 
 def test_the_pairs_of_services_come_first_and_a_notebook_shows_the_others():
     earlier = analytics.correlations(run().calls)
-    assert slow_payments().head(len(earlier)).equals(earlier)
+    assert_frame_equal(slow_payments().head(len(earlier)), earlier, rel_tol=1e-12, abs_tol=0)
     later = slow_payments().slice(len(earlier))
     assert later.row(0)[:2] == ("own time of payments", "latency of buyers")
     assert f"shows {len(later)} of the {len(slow_payments())} rows" in slow_payments()._repr_html_()

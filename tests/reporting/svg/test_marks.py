@@ -61,7 +61,7 @@ def chart_of(*marks, x=None, y=None, guides=(), **options):
 SCALES = {
     "linear": ([-2, 3, 7], [-2, 3, 7]),
     "log": ([0.5, 20, 900], [0.5, 20, 900]),
-    "date": (np.datetime64("2026-03-02T00:00") + np.array([2, 9, 31]), [2, 9, 31]),
+    "date": (np.datetime64("2026-03-02T00:00") + np.array([2, 9, 31], "m8[m]"), [2, 9, 31]),
     "category": (["a", "b", "c"], [0, 1, 2]),
 }
 """Values on each scale, and the numbers that the labels show for them."""
