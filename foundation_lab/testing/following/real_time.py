@@ -143,7 +143,7 @@ class Stopwatch:
 
     Attributes:
         start: The time in the test at which the check began.
-        records: The check's records with their real times, except for those of a running model.
+        records: The check's records with their real times, except for those of a model alone.
         has_other_threads: Whether some of them came from other real threads.
         has_skipped_time: Whether some of them came while the clock stood still.
     """
@@ -171,9 +171,8 @@ class Stopwatch:
 
     def note(self, record: Record) -> None:
         """Keep a record; call this in the thread that emits it."""
-        is_of_another_thread = self._real_time.is_in_another_thread
-        if self._is_needed and (is_of_another_thread or not self._sim.running):
-            self.has_other_threads |= is_of_another_thread
+        self.has_other_threads |= self._real_time.is_in_another_thread
+        if self._is_needed and (self.has_other_threads or not self._sim.running):
             self.has_skipped_time |= not self._real_time.is_following
             is_past = record.sequence < self._first
             self.records.append(record if is_past else replace(record, time=self.now))

@@ -150,6 +150,15 @@ def test_real_thread_that_is_late_beside_a_model_warns(order, sim, check):
     assert sim.now == 0
 
 
+def test_model_that_answers_a_real_thread_in_time_is_quiet(sim, wall, recwarn):
+    sim.call_in(0.05, lambda: telemetry.emit("shop.paid"))
+    with testing.monitor(sim, leads_to(*STEPS, within=0.1)):
+        in_a_thread(lambda: telemetry.emit("shop.placed"))
+        sim.run()
+        wall.sleep(1)
+    assert not recwarn
+
+
 def test_timeout_of_an_assertion_begins_after_its_block(order, assert_event):
     assert assert_event("shop.paid", within=0.1, block=order).time == 0.75
 
