@@ -52,6 +52,7 @@ class RealTime:
         has_events: Whether the application has emitted while the simulation was unused.
         is_awaited: Whether an assertion waits in real time, so that any thread's event counts.
         is_following: Whether the clock follows real time.
+        unstamped: The real instants of the events that came before that, by sequence number.
     """
 
     def __init__(self, sim: Simulation) -> None:
@@ -60,6 +61,7 @@ class RealTime:
         self.has_events = False
         self.is_awaited = False
         self.is_following = False
+        self.unstamped: dict[int, float] = {}
         self._sim = sim
         self._now = 0.0  # where the simulation's clock stands unless a model has moved it
         self._read_at = real_now()
@@ -73,6 +75,8 @@ class RealTime:
         self.has_events = True
         self.is_following = self.is_following or self._shows_a_real_application()
         self.catch_up()
+        if not self.is_following:
+            self.unstamped[self._sim.telemetry.sequence] = self._read_at
 
     @property
     def is_in_charge(self) -> bool:
@@ -154,7 +158,7 @@ class Stopwatch:
         real_time.catch_up()
         real_time.is_following = real_time.stamps_every_event
         self._is_needed = not (real_time.is_following and real_time.is_in_charge)
-        self._began, self._first = real_now(), sim.telemetry.sequence
+        self._began = real_now()
         self.start = now_in_test(sim)
         self.records: list[Record] = []
         self.has_other_threads = self.has_skipped_time = False
@@ -174,13 +178,14 @@ class Stopwatch:
         self.has_other_threads |= self._real_time.is_in_another_thread
         if self._is_needed and (self.has_other_threads or not self._sim.running):
             self.has_skipped_time |= not self._real_time.is_following
-            is_past = record.sequence < self._first
-            self.records.append(record if is_past else replace(record, time=self.now))
+            instant = self._real_time.unstamped.get(record.sequence, real_now())  # it may be past
+            self.records.append(replace(record, time=self.start + (instant - self._began)))
 
     def may_have_missed(self, limit: float) -> bool:
         """Return whether real time may have exceeded a time limit that the clock has kept."""
         is_real = self.decides or self.has_other_threads
-        return self._is_needed and is_real and 0 < limit < self.now - self.start
+        earliest = min([self.start, *(record.time for record in self.records[:1])])
+        return self._is_needed and is_real and 0 < limit < self.now - earliest
 
     def catch_up(self) -> None:
         """Advance a clock that follows real time, so that deadlines expire without an event."""

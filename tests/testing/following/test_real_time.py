@@ -159,6 +159,33 @@ def test_model_that_answers_a_real_thread_in_time_is_quiet(sim, wall, recwarn):
     assert not recwarn
 
 
+def test_limit_of_zero_and_events_on_the_bus_itself_are_not_timed(order, sim, wall):
+    with testing.monitor(sim, leads_to(*STEPS, within=0.1)):
+        for name in STEPS:
+            sim.telemetry.emit(name)
+            wall.sleep(1)
+    with testing.monitor(sim, leads_to(*STEPS, within=0)):
+        order()
+    assert sim.now == 0
+
+
+def test_past_events_of_a_sequence_keep_their_times(sim, wall):
+    def order():
+        telemetry.emit("shop.placed")
+        wall.sleep(2)
+        telemetry.emit("shop.paid")
+
+    in_a_thread(order)
+    with pytest.raises(AssertionError):
+        testing.assert_sequence(sim, STEPS, total=1, since=0, block=int)
+
+
+def test_sequence_that_was_too_slow_before_its_block_does_not_pass_silently(sim, order):
+    order()
+    with pytest.raises(AssertionError):
+        testing.assert_sequence(sim, STEPS, total=0.1, since=0, block=int)
+
+
 def test_timeout_of_an_assertion_begins_after_its_block(order, assert_event):
     assert assert_event("shop.paid", within=0.1, block=order).time == 0.75
 

@@ -185,6 +185,49 @@ def test_refutation_in_virtual_time_does_not_wait_for_a_thread_from_elsewhere(st
     assert wall.now == 0
 
 
+def test_own_worker_decides_how_long_a_refutation_waits_beside_a_heartbeat(start, wall, recwarn):
+    start()
+    thread_origins.begin_test()
+    with beside("test", start, refutation(within=5)):
+        pass
+    assert wall.now == pytest.approx(5, abs=0.01)
+    assert not recwarn
+
+
+def test_refutation_of_virtual_threads_waits_out_nothing_in_real_time(start, wall):
+    start()
+    with testing.virtual_time(Simulation()) as sim, pytest.warns(VacuousWait):
+        testing.refute_event(sim, EVENT, within=1, block=lambda: threading.Timer(0.5, int).start())
+    assert wall.now < 0.1
+
+
+@pytest.mark.parametrize(
+    ("body", "option"), [("check()", "--lab-seeds=2"), ("asyncio.run(acheck())", "--lab-seeds=1")]
+)
+def test_repeated_or_asynchronous_test_of_a_suite_does_not_wait_for_a_heartbeat(
+    pytester, wall, body, option
+):
+    pytester.makepyfile(
+        f"""
+        import asyncio
+
+        def test_it(refute_event):
+            def check():
+                refute_event("shop.paid", within=1, block=int)
+            async def acheck():
+                await refute_event("shop.paid", within=1)
+            {body}
+        """
+    )
+    stop = threading.Event()
+    threading.Thread(target=stop.wait, daemon=True).start()
+    try:
+        run_pytest(pytester, "--lab-virtual", option).assert_outcomes(passed=1)
+    finally:
+        stop.set()
+    assert wall.now == 0
+
+
 def test_waits_for_idle_or_unrelated_threads_leave_the_clock_to_a_later_model(sim, start):
     start()
     testing.refute_event(sim, EVENT, within=1, block=int)

@@ -49,6 +49,33 @@ def test_sequence(assert_event):
 """
 
 
+def test_events_of_the_paused_suite_get_no_real_time(pytester) -> None:
+    pytester.makepyfile(
+        """
+        import asyncio, threading, pytest
+        from foundation_lab import telemetry
+
+        async def pay():
+            await asyncio.sleep(3)
+            telemetry.emit("shop.paid")
+
+        @pytest.fixture(scope="module")
+        def cashier():
+            thread = threading.Thread(target=lambda: asyncio.run(pay()))
+            thread.start()
+            yield
+            thread.join()
+
+        def test_first(cashier):
+            pass
+
+        def test_second(cashier, sim, assert_event):
+            assert assert_event("shop.paid", block=int).time == 3
+        """
+    )
+    run_pytest(pytester, "--lab-virtual", "--lab-read-cost=0").assert_outcomes(passed=2)
+
+
 def test_times_and_sequence_numbers_count_from_the_start_of_the_test(pytester) -> None:
     pytester.makepyfile(TESTS)
     run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=7)

@@ -93,7 +93,12 @@ def data_in_a_display(sim, db, breaker):
     def rows():
         yield 1
 
-    return [rows(), (sim.process(db.request()), 2)]
+    def prepare():
+        if db is None:
+            rows()  # makes the fixture watch this function
+        return [rows(), (sim.process(db.request()), 2)]
+
+    sim.call_in(1, prepare)
 
 
 def in_a_timer(sim, db, breaker):
