@@ -55,13 +55,16 @@ def test_events_of_the_paused_suite_get_no_real_time(pytester) -> None:
         import asyncio, threading, pytest
         from foundation_lab import telemetry
 
+        is_open = threading.Event()
+
         async def pay():
+            telemetry.emit("shop.placed")
             await asyncio.sleep(3)
             telemetry.emit("shop.paid")
 
         @pytest.fixture(scope="module")
         def cashier():
-            thread = threading.Thread(target=lambda: asyncio.run(pay()))
+            thread = threading.Thread(target=lambda: is_open.wait() and asyncio.run(pay()))
             thread.start()
             yield
             thread.join()
@@ -70,6 +73,7 @@ def test_events_of_the_paused_suite_get_no_real_time(pytester) -> None:
             pass
 
         def test_second(cashier, sim, assert_event):
+            assert assert_event("shop.placed", block=is_open.set).time == 0
             assert assert_event("shop.paid", block=int).time == 3
         """
     )
