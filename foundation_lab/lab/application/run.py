@@ -81,11 +81,12 @@ class ApplicationRun:
     def finish(self) -> None:
         """Stop recording, and pass the last events to the handlers of batches."""
         REAL_TIME_BUSES.remove(self.telemetry)
-        try:
-            self.observation.stop()
-        finally:
-            with self.telemetry:
-                self._until = self.telemetry.now
+        self.observation.stop_sampler()
+        with self.telemetry:
+            self._until = self.telemetry.now
+            try:
+                self.observation.conclude(self._until)
+            finally:
                 self.telemetry.seal()
 
     def warn_of_losses(self) -> None:

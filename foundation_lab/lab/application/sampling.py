@@ -24,14 +24,17 @@ class ApplicationObservation(Observation):
         self._sampler: threading.Thread | None = None
         self._next_tick = 0
 
-    def stop(self) -> None:
-        """End the thread, after the samples that are due."""
-        if self._service is None or self._sampler is None:
-            return
+    def stop_sampler(self) -> None:
+        """End the thread."""
         self._stopping.set()
-        self._sampler.join()
-        self._catch_up(self._service)
-        self._service.deliver()
+        if self._sampler is not None:
+            self._sampler.join()
+
+    def conclude(self, end: float) -> None:
+        """Take the samples that are due at the end, and pass on the last batches."""
+        if self._service is not None:
+            self._catch_up(self._service, end)
+            self._service.deliver()
 
     def _serve(self, samples: LiveSamples) -> TelemetryService:
         from foundation_lab.telemetry.metrics.service import TelemetryService  # noqa: PLC0415
@@ -46,11 +49,11 @@ class ApplicationObservation(Observation):
 
     def _sample(self, service: TelemetryService) -> None:
         while not self._stopping.wait(self._next_tick * service.every - self._bus.now):
-            self._catch_up(service)
+            self._catch_up(service, self._bus.now)
 
-    def _catch_up(self, service: TelemetryService) -> None:
+    def _catch_up(self, service: TelemetryService, now: float) -> None:
         """Take all samples that are due; if the handlers are too slow, they miss some ticks."""
-        tick = window_number(self._bus.now, service.every)
+        tick = window_number(now, service.every)
         if tick >= self._next_tick:
             self._next_tick = tick + 1
             service.tick(tick)
