@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import math
 from enum import Enum, auto
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.formatting import first_few
@@ -22,6 +23,7 @@ from foundation_lab.telemetry.application import receiving
 from foundation_lab.testing import thread_origins
 from foundation_lab.testing.configuration import DEFAULT_WITHIN, current
 from foundation_lab.testing.following.doubt import Doubt, Evidence
+from foundation_lab.testing.following.older_threads import may_serve_the_test
 from foundation_lab.testing.following.real_time import real_now, real_sleep, real_time_of
 from foundation_lab.testing.following.real_work import Origin, RealWork, Worker, work_of
 from foundation_lab.testing.following.run_until import (
@@ -236,8 +238,11 @@ class Application:
         is_absence: Callable[[], bool],
     ) -> Iterator[float]:
         began, waited, absent_since = real_now(), 0.0, 0.0
+        may_serve = cache(may_serve_the_test)
         while True:
             workers = self._work.workers(loop, is_for_a_condition=not self.wanted)
+            if self._simulated is Simulated.SOME:
+                workers = list(filter(may_serve, workers))
             if loop is not None and not (workers or is_absence()):  # a signal may wake it
                 workers = [Worker("the event loop", Origin.ELSEWHERE)]
             if is_settled():  # asked after the look, because a thread may emit and then end

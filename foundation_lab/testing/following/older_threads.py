@@ -1,8 +1,8 @@
-"""Decides whether real threads keep a test off the clock of ``--lab-virtual``.
+"""Decides whether a test in virtual time may depend on a thread that is in real time.
 
 Virtual time does not wait for a thread that started before it, such as a worker that an import has
-started. A test that needs one must run in real time, but a heartbeat must not have that effect.
-No wait or verdict depends on this decision.
+started. A test that needs one must leave the clock of ``--lab-virtual``, or else wait for it in
+real time. A heartbeat must have neither effect. Tests in real time do not depend on this decision.
 """
 
 from __future__ import annotations
@@ -26,6 +26,13 @@ def has_a_real_application(fixtures: Collection[str]) -> bool:
         for thread in real_work.real_threads()
         if thread_origins.fixture_of(thread) in {None, *fixtures}
     )
+
+
+def may_serve_the_test(worker: real_work.Worker) -> bool:
+    """Return whether a worker may be part of an application that otherwise runs in virtual time."""
+    if worker.origin is not real_work.Origin.ELSEWHERE or worker.thread is None:
+        return True
+    return real_work.is_of_a_pool(worker.thread) or _emits_or_takes_jobs(worker.thread)
 
 
 def _emits_or_takes_jobs(thread: threading.Thread) -> bool:

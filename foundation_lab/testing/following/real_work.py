@@ -52,11 +52,13 @@ class Worker(NamedTuple):
         name: Its description.
         origin: Who started it.
         is_new: Whether it was started during this test or this check.
+        thread: The thread, if it is one.
     """
 
     name: str
     origin: Origin
     is_new: bool = False
+    thread: threading.Thread | None = None
 
 
 class RealWork:
@@ -87,10 +89,10 @@ class RealWork:
     def _of_thread(self, thread: threading.Thread) -> Worker:
         name = described(thread)
         if thread not in self._older:
-            is_of_a_pool = _package(_job_of(thread)) in _POOLS
-            return Worker(name, Origin.TEST if is_of_a_pool else Origin.ACTION, is_new=True)
+            origin = Origin.TEST if is_of_a_pool(thread) else Origin.ACTION
+            return Worker(name, origin, is_new=True, thread=thread)
         origin = Origin.TEST if thread_origins.is_requested(thread) else Origin.ELSEWHERE
-        return Worker(name, origin, thread_origins.is_of_this_test(thread))
+        return Worker(name, origin, thread_origins.is_of_this_test(thread), thread)
 
     def _of_loop(self, loop: Any) -> list[Worker]:
         work = [
@@ -110,6 +112,11 @@ def real_threads(sim: Simulation | None = None) -> list[threading.Thread]:
         for thread in threading.enumerate()
         if thread.ident in real and not (_is_a_tool(_job_of(thread)) or follows(thread, sim))
     ]
+
+
+def is_of_a_pool(thread: threading.Thread) -> bool:
+    """Return whether a thread is a worker of a well-known pool."""
+    return _package(_job_of(thread)) in _POOLS
 
 
 def follows(thread: threading.Thread, sim: Simulation | None) -> bool:

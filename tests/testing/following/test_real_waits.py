@@ -185,6 +185,23 @@ def test_refutation_in_virtual_time_does_not_wait_for_a_thread_from_elsewhere(st
     assert wall.now == 0
 
 
+@pytest.mark.parametrize(("kind", "waited"), [("heartbeat", 0), ("worker", 3), ("pool", 3)])
+def test_failing_assertion_in_virtual_time_waits_only_for_workers(kind, waited, start, wall):
+    stop, sim = threading.Event(), Simulation()
+    with ThreadPoolExecutor(1) as pool, ExitStack() as stack:
+        stack.callback(stop.set)
+        if kind == "heartbeat":
+            threading.Thread(target=stop.wait).start()
+        elif kind == "worker":
+            start()
+        else:
+            pool.submit(int).result()
+        thread_origins.begin_test()
+        with testing.virtual_time(sim), pytest.raises(AssertionError):
+            testing.assert_event(sim, EVENT, within=3, block=threading.Timer(1, int).start)
+    assert wall.now == pytest.approx(waited, abs=0.01)
+
+
 def test_own_worker_decides_how_long_a_refutation_waits_beside_a_heartbeat(start, wall, recwarn):
     start()
     thread_origins.begin_test()
