@@ -97,11 +97,7 @@ class Process:
         self._requests.flush()
 
 
-class _Child(subprocess.Popen[bytes]):
-    """A class of its own, so that waits in tests do not take it for a part of the application."""
-
-
-def _spawn(pipes: list[int]) -> _Child:
+def _spawn(pipes: list[int]) -> subprocess.Popen[bytes]:
     options: dict[str, Any] = {"pass_fds": pipes}
     if sys.platform == "win32":
         pipes = [msvcrt.get_osfhandle(pipe) for pipe in pipes]
@@ -112,11 +108,11 @@ def _spawn(pipes: list[int]) -> _Child:
     if not environment["PYTHONHASHSEED"].isdigit():
         environment["PYTHONHASHSEED"] = WORKER_DEFAULTS["PYTHONHASHSEED"]
     command = [sys.executable, "-P", "-c", _BOOTSTRAP]
-    child: Any = _Child(command, stdin=subprocess.PIPE, env=environment, **options)
+    child: Any = subprocess.Popen(command, stdin=subprocess.PIPE, env=environment, **options)  # noqa: S603  (this Python)
     with suppress(OSError), child.stdin:  # the first call reports a failed start
         pickle.dump((sys.path, sys.argv, pipes), child.stdin)  # to import this package
         pickle.dump(ImportPath.current(), child.stdin)
-    return cast("_Child", child)
+    return cast("subprocess.Popen[bytes]", child)
 
 
 def serve(requests: int, replies: int) -> None:
