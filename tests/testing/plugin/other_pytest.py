@@ -71,8 +71,10 @@ def _sources(*packages):
     for spec in map(find_spec, packages):
         origin = Path(spec.origin)
         top = origin.parent if spec.submodule_search_locations else origin
-        for path in top.rglob("*.py") if top.is_dir() else [top]:
-            sources.append((path.relative_to(top.parent).as_posix(), path.read_text("utf-8")))
+        sources += [
+            (path.relative_to(top.parent).as_posix(), path.read_text("utf-8"))
+            for path in (top.rglob("*.py") if top.is_dir() else [top])
+        ]
     return sources
 
 
