@@ -1,5 +1,7 @@
 """`lab.record` around a real application."""
 
+# lab: allow-sleep-in-file every sleep is on the virtual clock
+
 import asyncio
 import errno
 import logging
@@ -284,7 +286,7 @@ def test_simulation_of_a_test_is_a_model_once_it_runs(sim, until):
 
 
 async def _order():
-    await asyncio.sleep(30)  # lab: allow-sleep it is on the virtual clock
+    await asyncio.sleep(30)
     telemetry.emit("shop.paid")
 
 
