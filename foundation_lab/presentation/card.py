@@ -46,6 +46,12 @@ class Card:
             details=statements_of(self.details),
         )
 
+    def without_cautions_of(self, other: Card) -> Card:
+        """Return the card for a page that has already shown the cautions of another one."""
+        return replace(
+            self, cautions=[each for each in self.cautions if each not in other.cautions]
+        )
+
     def text(self, width: float = math.inf) -> str:
         """Return the card for a terminal, wrapped to fit into `width`."""
         fit = partial(wrapped, width=width)

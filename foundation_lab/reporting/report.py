@@ -37,6 +37,7 @@ from foundation_lab.recording.work.kinds import (
     SESSIONS,
     work_named,
 )
+from foundation_lab.recording.work.own_events import outermost_work
 from foundation_lab.reporting.answer import answer, reasons
 from foundation_lab.reporting.answer.problems import timed_work
 from foundation_lab.reporting.answer.work import USUAL_FAILURES
@@ -261,16 +262,21 @@ def render(
     facts = recording.facts
     title = facts.name if title is None else title
     scenario = None if facts.scenario is None else msgspec.json.encode(facts.scenario)
+    opening = answer(evidence, summary)
+    findings_of_analyses = [
+        (heading, card.without_advice().without_cautions_of(opening.card))
+        for heading, card in patterns(evidence)
+    ]
     body = environment.get_template("report.html.j2").render(
         title=title,
         run=summary.run,
         period=_period(recording, clock),
         question=str((facts.scenario or {}).get("description", "")).strip(),
-        answer=answer(evidence, summary),
+        answer=opening,
         cards=_cards(evidence, summary),
         picture=picture,
         reasons=findings,
-        patterns=[(heading, card.without_advice()) for heading, card in patterns(evidence)],
+        patterns=findings_of_analyses,
         breakdown=_breakdown(evidence, clock),
         incidents=_incidents(evidence, clock),
         own="" if sections is None else sections.html(),
@@ -609,22 +615,32 @@ def _embedded(summary: Summary) -> str:
 
 def _cards(evidence: Evidence, summary: Summary) -> list[Card]:
     others = [Card(*each) for each in key_figures(evidence.recording, summary)]
-    others += _cards_of_overdue_work(evidence)
+    others += _cards_of_other_losses(evidence)
     if evidence.work is None or evidence.work[0].name == SESSIONS.name:
         return others
     return [*_cards_of_work(evidence, summary, *evidence.work), *others]
 
 
-def _cards_of_overdue_work(evidence: Evidence) -> Iterator[Card]:
-    """Yield the success of each kind of work that hangs in a simulation, and has no other card."""
+def _cards_of_other_losses(evidence: Evidence) -> Iterator[Card]:
+    """Yield the success of other work that hangs, and of an application's failing spans."""
     shown = {SESSIONS.name, evidence.work and evidence.work[0].name}
+    outermost = outermost_work(evidence.recording)
     for work in () if evidence.is_searched else timed_work(evidence):
-        if work.kind.name not in shown and (overdue := len(work.overdue)):
-            ended = work.timings
-            success = share_text(len(ended.filter(outcome="ok")) / (len(ended) + overdue))
-            yield Card(
-                f"Successful {work.kind.plural}", success, f"{overdue:,} never ended", is_bad=True
-            )
+        name, overdue = work.kind.name, len(work.overdue)
+        if name in shown or not (overdue or name in outermost):
+            continue
+        ended, succeeded = len(work.timings), len(work.timings.filter(outcome="ok"))
+        losses = [f"{overdue:,} never ended"] if overdue else []
+        if name in outermost and ended - succeeded > USUAL_FAILURES * ended:
+            losses.insert(0, f"{ended - succeeded:,} failed")
+        if losses:
+            success = share_text(succeeded / (ended + overdue))
+            yield Card(f"Successful {work.kind.plural}", success, ", ".join(losses), is_bad=True)
+
+
+def _as_heading(kind: Work) -> str:
+    """Return the plural of some work; a user's own name keeps its spelling."""
+    return kind.plural if kind.is_own else kind.plural[0].upper() + kind.plural[1:]
 
 
 def _cards_of_work(
@@ -646,9 +662,11 @@ def _cards_of_work(
     total, failed = whole.total + overdue, round(whole.errors * whole.total)
     lost = (failed + overdue) / total
     success = share_text(1 - lost)
-    cards = [Card(kind.plural[0].upper() + kind.plural[1:], f"{total:,}", rate)]
+    cards = [Card(_as_heading(kind), f"{total:,}", rate)]
     if work.has_outcomes:
         losses = f"{failed:,} failed" + (f", {overdue:,} never ended" if overdue else "")
+        if len(outermost_work(evidence.recording)) > 1:
+            losses = f"of {kind.plural}; {losses}"
         cards.append(Card("Success rate", success, losses, lost > USUAL_FAILURES or overdue > 0))
 
     usual = evidence.found.before if evidence.is_searched and kind == REQUESTS else Requests()

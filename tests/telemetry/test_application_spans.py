@@ -4,6 +4,7 @@
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from uuid import UUID
 
 import pytest
@@ -137,6 +138,35 @@ def test_clock_catches_up_at_both_ends_of_a_span():
     with receiving(sim.telemetry), telemetry.span("shop.checkout"):
         pass
     assert sim.recording.work().select("start", "duration").rows() == [(1, 3)]
+
+
+@pytest.mark.parametrize(
+    ("fields", "raised", "expected"),
+    [
+        ({}, None, ("ok", None)),
+        ({"outcome": "ok", "error": None}, None, ("ok", None)),
+        ({"outcome": "rejected"}, None, ("rejected", None)),
+        ({"outcome": "FAILED"}, None, ("error", "FAILED")),
+        ({"outcome": False}, None, ("error", "False")),
+        ({"outcome": 503, "error": "Busy"}, None, ("error", "Busy")),
+        ({"error": KeyError("secret")}, None, ("error", "KeyError")),
+        ({"outcome": "ok", "error": "Busy"}, KeyError, ("error", "KeyError")),
+        ({}, TimeoutError, ("timeout", "TimeoutError")),
+        ({}, asyncio.CancelledError, ("cancelled", "CancelledError")),
+    ],
+)
+def test_checks_and_analyses_agree_on_the_outcome(fields, raised, expected, sim, assert_event):
+    with (
+        lab.record() as runs,
+        assert_event("shop.checkout", outcome=expected[0], correlation_id=17),
+        suppress(KeyError, TimeoutError, asyncio.CancelledError),
+        telemetry.span("shop.checkout", correlation_id=17) as span,
+    ):
+        span.set(**fields)
+        if raised:
+            raise raised
+    for recording in (sim.recording, runs[0]):
+        assert recording.work().select("outcome", "error").rows() == [expected]
 
 
 def test_exception_fails_the_span_and_an_open_span_is_in_flight():

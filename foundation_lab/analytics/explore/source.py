@@ -163,7 +163,8 @@ def _of_run(run: Recording, query: Query) -> Source:
     omitted = _stuck_work(streams)
     keys, groups = (STREAM, *query.groups), query.groups
     whole = [stream for stream in streams if groups in ([], [stream.kind.group_noun])]
-    if _CALL_COLUMNS.intersection(groups):
+    has_only_own_work = streams and all(stream.kind.is_own for stream in streams)
+    if _CALL_COLUMNS.intersection(groups) and not (has_only_own_work and run.calls.is_empty()):
         keys, found = tuple(groups), _of_services(run, query)
     elif whole and query.column in {None, "duration"}:
         keys, found = tuple(groups) or keys, [subjects.of_stream(stream) for stream in whole]
@@ -243,7 +244,9 @@ def _stuck_work(streams: Sequence[Stream]) -> list[str]:
     return [
         Note(
             f"not counted: {stream.kind.counted(stuck)} stuck in {code(stream.name)}",
-            "`run.open_requests()` shows where",
+            "omit `by` and `column` to count them"
+            if stream.kind.is_own
+            else "`run.open_requests()` shows where",
         )
         for stream in streams
         if (stuck := int(stream.pieces.is_overdue.sum()))

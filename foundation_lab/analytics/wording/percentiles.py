@@ -60,8 +60,9 @@ def on_late_work(rows: Sequence[Row]) -> str:
 
 
 def _counted(rows: Sequence[Row], field: str) -> str:
-    counts = (
-        f"{count_text(values[field], f'{code(label.name)} {label.noun}')} {variant.phrase}".rstrip()
-        for variant, label, values, _ in rows
-    )
+    counts = []
+    for variant, label, values, _ in rows:
+        noun = label.noun.removeprefix(f"{label.name} ")  # that of own events has their name
+        counted = count_text(values[field], f"{code(label.name)} {noun}")
+        counts.append(f"{counted} {variant.phrase}".rstrip())
     return first_few(counts, 3)

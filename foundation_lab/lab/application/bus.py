@@ -23,11 +23,15 @@ class ApplicationBus(RealTimeBus):
         recorder: Records the events.
         timekeeper: The simulation whose virtual time the application is in, if any.
         has_models: Returns whether SimPy models are recorded instead of the application.
+
+    Attributes:
+        virtual_times: The simulations to which the application has emitted within `virtual_time`.
     """
 
     def __init__(
         self, recorder: Recorder, timekeeper: Simulation | None, has_models: Callable[[], bool]
     ) -> None:
+        self.virtual_times: set[Simulation] = set()
         self._has_models = has_models
         self._timekeeper = timekeeper
         read: Callable[[], float] = _real_time if timekeeper is None else lambda: timekeeper.now
@@ -36,6 +40,8 @@ class ApplicationBus(RealTimeBus):
 
     def accepts(self, simulation: Telemetry | None) -> bool:
         """Return whether the event is on the application's clock."""
+        if simulation is not None and _is_in_a_block(simulation._clock):
+            self.virtual_times.add(simulation._clock)
         if self._timekeeper is not None:
             return simulation is self._timekeeper.telemetry
         if self._has_models():
@@ -59,5 +65,9 @@ def simulation_that_keeps_time() -> Simulation | None:
 def _is_in_virtual_time(bus: Telemetry) -> bool:
     """Return whether the code that runs now is on the clock of a bus's simulation."""
     sim: Simulation = bus._clock
+    return sim._observation.is_running or _is_in_a_block(sim)
+
+
+def _is_in_a_block(sim: Simulation) -> bool:
     clock = sim._coroutines.clock
-    return sim._observation.is_running or (clock is not None and clock.is_in_a_block)
+    return clock is not None and clock.is_in_a_block

@@ -7,10 +7,10 @@ from threading import Thread
 from typing import TYPE_CHECKING
 
 from foundation_lab.recording.recorder import Recorder
-from foundation_lab.recording.storage.columns import ColumnTypeError
 
 if TYPE_CHECKING:
     from foundation_lab.recording.storage.parts import MemoryPart
+    from foundation_lab.recording.storage.tables import Table, TypeMismatch
 
 
 class ApplicationRecorder(Recorder):
@@ -25,14 +25,14 @@ class ApplicationRecorder(Recorder):
         in_background: Whether a thread writes; in virtual time, a pause does no harm.
 
     Attributes:
-        problems: The first message for each type of error.
+        problems: The first message about each field, and about the disk.
     """
 
     batch_size = 256  # packing these takes less than a millisecond
 
     def __init__(self, row_limit: int | None, *, in_background: bool) -> None:
         super().__init__(row_limit)
-        self.problems: dict[type[Exception], str] = {}
+        self.problems: dict[object, str] = {}
         self._in_background = in_background
         self._writer: Thread | None = None
         if row_limit is not None:  # the first write would import it, and take long
@@ -40,11 +40,18 @@ class ApplicationRecorder(Recorder):
 
     def flush(self) -> None:
         """Pack all pending rows, and wait for those that are being written."""
-        try:
-            super().flush()
-        except ColumnTypeError as error:
-            self.problems.setdefault(ColumnTypeError, str(error))
+        super().flush()
         self._await_writer()
+
+    def _record_mismatch(
+        self, table: Table, mismatches: list[TypeMismatch], _sequence_of: object
+    ) -> None:
+        for field, _, value, _ in mismatches:
+            self.problems.setdefault(
+                (table.name, field),
+                f"field {field!r} of {table.name} holds {table.columns[field].kind} values; "
+                f"those of other types, such as {type(value).__name__}, were recorded as null",
+            )
 
     def _spill(self) -> None:
         self._await_writer()

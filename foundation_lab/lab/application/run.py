@@ -15,11 +15,13 @@ from foundation_lab.recording.schema import Facts
 from foundation_lab.simulation.simpy_models.run import NotRecorded
 from foundation_lab.telemetry.application.listeners import REAL_TIME_BUSES
 from foundation_lab.telemetry.event import REVISION
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.simulation.engine import Simulation
 
 
 class ApplicationRun:
@@ -78,6 +80,18 @@ class ApplicationRun:
             until = self.telemetry.now if self._until is None else self._until
             return Recording.of(self.recorder, replace(self._facts, until=until))
 
+    def adopted(self, recording: Recording, sim: Simulation) -> Recording:
+        """Mark the recording of a simulation as the application's, if it only gave virtual time."""
+        from foundation_lab.recording.recording import Recording  # noqa: PLC0415  (polars is heavy)
+
+        is_a_model = sim.components or is_simpy_model(recording.counts)
+        if is_a_model or sim not in self.telemetry.virtual_times:
+            return recording
+        facts = replace(
+            recording.facts, keep_fields=self._facts.keep_fields, is_of_application=True
+        )
+        return Recording(recording._parts, facts, keep_alive=recording)
+
     def finish(self) -> None:
         """Stop recording, and pass the last events to the handlers of batches."""
         REAL_TIME_BUSES.remove(self.telemetry)
@@ -90,7 +104,7 @@ class ApplicationRun:
                 self.telemetry.seal()
 
     def warn_of_losses(self) -> None:
-        """Warn if events or values are missing from the recording."""
+        """Warn if events or values are missing from the recording, or a handler has failed."""
         if self.telemetry.rejected:
             reasons = "\n".join(self.telemetry.problems)
             warn(
@@ -99,3 +113,5 @@ class ApplicationRun:
             )
         for problem in self.recorder.problems.values():
             warn(problem, NotRecorded)
+        for handler in self.observation.failed_handlers():
+            warn(f"handler {handler.id!r} failed: {handler.last_error}", RuntimeWarning)

@@ -64,7 +64,10 @@ class Runs(Recordings):
     def __getitem__(self, index: Any) -> Any:
         if self._has_events and not super().__len__():
             return [self._open_application.recording][index]
-        return super().__getitem__(index)
+        found = super().__getitem__(index)
+        if isinstance(index, slice) or self._application is None:
+            return found
+        return self._application.adopted(found, self._runs[index].sim)
 
     @contextmanager
     def _recording(self) -> Iterator[None]:

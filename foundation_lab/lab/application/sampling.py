@@ -11,7 +11,7 @@ from foundation_lab.telemetry.application.real_time_bus import RealTimeBus
 
 if TYPE_CHECKING:
     from foundation_lab.recording.metrics.live import LiveSamples
-    from foundation_lab.telemetry.metrics.service import TelemetryService
+    from foundation_lab.telemetry.metrics.service import HandlerHealth, TelemetryService
 
 
 class ApplicationObservation(Observation):
@@ -35,6 +35,11 @@ class ApplicationObservation(Observation):
         if self._service is not None:
             self._catch_up(self._service, end)
             self._service.deliver()
+
+    def failed_handlers(self) -> list[HandlerHealth]:
+        """Return the handlers that raised an exception; detached ones have warned already."""
+        handlers = [] if self._service is None else self._service.handlers()
+        return [handler for handler in handlers if handler.last_error and handler.attached]
 
     def _serve(self, samples: LiveSamples) -> TelemetryService:
         from foundation_lab.telemetry.metrics.service import TelemetryService  # noqa: PLC0415

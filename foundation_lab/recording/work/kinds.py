@@ -65,6 +65,11 @@ class Kind(NamedTuple):
         """The word for several pieces of the work."""
         return plural(self.noun)
 
+    @property
+    def is_own(self) -> bool:
+        """Whether it is that of a user's own event or span."""
+        return self.name not in KINDS and self.name not in DERIVED
+
     def counted(self, count: int) -> str:
         """Return a number with the noun, such as ``1,200 messages``."""
         return f"{count:,} {self.noun if count == 1 else self.plural}"

@@ -13,6 +13,7 @@ import polars as pl
 from foundation_lab.recording.calls import IMPORTED
 from foundation_lab.recording.work.rows import CORE, TIME_UNIT
 from foundation_lab.telemetry.call_parts import OUTCOMES
+from foundation_lab.telemetry.context import OUTCOME_OF_EXCEPTION
 from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS
 
 if TYPE_CHECKING:
@@ -82,13 +83,13 @@ def own_work_of(recording: Recording) -> dict[str, OwnWork]:
     found = own_work_among(recording.counts, timed, of_spans)
     if not recording.facts.is_of_application:
         return found
-    # Users wait for the outermost spans, so those are an application's main work.
-    inner = {
-        name
-        for name, work in found.items()
-        if "parent_span_id" in schemas.get(work.start or "", ())
-    }
-    return dict(sorted(found.items(), key=lambda item: item[0] in inner))
+    return dict(sorted(found.items(), key=lambda item: _is_nested(recording, item[1])))
+
+
+def outermost_work(recording: Recording) -> list[str]:
+    """Return the work of a real application that its users wait for: all but the nested spans."""
+    every = own_work_of(recording) if recording.facts.is_of_application else {}
+    return [name for name, work in every.items() if not _is_nested(recording, work)]
 
 
 def states_outcomes(recording: Recording, work: OwnWork) -> bool:
@@ -128,6 +129,14 @@ def own_rows(recording: Recording, work: OwnWork) -> pl.DataFrame:
 # -- Private ---------------------------------------------------------------------------------------
 
 
+def _is_nested(recording: Recording, work: OwnWork) -> bool:
+    """Return whether most spans of a name are inside other spans."""
+    if work.start is None or "parent_span_id" not in recording.schema(work.start):
+        return False
+    parents = recording.frame(work.start, ["parent_span_id"]).to_series()
+    return parents.count() > parents.null_count()
+
+
 def _ended(recording: Recording, event: str) -> pl.DataFrame:
     events = recording.frame(event).drop_nulls("duration")
     unit = recording.tables[event].units.get("duration", "s")
@@ -156,8 +165,7 @@ def _failed_spans(recording: Recording, event: str) -> pl.DataFrame:
     rows = _ended(recording, event)
     if rows.schema.get("kind") != pl.String:
         return rows.with_columns(outcome=pl.lit("error"))
-    others = {"closed": "cancelled", "Interrupt": "cancelled", "CancelledError": "cancelled"}
-    outcome = pl.col("kind").replace_strict(others | {"TimeoutError": "timeout"}, default="error")
+    outcome = pl.col("kind").replace_strict(OUTCOME_OF_EXCEPTION, default="error")
     return rows.with_columns(outcome=outcome, error="kind").drop("kind")
 
 

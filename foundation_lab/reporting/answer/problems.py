@@ -21,6 +21,7 @@ from foundation_lab.recording.work.kinds import (
     Kind,
     work_of,
 )
+from foundation_lab.recording.work.own_events import outermost_work
 from foundation_lab.reporting.answer.work import USUAL_FAILURES
 from foundation_lab.summary.judge import NOTABLE_SHARE
 
@@ -114,6 +115,7 @@ def _losses(evidence: Evidence) -> Iterator[Problem]:
     main = evidence.main_work
     # Other work, such as a span within a request, may fail without harm to any user.
     can_fail = {REQUESTS.name, main and main.kind.name} - _DESCRIBED_ELSEWHERE
+    can_fail.update(outermost_work(evidence.recording))
     can_hang = {work.kind.name for work in timed_work(evidence)} - {SESSIONS.name}
     streams = streams_of(evidence.recording) if can_hang or len(evidence.requests) else []
     counted = [(stream, *_background(evidence, stream)) for stream in streams]

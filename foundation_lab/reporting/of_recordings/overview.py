@@ -13,6 +13,7 @@ import polars as pl
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.formatting import duration_text, window_for
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS, work_named
+from foundation_lab.recording.work.own_events import outermost_work
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.texts import as_title, some_names, stream_words
@@ -85,6 +86,8 @@ def streams_of_kind(recording: Recording, kind: Kind, ended: pl.DataFrame) -> li
 
     The clients of an import are whatever its files name, so its work stays together.
     """
+    if len(names := outermost_work(recording)) > 1:
+        return _spans_of_application(recording, names) or [Shown(kind, None, ended)]
     streams = [] if recording.facts.files else streams_of(recording)
     if sum(stream.kind.name == kind.name for stream in streams) <= 1:
         return [Shown(kind, None, ended)]
@@ -95,6 +98,16 @@ def streams_of_kind(recording: Recording, kind: Kind, ended: pl.DataFrame) -> li
         Shown(kind, str(key[0]), parts[key], has_outcomes=key == order[0] or failed[key] > 0)
         for key in order
     ] or [Shown(kind, None, ended)]
+
+
+def _spans_of_application(recording: Recording, names: Sequence[str]) -> list[Shown]:
+    every = [work_named(recording, name) for name in names]
+    failed = {work.kind: int(work.timings["outcome"].ne_missing("ok").sum()) for work in every}
+    order = sorted((work for work in every if len(work.ended)), key=lambda work: -failed[work.kind])
+    return [
+        Shown(work.kind, None, work.timings, has_outcomes=not place or failed[work.kind] > 0)
+        for place, work in enumerate(order)
+    ]
 
 
 def overview(recording: Recording, streams: Sequence[Shown]) -> Chart:
@@ -114,8 +127,12 @@ def overview(recording: Recording, streams: Sequence[Shown]) -> Chart:
     if len(shown) > 1:
         subject = shown[0].kind.plural if len({stream.kind for stream in shown}) == 1 else "work"
     headings = [heading for heading, _ in panels]
+    is_a_name = len(shown) == 1 and shown[0].kind.is_own
     canvas = Canvas(
-        f"{as_title(subject)} over time", timeline, Axis(from_zero=True), headings=headings
+        f"{subject if is_a_name else as_title(subject)} over time",
+        timeline,
+        Axis(from_zero=True),
+        headings=headings,
     )
     for place, (_, marks) in enumerate(panels):
         for mark in marks:

@@ -11,7 +11,14 @@ from foundation_lab.telemetry.application.listeners import (
     SIMULATIONS,
     receiver,
 )
-from foundation_lab.telemetry.context import CONTEXT_FIELDS, Span, check_span_fields
+from foundation_lab.telemetry.call_parts import OUTCOMES
+from foundation_lab.telemetry.context import (
+    CONTEXT_FIELDS,
+    OUTCOME_OF_EXCEPTION,
+    Span,
+    check_span_fields,
+    kind_of_exception,
+)
 from foundation_lab.telemetry.event import Event
 from foundation_lab.telemetry.pattern import OwnName, as_own_name
 from foundation_lab.telemetry.record import split_fields
@@ -105,9 +112,10 @@ def publish(
 def span(name: str, /, **fields: Any) -> ApplicationSpan:
     """Time a block of application code; if nothing listens, do nothing.
 
-    The span emits ``name.start``, and then ``name.stop`` with its `duration`, or ``name.exception``
-    if the block raises. The analyses treat the spans of one name as a stream of requests. To count
-    a span as failed without an exception, call ``set(outcome="error")``.
+    The span emits ``name.start``, and then ``name.stop``, or ``name.exception`` if the block
+    raises. Both have its `duration` and its `outcome`. The analyses treat the spans of one name as
+    a stream of requests. To count a span as failed without an exception, `ApplicationSpan.set` its
+    outcome or its error.
 
     Args:
         name: A dotted name, such as ``shop.checkout``.
@@ -134,25 +142,27 @@ def span(name: str, /, **fields: Any) -> ApplicationSpan:
 class ApplicationSpan:
     """The context manager that `span` returns; it opens a `Span` on each bus that listens."""
 
-    __slots__ = ("_fields", "_in_real_time", "_name", "_simulated")
+    __slots__ = ("_fields", "_in_real_time", "_later_fields", "_name", "_simulated")
 
     def __init__(self, name: str, fields: dict[str, Any]) -> None:
         check_span_fields(fields, allowed=CONTEXT_FIELDS)
         self._name = name
         self._fields = fields
+        self._later_fields: dict[str, Any] = {}
         self._simulated: Span | None = None
         self._in_real_time: list[Span] = []
 
     def set(self, **fields: Any) -> None:
         """Add fields to the end event.
 
+        The span fails if `error` is set, or if `outcome` is anything but ``ok``. An outcome other
+        than ``error``, ``timeout``, ``rejected`` or ``cancelled`` becomes the name of its error.
+
         Raises:
             ValueError: A field has a reserved name.
         """
-        check_span_fields(fields)
-        self._fields = self._fields | fields
-        for opened in filter(None, (self._simulated, *self._in_real_time)):
-            opened.set(**fields)
+        check_span_fields(fields, allowed=["error"])
+        self._later_fields |= fields
 
     def __enter__(self) -> Self:
         if not (SIMULATIONS or REAL_TIME_BUSES):
@@ -176,12 +186,25 @@ class ApplicationSpan:
         traceback: TracebackType | None,
     ) -> None:
         while self._in_real_time:
-            self._in_real_time.pop().__exit__(kind, error, traceback)
+            self._with_end_fields(self._in_real_time.pop(), error).__exit__(kind, error, traceback)
         simulated, self._simulated = self._simulated, None
         if simulated is not None:
             with EMITTING:
                 _catch_up(simulated._telemetry)
-                simulated.__exit__(kind, error, traceback)
+                self._with_end_fields(simulated, error).__exit__(kind, error, traceback)
+
+    def _with_end_fields(self, opened: Span, exception: BaseException | None) -> Span:
+        fields = opened.fields = opened.fields | self._later_fields
+        outcome, error = fields.pop("outcome", None), fields.pop("error", None)
+        if exception is not None:
+            fields["outcome"] = OUTCOME_OF_EXCEPTION.get(kind_of_exception(exception), "error")
+            return opened
+        if outcome is not None and outcome not in OUTCOMES:
+            outcome, error = "error", error or str(outcome)
+        if error:
+            fields["error"] = type(error).__name__ if isinstance(error, Exception) else str(error)
+        fields["outcome"] = outcome or ("error" if error else "ok")
+        return opened
 
 
 def _catch_up(simulation: Telemetry) -> None:

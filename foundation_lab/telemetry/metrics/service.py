@@ -298,7 +298,7 @@ class TelemetryService:
         if rows.is_empty():
             return
         try:
-            start_work(self._sim, health.call(handler, rows, len(rows)))
+            health.call(lambda batch: start_work(self._sim, handler(batch)), rows, len(rows))
         except Exception:  # noqa: BLE001  (as for handlers of single events, the run continues)
             self._samples.put_back(handler_id, rows)
             failure = HandlerFailure(

@@ -5,11 +5,13 @@ from __future__ import annotations
 import keyword
 from collections.abc import Callable, Mapping
 from typing import Any, ClassVar
+from uuid import UUID
 
 import msgspec
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.telemetry.application import receiver
+from foundation_lab.telemetry.context import CONTEXT_FIELDS
 from foundation_lab.telemetry.event import NAMESPACE, RESERVED_FIELDS, Event, catalogue, fields_of
 from foundation_lab.telemetry.near_names import family_of
 from foundation_lab.telemetry.pattern import EventName, OwnName, as_own_name, dotted, matcher
@@ -279,7 +281,10 @@ def wanted_event(
     for key, value in (fields or {}).items():
         if closed and key not in names and not isinstance(name, OwnName):
             raise UnknownName.among(f"field of {pattern}", key, sorted({*names.values()}))
-        wanted[names.get(key, _without_underscore(key))] = value
+        is_stored_as_text = key in CONTEXT_FIELDS and isinstance(value, int | UUID)
+        wanted[names.get(key, _without_underscore(key))] = (
+            str(value) if is_stored_as_text else value
+        )
     return Wanted(pattern, wanted, where, matches_name, name)
 
 

@@ -198,6 +198,23 @@ def test_failing_handler_does_not_fail_the_application():
     assert runs[0].counts == {"foundation.telemetry.handler.failure": 1, "shop.paid": 1}
 
 
+async def _waiting_handler(frame):
+    pass
+
+
+@pytest.mark.parametrize(
+    "handler", [lambda frame: 1 / 0, _waiting_handler], ids=["raises", "waits"]
+)
+def test_failing_batch_handler_is_reported_at_the_end(handler):
+    def record():
+        with lab.record() as runs:
+            runs.observe().attach_batch("broken", "shop.paid", handler)
+            telemetry.emit("shop.paid")
+
+    with pytest.warns(RuntimeWarning, match="'broken'"):
+        record()
+
+
 @pytest.mark.parametrize(
     ("name", "fields"),
     [("shop.paid", {"time": 3}), ("GET /cart", {}), (None, {}), ("shop.paid", {"cause": 7})],
@@ -218,11 +235,12 @@ def test_value_of_another_type_is_reported_and_the_recording_stays():
     def record():
         with lab.record() as runs:
             for status in (200, "timeout"):
-                telemetry.emit("shop.answered", status=status)
+                telemetry.emit("shop.answered", status=status, code=status)
         return runs[0]
 
-    with pytest.warns(NotRecorded, match="status"):
+    with pytest.warns(NotRecorded, match="'status'|'code'") as warned:
         run = record()
+    assert len(warned) == 2
     assert run.frame("shop.answered")["status"].to_list() == [200, None]
 
 
@@ -295,6 +313,14 @@ def test_simulated_events_get_no_real_times():
     with lab.record() as runs:
         sim.run_async(_order())
     assert (list(runs), sim.recording.events["time"].to_list()) == ([], [30])
+
+
+def test_model_of_coroutines_stays_a_simulation():
+    sim = Simulation()
+    with lab.record() as runs:
+        sim.task(_order())
+        sim.run()
+    assert (runs[0].facts.is_simulated, runs[0].counts) == (True, {"shop.paid": 1})
 
 
 def test_block_within_a_simulation_follows_its_clock():

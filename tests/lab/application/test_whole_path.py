@@ -2,6 +2,9 @@
 
 import asyncio
 import random
+import time
+from contextlib import ExitStack, suppress
+from importlib import import_module
 
 import httpx
 import pytest
@@ -9,9 +12,16 @@ from starlette.applications import Starlette
 from starlette.responses import Response
 from starlette.routing import Route
 
-from foundation_lab import analytics, lab, telemetry
+from foundation_lab import Simulation, analytics, lab, telemetry, testing
 from foundation_lab.errors import InvalidRecording
+from foundation_lab.formatting import share_text
 from foundation_lab.recording.texts.shown import is_shown
+from foundation_lab.reporting.answer.problems import problems_of
+from foundation_lab.reporting.of_recordings import overview
+from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.summary.summary import summarise
+
+report = import_module("foundation_lab.reporting.report")
 
 FIRST_ID = 2**63 + 1
 PASSWORD = "correct-horse-42"
@@ -85,3 +95,47 @@ def test_recordings_of_an_application_are_not_replays(wall):
     assert "seed" not in f"{before!r} {change} {lab.percentiles(after)}".lower()
     with pytest.raises(InvalidRecording, match="real application"):
         lab.reproduce(before)
+
+
+def test_every_outermost_span_is_judged(wall, tmp_path):
+    with lab.record() as runs:
+        for number in range(200):
+            with telemetry.span("shop.browse"), telemetry.span("db.query") as query:
+                wall.now += 0.01
+                query.set(outcome="ok" if number % 2 else "timeout")  # the request recovers
+            if number % 2:
+                with telemetry.span("shop.pay") as payment:
+                    wall.now += 0.1
+                    payment.set(outcome="ok" if number % 10 != 1 else "error")
+    (run,) = runs
+    evidence = Evidence(run)
+    problems = problems_of(evidence, summarise(run))
+    assert [(each.symptom, each.kind.name, each.affected) for each in problems] == [
+        ("failed", "shop.pay", 20)
+    ]
+    drawn = overview.streams_of_kind(run, *evidence.work)
+    assert [(each.kind.name, each.has_outcomes) for each in drawn] == [
+        ("shop.pay", True),
+        ("shop.browse", False),
+    ]
+    alarming = [card for card in report._cards(evidence, summarise(run)) if card.is_bad]
+    assert [card[1] for card in alarming] == [share_text(0.8)]
+    assert lab.percentiles(run, by="service").frame["count"].sum() == 500
+    lab.report(run, tmp_path / "shop.html")
+
+
+@pytest.mark.parametrize("is_outside", [False, True])
+def test_report_of_virtual_time_hides_the_same(is_outside, tmp_path):
+    clock = testing.virtual_time(Simulation())
+    with ExitStack() as stack:
+        if is_outside:
+            stack.enter_context(clock)
+        runs = stack.enter_context(lab.record())
+        if not is_outside:
+            stack.enter_context(clock)
+        with suppress(PermissionError), telemetry.span("shop.checkout"):
+            time.sleep(2)  # lab: allow-sleep it is on the virtual clock
+            raise PermissionError(PASSWORD)
+    assert runs[0].work()["duration"].to_list() == [2]
+    lab.report(runs[0], tmp_path / "shop.html")
+    assert PASSWORD not in (tmp_path / "shop.html").read_text(encoding="utf-8")
