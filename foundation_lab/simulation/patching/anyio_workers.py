@@ -61,7 +61,8 @@ class _AfterImport:
         try:
             yield
         finally:
-            sys.meta_path[:] = [each for each in sys.meta_path if each is not self]
+            if self in (sys.meta_path or ()):  # it is `None` while the interpreter exits
+                sys.meta_path.remove(self)
 
     def find_spec(self, name: str, path: Any, _target: object = None, /) -> ModuleSpec | None:
         spec: Any = PathFinder.find_spec(name, path) if name == _BACKEND else None
