@@ -353,7 +353,7 @@ def test_page_of_own_events_names_them_and_claims_no_success() -> None:
     sim.telemetry.emit("shop.sold", {"duration": 1})
     assert parts_of(sim.recording) == (
         [
-            ["Shop.sold events", "1", "0.5 per second"],
+            ["shop.sold events", "1", "0.5 per second"],
             ["Latency p50", "1 s", "of shop.sold events, by their duration"],
             ["Latency p99", "1 s", "of shop.sold events, by their duration"],
         ],
