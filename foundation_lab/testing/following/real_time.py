@@ -149,7 +149,7 @@ class Stopwatch:
         start: The time in the test at which the check began.
         records: The check's records with their real times, except for those of a model alone.
         has_other_threads: Whether some of them came from other real threads.
-        has_skipped_time: Whether some of them came while the clock stood still.
+        has_skipped_time: Whether some of them came before the clock followed real time.
     """
 
     def __init__(self, sim: Simulation) -> None:

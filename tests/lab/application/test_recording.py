@@ -17,7 +17,7 @@ from typing import Annotated, ClassVar
 import pytest
 import simpy
 
-from foundation_lab import Counter, Event, Measurement, Simulation, lab, telemetry
+from foundation_lab import Backend, Counter, Event, Measurement, Simulation, lab, telemetry
 from foundation_lab.recording.storage import parts
 from foundation_lab.simulation.simpy_models.run import NotRecorded
 from tests.testing.inner import run_pytest
@@ -321,6 +321,14 @@ def test_model_of_coroutines_stays_a_simulation():
         sim.task(_order())
         sim.run()
     assert (runs[0].facts.is_simulated, runs[0].counts) == (True, {"shop.paid": 1})
+
+
+def test_model_beside_an_application_in_virtual_time_stays_a_simulation(virtual_time):
+    Backend(virtual_time, "db", service_time=1)
+    with lab.record() as runs:
+        asyncio.run(_order())
+        time.sleep(1)
+    assert (runs[0].facts.is_simulated, runs[0].counts["shop.paid"]) == (True, 1)
 
 
 def test_block_within_a_simulation_follows_its_clock():

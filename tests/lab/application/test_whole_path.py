@@ -130,12 +130,13 @@ def test_report_of_virtual_time_hides_the_same(is_outside, tmp_path):
     with ExitStack() as stack:
         if is_outside:
             stack.enter_context(clock)
-        runs = stack.enter_context(lab.record())
+        runs = stack.enter_context(lab.record(keep_fields="table"))
         if not is_outside:
             stack.enter_context(clock)
         with suppress(PermissionError), telemetry.span("shop.checkout"):
             time.sleep(2)  # lab: allow-sleep it is on the virtual clock
             raise PermissionError(PASSWORD)
     assert runs[0].work()["duration"].to_list() == [2]
+    assert is_shown("table", runs[0].facts)
     lab.report(runs[0], tmp_path / "shop.html")
     assert PASSWORD not in (tmp_path / "shop.html").read_text(encoding="utf-8")
