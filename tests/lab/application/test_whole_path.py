@@ -84,9 +84,9 @@ def test_events_reach_the_analyses_and_the_report(wall, tmp_path):
 
 
 def test_named_fields_may_be_shown():
-    with lab.record(keep_fields="plan, table") as runs:
-        telemetry.emit("db.query", table="orders", pin=PASSWORD)
-    assert [is_shown(field, runs[0].facts) for field in ("table", "pin")] == [True, False]
+    with lab.record(keep_fields="plan, basket") as runs:
+        telemetry.emit("db.query", basket="large", pin=PASSWORD)
+    assert [is_shown(field, runs[0].facts) for field in ("basket", "pin")] == [True, False]
 
 
 def test_recordings_of_an_application_are_not_replays(wall):
@@ -130,13 +130,13 @@ def test_report_of_virtual_time_hides_the_same(is_outside, tmp_path):
     with ExitStack() as stack:
         if is_outside:
             stack.enter_context(clock)
-        runs = stack.enter_context(lab.record(keep_fields="table"))
+        runs = stack.enter_context(lab.record(keep_fields="basket"))
         if not is_outside:
             stack.enter_context(clock)
         with suppress(PermissionError), telemetry.span("shop.checkout"):
             time.sleep(2)  # lab: allow-sleep it is on the virtual clock
             raise PermissionError(PASSWORD)
     assert runs[0].work()["duration"].to_list() == [2]
-    assert is_shown("table", runs[0].facts)
+    assert is_shown("basket", runs[0].facts)
     lab.report(runs[0], tmp_path / "shop.html")
     assert PASSWORD not in (tmp_path / "shop.html").read_text(encoding="utf-8")
