@@ -88,9 +88,15 @@ class Streams:
                 for names, generator in before:
                     names["random"] = generator
 
-    def seed_random(self) -> None:
-        """Make the functions of `random` begin the sequence of `shared` anew."""
+    @contextmanager
+    def restarted_random(self) -> Iterator[None]:
+        """Restart the sequence of `shared` in the block, even if the program has set a seed."""
+        outer = random.getstate()
         random.setstate(self.new("random").getstate())
+        try:
+            yield
+        finally:
+            random.setstate(outer)
 
     @contextmanager
     def shared_random(self) -> Iterator[None]:

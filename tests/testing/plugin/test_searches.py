@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import random
 from importlib.util import find_spec
 
 import pytest
@@ -211,6 +212,23 @@ def test_seeds_repeat_an_unchanged_test_and_the_command_repeats_one(pytester):
     *numbers, again = logged(pytester)
     assert len(set(numbers)) == 3
     assert again == numbers[2]
+
+
+@pytest.mark.parametrize("option", ["--lab-seeds=3", "--lab-search=3", "--lab-flaky=2"])
+def test_repetitions_leave_the_random_numbers_of_a_seeded_suite_unchanged(pytester, option):
+    tests = """
+random.seed(7)
+
+def test_repeated():
+    random.random()
+
+@pytest.mark.real_time
+def test_later():
+    log(random.random())
+"""
+    run(pytester, COUNTED, tests, options=["--lab-virtual", option])
+
+    assert logged(pytester) == [str(random.Random(7).random())]
 
 
 def test_flaky_varies_the_order_of_an_unchanged_test(pytester):
