@@ -1,5 +1,6 @@
 import gc
 import os
+import random
 import re
 import shutil
 import signal
@@ -107,6 +108,13 @@ def clocks_start_at_the_present() -> None:
     """Forget the times that earlier tests have shown, so that no test depends on their order."""
     if start_times := sys.modules.get("foundation_lab.simulation.asyncio_loop.clocks.start_times"):
         start_times.HISTORY.forget()
+
+
+@pytest.fixture(autouse=True)
+def random_is_unseeded() -> None:
+    """Forget that an earlier test called `random.seed`, which simulations would respect."""
+    if streams := sys.modules.get("foundation_lab.simulation.streams"):
+        streams._SEQUENCES[-1].restart(random.getstate())
 
 
 @pytest.fixture(autouse=True)

@@ -10,25 +10,11 @@ import random
 import secrets
 import threading
 import uuid
-from typing import TYPE_CHECKING
 
 import pytest
 
-from foundation_lab.simulation import streams
 from foundation_lab.simulation.engine import Simulation
 from tests.systems import needs
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-
-@pytest.fixture(autouse=True)
-def unseeded_program(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Another test may have seeded `random`."""
-    before = random.getstate()
-    monkeypatch.setattr(streams, "_SEQUENCES", [streams._Unseeded(before)])
-    yield
-    random.setstate(before)
 
 
 async def jitter() -> list[float]:

@@ -20,7 +20,6 @@ import pytest
 
 from foundation_lab import Crash, Simulation, inject
 from foundation_lab.agents import Network
-from foundation_lab.simulation import streams
 from foundation_lab.testing import virtual_time
 from foundation_lab.testing.exploring.exploration import Exploration
 from tests.systems import not_under_wine
@@ -122,9 +121,7 @@ def test_garbage_that_starts_a_task_changes_no_run(kind):
     assert course([Client()]) == course([])
 
 
-def test_blocking_code_is_seeded_also_inside_the_block_of_another_simulation(monkeypatch):
-    monkeypatch.setattr(streams, "_SEQUENCES", [streams._Unseeded(random.getstate())])
-
+def test_blocking_code_is_seeded_also_inside_the_block_of_another_simulation():
     async def draw():
         return random.random()
 
