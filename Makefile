@@ -152,9 +152,10 @@ floors:  ## the installed package with the oldest Python and the lowest versions
 latest:  ## the same with the newest versions, without constraints.txt, on the newest Python or on PYTHON=3.13
 	.ci/installed highest $(or $(PYTHON),3.15)
 
+# An installed package has its bytecode, so the benchmarked commands must be allowed to cache theirs.
 bench: core  ## the benchmarks: writes benchmarks/results.md
 	$(BIN)uv pip install --quiet --python $(BIN)python --no-deps --target build/peers looptime==0.9
-	$(BIN)python benchmarks/report.py
+	PYTHONDONTWRITEBYTECODE= $(BIN)python benchmarks/report.py
 
 docs:  ## build the manual as a site; warnings are errors
 	$(BIN)python -m docs.site

@@ -27,6 +27,11 @@ SCENARIO = Path(__file__).parent.parent / "scenarios" / "first_run.yaml"
 BAR = 3.0
 """How many times the CPU time of its simulation a command may take."""
 
+REASON = (
+    "In a profile, the simulation takes a third of the time. Most of the rest goes to importing "
+    "modules, computing the digest of the saved recording, and summarising the run."
+)
+
 LONG = 6.25
 """The length of the long run as a multiple of the size."""
 
@@ -67,6 +72,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             beside="its simulation",
             at_least=1 / BAR,
             note=f"{size} virtual seconds of {SCENARIO.stem}",
+            reason=REASON,
         ),
         Row(
             what=f"run of {LONG * size:g} s, for each {size} s",

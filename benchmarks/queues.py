@@ -34,6 +34,11 @@ LOAD, SEED = 0.8, 7
 SPELLING_BAR, NATIVE_BAR = 3.2, 7.0
 WITHOUT_ENGINE_BAR = 8.0
 
+REASON = (
+    "Both sides spend the same time on drawing random numbers, which limits the ratio. The rows "
+    "`drawn before` of `python benchmarks/queues.py` measure the engine alone."
+)
+
 
 def draws(customers: int, servers: int) -> Iterator[tuple[float, float]]:
     """Return the time to each customer's arrival since the last one, and that of its service."""
@@ -190,6 +195,7 @@ def _rows(
             beside="SimPy",
             at_least=bar if bars else None,
             note=f"{size:,} customers",
+            reason=REASON,
         )
         for name, bar in (("SimPy's spelling", SPELLING_BAR), ("native waits", NATIVE_BAR))
     ]

@@ -37,6 +37,14 @@ MODELS = {
 }
 """Our model, its twin, and the bar."""
 
+REASONS = {
+    "own service with a main loop": (
+        "The SimPy model needs only one event and one tuple for a request. In a profile of ours, "
+        "tracking each request and its call takes about half of the time, the main loop a fifth, "
+        "the workload 15 % and packing the recorded events 7 %."
+    )
+}
+
 RECORDED = {
     "recorded SimPy resources": (theirs.clinic, 0.5),
     "recorded SimPy stores": (theirs.workshop, None),
@@ -115,6 +123,7 @@ def _compare(
         beside=beside,
         at_least=bar,
         note=f"{size:,} requests",
+        reason=REASONS.get(what, ""),
     )
 
 
