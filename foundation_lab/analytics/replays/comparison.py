@@ -172,9 +172,20 @@ class Pair:
     def _of_rates(self, counts: np.ndarray, seconds: np.ndarray) -> Difference:
         seconds = np.maximum(seconds, ROUNDING)
         before, after = counts / seconds
-        of_chance = self._dispersion("rate") * np.maximum(before, after) / seconds
+        # A run may have more work overall because it caught up after a pause. That is no noise.
+        own, other = self.whole._dispersions_of_arrivals
+        of_busier_run = np.where(counts[0] >= counts[1], own, other)
+        dispersion = np.minimum(self._dispersion("rate"), of_busier_run)
+        pooled_rate = counts.sum(axis=0) / seconds.sum(axis=0)
+        of_chance = dispersion * pooled_rate / seconds
         of_edges = 1 / 12 / seconds**2  # even regular arrivals are rounded to whole pieces
         return Difference(before, after, np.sqrt((of_chance + of_edges).sum(axis=0)))
+
+    @cached_property
+    def _dispersions_of_arrivals(self) -> list[float]:
+        """The dispersion of the number of arrivals in each run."""
+        sides = zip(self.runs, self.horizons, strict=True)
+        return [noise.dispersion_of_arrivals(run.start, horizon) for run, horizon in sides]
 
     @cached_property
     def _usual_wait(self) -> float:
@@ -241,12 +252,7 @@ class Pair:
     def _dispersion_of_calmer_run(self, measure: Measure) -> float:
         sides = self.before, self.after
         if measure == "rate":  # the calmer run is the one in which more work began
-            most = max(map(len, sides))
-            return max(
-                noise.dispersion_of_arrivals(pieces.start, horizon)
-                for pieces, horizon in zip(sides, self.horizons, strict=True)
-                if len(pieces) == most
-            )
+            return max(zip(map(len, sides), self._dispersions_of_arrivals, strict=True))[1]
         if measure == "errors":
             return self._dispersion_of_failures()
         if measure == "tail":  # the calmer run may have no such outliers, but it has a p99

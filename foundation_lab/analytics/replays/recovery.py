@@ -32,7 +32,7 @@ _OUTLASTS: Final = 3.0
 """The standard deviations from which a delay of the work after a fault counts as known harm."""
 
 _ARRIVALS: Final = 4 * FEW, 8 * FEW
-"""Among so many random arrivals of both runs, a halved rate differs by about 2 and 3 deviations."""
+"""Among so many random arrivals of both runs, a halved rate differs by about 3 and 4 deviations."""
 
 _LEAST_EVIDENCE: Final = 3
 """The pieces of work that must follow a recovery. One or two may get through a broken system."""

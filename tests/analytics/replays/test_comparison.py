@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 from foundation_lab.analytics.replays.comparison import compare
+from foundation_lab.analytics.replays.noise import dispersion_of_arrivals
 from tests.analytics.replays.by_hand import as_ledger, ledger, pair_of, pieces_of
 
 TROUBLE = [
@@ -34,6 +35,31 @@ def test_trouble_is_clear_from_both_sides_and_other_random_numbers_are_not(measu
 def test_an_outage_of_both_runs_is_no_noise(measure, trouble, end):
     shorter, longer = ledger(1, **{trouble: [(60, end)]}), ledger(2, **{trouble: [(60, end + 50)]})
     assert overall(shorter, longer, measure).is_clear(5)
+
+
+@pytest.mark.parametrize("burst", [20, 50, 80])
+def test_a_pause_and_the_burst_after_it_are_not_their_own_noise(burst):
+    starts = np.sort([*range(50), *range(100, 300), *np.linspace(100.1, 105, burst)])
+    pair = pair_of(pieces_of([1] * 300), pieces_of([1] * len(starts), starts=starts))
+    pause = np.array([50]), np.array([100])
+    drop, rise = pair.within("rate", *pause), pair.swapped.within("rate", *pause)
+    assert drop.noise**2 == pytest.approx([2 / 12 / 50**2])
+    assert drop == (rise.after, rise.before, rise.noise)
+
+
+def test_the_noise_of_a_rate_counts_the_arrivals_of_both_runs():
+    starts = np.sort(np.random.default_rng(1).uniform(0, 300, 900))
+    rest = starts[(starts < 50) | (starts >= 70)]
+    pair = pair_of(*(pieces_of([1] * len(each), starts=each) for each in (starts, rest)))
+    variance = dispersion_of_arrivals(starts, (0, 300)) * (len(starts) - len(rest)) + 2 / 12
+    found = pair.within("rate", np.array([50]), np.array([70]))
+    assert found.noise**2 == pytest.approx([variance / 20**2])
+
+
+def test_a_burst_that_only_one_run_happens_to_have_is_noise():
+    starts = np.sort([*range(300), *np.linspace(100.1, 105, 60)])
+    pair = pair_of(pieces_of([1] * 300), pieces_of([1] * len(starts), starts=starts))
+    assert not pair.within("rate", np.array([100]), np.array([120])).is_clear(3)
 
 
 def test_open_work_counts_with_its_age():

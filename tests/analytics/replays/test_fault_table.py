@@ -5,7 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from tests.analytics.replays.by_hand import UNTIL, as_ledger, fault, ledger
+from tests.analytics.replays.by_hand import UNTIL, as_ledger, fault, ledger, pieces_of
 from tests.analytics.replays.fault_tables import alone, steady, with_rerun
 
 
@@ -130,3 +130,12 @@ def test_rows_do_not_depend_on_the_time_unit(table, unit):
     (row,) = table(ledger(unit=unit), run, fault(50 * unit, 100 * unit))
     assert row.recovered_at == pytest.approx(120.25 * unit)
     assert replace(row, metrics=row.baseline).degraded == []
+
+
+@pytest.mark.parametrize("later", [50, 80])
+def test_a_pause_is_found_although_as_much_work_or_more_starts_later(later):
+    arrivals = np.arange(UNTIL, dtype=float)
+    starts = np.sort([*arrivals[:50], *arrivals[100:], *np.linspace(100.1, 105, later)])
+    (row,) = with_rerun(steady(), as_ledger(pieces_of([0.5] * len(starts), starts=starts)))
+    assert (row.outcome, row.recovered_at, row.degraded) == ("recovered", 100, ["throughput"])
+    assert (row.baseline.total, row.metrics.total) == (50, 0)
