@@ -10,6 +10,7 @@ import numpy as np
 from foundation_lab.analytics.explore.study import ROW_UNIT, Row
 from foundation_lab.analytics.metrics.definitions import Metrics, measure, percentiles_of
 from foundation_lab.analytics.quantiles import quantile_names
+from foundation_lab.analytics.replays.backlog import ends_with_backlog
 from foundation_lab.analytics.wording import percentiles as wording
 from foundation_lab.analytics.wording.phrases import LATENCY_EXCLUDES_FAILURES
 from foundation_lab.presentation.values import COUNT, PER_SECOND, SHARE
@@ -20,9 +21,10 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.explore.result import Analysis
-    from foundation_lab.analytics.explore.source import Source
+    from foundation_lab.analytics.explore.source import Scope, Source
     from foundation_lab.analytics.explore.study import Study, Variant
     from foundation_lab.analytics.explore.subjects import Label, Subject
+    from foundation_lab.analytics.metrics.ledger import Pieces
 
 _CONFIDENCE: Final = 0.95
 
@@ -34,15 +36,15 @@ class Distribution(NamedTuple):
         metrics: The metrics for the selected interval.
         percentiles: The exact value of each requested quantile.
         sketch: The values in a form that can be pooled across seeds.
-        older: The number of in-flight items that are not stuck, but are already older than the
-            highest percentile.
+        cut_off: The number of in-flight items that are missing from the tail: a whole backlog,
+            or else those that are already older than the highest percentile.
         late: The number of in-flight items whose latency was measured in the drain phase.
     """
 
     metrics: Metrics
     percentiles: list[float]
     sketch: Sample
-    older: int
+    cut_off: int
     late: int
 
 
@@ -76,7 +78,7 @@ def conclude(study: Study[dict[Label, Distribution]]) -> Analysis:
     if late := [row for row in rows if row.values["late"]]:
         footer.append(wording.on_late_work(late))
     beyond = 1 - max(quantiles)
-    if cut_off := [row for row in rows if row.values["older"] > beyond * row.values["count"]]:
+    if cut_off := [row for row in rows if row.values["cut_off"] > beyond * row.values["count"]]:
         cautions.append(wording.on_unfinished_work(cut_off))
     headline = wording.headline(rows, tail, typical)
     return study.result("percentiles", headline, columns, rows, footer=footer, cautions=cautions)
@@ -85,10 +87,18 @@ def conclude(study: Study[dict[Label, Distribution]]) -> Analysis:
 def _distribution(subject: Subject, source: Source) -> Distribution:
     work, values = subject.work, subject.values
     percentiles = percentiles_of(values, source.query.quantiles)
-    ages = work.wait[work.is_open & ~work.is_overdue & ~work.has_latency]
-    older = int(np.sum(ages > max(percentiles))) if len(values) else len(ages)
+    tail = max(percentiles) if len(values) else -math.inf
+    cut_off = _count_cut_off(work, tail, source.scope)
     metrics, late = measure(work, source.scope.period), int(np.sum(work.is_open & work.has_latency))
-    return Distribution(metrics, percentiles, Sample.of(values), older, late)
+    return Distribution(metrics, percentiles, Sample.of(values), cut_off, late)
+
+
+def _count_cut_off(work: Pieces, tail: float, scope: Scope) -> int:
+    is_undecided = work.is_open & ~work.is_overdue & ~work.has_latency
+    ages, seconds = work.wait[is_undecided], scope.period[1] - scope.period[0]
+    if scope.has_times and seconds > 0 and ends_with_backlog(work, seconds):
+        return len(ages)
+    return int(np.sum(ages > tail))
 
 
 def _pooled(
@@ -103,7 +113,7 @@ def _pooled(
         "throughput": throughput if variant.scope.has_times else None,
         "stuck": sum(seed.metrics.stuck for seed in seeds),
         "late": sum(seed.late for seed in seeds),
-        "older": sum(seed.older for seed in seeds),
+        "cut_off": sum(seed.cut_off for seed in seeds),
     }
     names = quantile_names(quantiles)
     if len(seeds) == 1:

@@ -50,7 +50,9 @@ def on_stuck_work(rows: Sequence[Row]) -> str:
 
 def on_unfinished_work(rows: Sequence[Row]) -> str:
     """Return the caveat for rows whose slowest work had not finished."""
-    return f"tail latency is understated, as older work is unfinished: {_counted(rows, 'older')}"
+    return (
+        f"tail latency is understated, as slow work is still in flight: {_counted(rows, 'cut_off')}"
+    )
 
 
 def on_late_work(rows: Sequence[Row]) -> str:

@@ -1,5 +1,7 @@
 """`lab.percentiles`, and through it the inputs and the selection that all four analyses share."""
 
+import re
+
 import pandas as pd
 import polars as pl
 import pytest
@@ -144,6 +146,22 @@ def test_a_tail_that_is_still_in_flight_gets_a_caution():
         return lab.percentiles(pl.DataFrame({"duration": durations, "outcome": outcomes})).cautions
 
     assert (len(cautions(1)), len(cautions(2))) == (0, 1)
+
+
+@pytest.mark.parametrize("seed", [0, 1, 2])
+@pytest.mark.parametrize("load", [0.8, 1.5])
+def test_the_backlog_of_an_overload_gets_a_caution_with_its_size(seed, load):
+    def queue(seed):
+        sim = Simulation(seed)
+        db = Backend(sim, "db", service_time=exponential(8 * load / 10), concurrency=8)
+        Workload(sim, "web", poisson(10), db.request)
+        return sim
+
+    run = lab.run(queue, seed=seed, until=60)
+    in_flight = len(run.frame("request.started")) - len(run.requests)
+    counts = [re.findall(r"\d+", caution) for caution in lab.percentiles(run).cautions]
+    assert counts == ([[str(in_flight)]] if load > 1 else [])
+    assert not lab.percentiles(run, end=20).cautions
 
 
 def test_each_numeric_column_of_a_wide_frame_is_a_series():
