@@ -10,7 +10,7 @@ import numpy as np
 from foundation_lab.analytics.explore.study import ROW_UNIT, Row
 from foundation_lab.analytics.metrics.definitions import Metrics, measure, percentiles_of
 from foundation_lab.analytics.quantiles import quantile_names
-from foundation_lab.analytics.replays.backlog import ends_with_backlog
+from foundation_lab.analytics.replays.backlog import has_growing_backlog
 from foundation_lab.analytics.wording import percentiles as wording
 from foundation_lab.analytics.wording.phrases import LATENCY_EXCLUDES_FAILURES
 from foundation_lab.presentation.values import COUNT, PER_SECOND, SHARE
@@ -36,8 +36,8 @@ class Distribution(NamedTuple):
         metrics: The metrics for the selected interval.
         percentiles: The exact value of each requested quantile.
         sketch: The values in a form that can be pooled across seeds.
-        cut_off: The number of in-flight items that are missing from the tail: a whole backlog,
-            or else those that are already older than the highest percentile.
+        cut_off: The number of in-flight items that are missing from the tail: all of a growing
+            backlog, or else those that are already older than the highest percentile.
         late: The number of in-flight items whose latency was measured in the drain phase.
     """
 
@@ -95,8 +95,8 @@ def _distribution(subject: Subject, source: Source) -> Distribution:
 
 def _count_cut_off(work: Pieces, tail: float, scope: Scope) -> int:
     is_undecided = work.is_open & ~work.is_overdue & ~work.has_latency
-    ages, seconds = work.wait[is_undecided], scope.period[1] - scope.period[0]
-    if scope.has_times and seconds > 0 and ends_with_backlog(work, seconds):
+    ages = work.wait[is_undecided]
+    if scope.has_times and has_growing_backlog(work, *scope.period):
         return len(ages)
     return int(np.sum(ages > tail))
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+import numpy as np
+
 if TYPE_CHECKING:
     from foundation_lab.analytics.metrics.ledger import Pieces
 
@@ -57,3 +59,15 @@ def ends_with_backlog(pieces: Pieces, seconds: float) -> bool:
         mean_duration=float(durations.mean()) if len(durations) else 0.0,
         seconds=seconds,
     )
+
+
+def has_growing_backlog(pieces: Pieces, start: float, end: float) -> bool:
+    """Return whether a period ends with a backlog that far exceeds any in its first half.
+
+    This rules out a backlog that is cleared regularly, as by a batch consumer.
+    """
+    if end <= start or not ends_with_backlog(pieces, end - start):
+        return False
+    early = pieces.start[pieces.start < (start + end) / 2]
+    in_flight = np.arange(1, len(early) + 1) - pieces.sorted_ends.searchsorted(early, "right")
+    return bool(pieces.is_open.sum() >= _GROWTH * in_flight.max(initial=0))

@@ -115,6 +115,7 @@ def test_stuck_work_counts_as_failed():
     result = lab.percentiles(run)
     assert result.frame["error_rate"].item() == pytest.approx(0.5, abs=0.02)
     assert any("Stuck work" in caution for caution in result.cautions)
+    assert len(result.cautions) == 2  # with the estimated success rate; the tail is not cut off
     assert any("stuck" in caution for caution in lab.percentiles(run, by="outcome").cautions)
     grouped = lab.anomalies(run, by="outcome")
     assert (grouped.outcome, "stuck" in grouped.headline) == ("undecided", True)
@@ -162,6 +163,44 @@ def test_the_backlog_of_an_overload_gets_a_caution_with_its_size(seed, load):
     counts = [re.findall(r"\d+", caution) for caution in lab.percentiles(run).cautions]
     assert counts == ([[str(in_flight)]] if load > 1 else [])
     assert not lab.percentiles(run, end=20).cautions
+
+
+def test_a_backlog_that_is_cleared_regularly_gets_no_caution():
+    sim = Simulation(1)
+    Workload(sim, "web", constant_rate(10), lambda: sim.sleep(25 - sim.now % 25))
+    assert not lab.percentiles(lab.run(sim, until=120)).cautions
+
+
+def test_only_the_selected_interval_decides_whether_a_backlog_grew():
+    def model(seed=1, concurrency=100):
+        sim = Simulation(seed)
+        db = Backend(sim, "db", service_time=2, concurrency=concurrency)
+        Workload(sim, "web", constant_rate(10), db.request)
+        return sim
+
+    steady = lab.run(model, until=120)
+    overloaded = lab.run(steady, overrides={"concurrency": 18})
+    assert not lab.percentiles(steady, start=100).cautions
+    assert len(lab.percentiles(overloaded, start=20).cautions) == 1
+
+
+def test_a_backlog_that_was_measured_in_the_drain_phase_gets_no_caution():
+    def exports(seed=1):
+        sim = Simulation(seed)
+        Workload(sim, "web", constant_rate(1), lambda: sim.sleep(50 if 30 < sim.now < 50 else 0.1))
+        return sim
+
+    assert not lab.percentiles(lab.run(exports, until=60.5)).cautions
+
+
+def test_rows_without_times_show_no_backlog():
+    rows = {"duration": [10.0] * 100 + [9.0] * 40, "outcome": ["ok"] * 100 + [None] * 40}
+    assert not lab.percentiles(pl.DataFrame(rows)).cautions
+
+
+def test_work_of_which_none_has_finished_gets_a_caution():
+    rows = pl.DataFrame({"duration": [1.0, 2.0], "outcome": ["error", None]})
+    assert len(lab.percentiles(rows).cautions) == 1
 
 
 def test_each_numeric_column_of_a_wide_frame_is_a_series():

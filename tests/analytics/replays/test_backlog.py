@@ -2,7 +2,11 @@
 
 import pytest
 
-from foundation_lab.analytics.replays.backlog import ends_with_backlog, is_backlog_in_queue
+from foundation_lab.analytics.replays.backlog import (
+    ends_with_backlog,
+    has_growing_backlog,
+    is_backlog_in_queue,
+)
 from tests.analytics.replays.by_hand import pieces_of
 
 
@@ -26,3 +30,15 @@ def test_a_backlog_has_ten_requests_and_a_twentieth_of_all(waiting, requests, ex
 def test_open_work_is_a_backlog_if_it_has_built_up(duration, ages, expected):
     pieces = pieces_of([duration] * 100 + list(ages), waiting=range(100, 130))
     assert ends_with_backlog(pieces, 130) == expected
+
+
+@pytest.mark.parametrize(
+    ("first", "earlier", "expected"), [(0, 20, True), (0, 21, False), (70, 21, True)]
+)
+@pytest.mark.parametrize("start", [0, 1000])
+def test_a_growing_backlog_far_exceeds_those_of_the_first_half(first, earlier, expected, start):
+    waits = [1] * 100 + list(range(30, 0, -1))
+    waits[first : first + earlier] = range(earlier, 0, -1)
+    pieces = pieces_of(waits, starts=range(start, start + 130), waiting=range(100, 130))
+    assert has_growing_backlog(pieces, start, start + 130) == expected
+    assert not has_growing_backlog(pieces, start, start)

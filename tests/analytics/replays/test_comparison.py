@@ -5,7 +5,7 @@ import pytest
 
 from foundation_lab.analytics.replays.comparison import compare
 from foundation_lab.analytics.replays.noise import dispersion_of_arrivals
-from tests.analytics.replays.by_hand import as_ledger, ledger, pair_of, pieces_of
+from tests.analytics.replays.by_hand import as_ledger, ledger, noisy_ledger, pair_of, pieces_of
 
 TROUBLE = [
     ("errors", "failed"),
@@ -45,6 +45,19 @@ def test_a_pause_and_the_burst_after_it_are_not_their_own_noise(burst):
     drop, rise = pair.within("rate", *pause), pair.swapped.within("rate", *pause)
     assert drop.noise**2 == pytest.approx([2 / 12 / 50**2])
     assert drop == (rise.after, rise.before, rise.noise)
+
+
+def test_runs_that_are_in_step_have_no_noise_in_their_arrivals():
+    calm, paused = noisy_ledger(1), noisy_ledger(1, until=60, missing=1)
+    found = compare(calm, paused)[0].within("rate", np.array([50]), np.array([60]))
+    assert found.noise**2 == pytest.approx([2 / 12 / 10**2])
+
+
+def test_the_arrivals_of_a_period_have_the_noise_of_the_whole_run():
+    starts = np.sort([*range(300), *np.linspace(10.1, 15, 200)])
+    pair = pair_of(pieces_of([1] * len(starts), starts=starts), pieces_of([1] * 300))
+    period = np.array([50]), np.array([60])
+    assert pair.begun_in(20, 300).within("rate", *period) == pair.within("rate", *period)
 
 
 def test_the_noise_of_a_rate_counts_the_arrivals_of_both_runs():
