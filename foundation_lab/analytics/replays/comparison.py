@@ -176,8 +176,10 @@ class Pair:
         own, other = self.whole._dispersions_of_arrivals
         of_busier_run = np.where(counts[0] >= counts[1], own, other)
         dispersion = np.minimum(self._dispersion("rate"), of_busier_run)
-        pooled_rate = counts.sum(axis=0) / seconds.sum(axis=0)
-        of_chance = dispersion * pooled_rate / seconds
+        # Different periods may also differ in load, so they get the noise of the higher rate.
+        is_same_period = self.horizons[0] == self.horizons[1]
+        rate = (before + after) / 2 if is_same_period else np.maximum(before, after)
+        of_chance = dispersion * rate / seconds
         of_edges = 1 / 12 / seconds**2  # even regular arrivals are rounded to whole pieces
         return Difference(before, after, np.sqrt((of_chance + of_edges).sum(axis=0)))
 

@@ -1,5 +1,7 @@
 """The differences between two runs, and their noise."""
 
+from dataclasses import replace
+
 import numpy as np
 import pytest
 
@@ -67,6 +69,9 @@ def test_the_noise_of_a_rate_counts_the_arrivals_of_both_runs():
     variance = dispersion_of_arrivals(starts, (0, 300)) * (len(starts) - len(rest)) + 2 / 12
     found = pair.within("rate", np.array([50]), np.array([70]))
     assert found.noise**2 == pytest.approx([variance / 20**2])
+    longer = replace(pair, horizons=((0, 300), (0, 301)))
+    found = longer.within("rate", np.array([50]), np.array([70]))
+    assert found.noise**2 == pytest.approx([(2 * variance - 2 / 12) / 20**2])
 
 
 def test_a_burst_that_only_one_run_happens_to_have_is_noise():
