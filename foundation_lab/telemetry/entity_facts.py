@@ -29,6 +29,9 @@ class EntityFacts(msgspec.Struct, frozen=True):
             event number, and whether the wait lasted until the event occurred or the recording
             ended. The end is infinite if the event can never occur.
         looks: Pairs of an item and a time at which its taker found the store empty, as doubles.
+        span_ends: Pairs of the sequence number of a span's end event and the process that ran the
+            whole span.
+        is_plain: Whether the model ran on a plain SimPy environment and emitted its own events.
     """
 
     starters: bytes = b""
@@ -42,3 +45,5 @@ class EntityFacts(msgspec.Struct, frozen=True):
     passed_on: bytes = b""
     sleeps: bytes = b""
     looks: bytes = b""
+    span_ends: bytes = b""
+    is_plain: bool = False

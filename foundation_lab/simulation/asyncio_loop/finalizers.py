@@ -22,6 +22,11 @@ _note_phase: Final[Any] = PHASES.move_to_end
 gc.callbacks.append(_note_phase)
 
 
+def is_closing_garbage() -> bool:
+    """Return whether the caller runs in a generator that the garbage collector is closing."""
+    return PHASES != _NOT_COLLECTING and isinstance(sys.exception(), GeneratorExit)
+
+
 def is_finalizing() -> bool:
     """Return whether the caller runs in a finalizer that the garbage collector has called."""
     if PHASES == _NOT_COLLECTING:  # a collection could interrupt an iteration

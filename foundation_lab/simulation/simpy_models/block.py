@@ -12,22 +12,27 @@ import warnings
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from functools import partial, wraps
+from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
 import simpy
 from simpy.resources.base import BaseResource
 
+from foundation_lab.errors import warn_without_failing
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.instant_hooks import next_instant
+from foundation_lab.simulation.simpy_models.model_bus import is_cleaning_up, running_environment
 from foundation_lab.simulation.simpy_models.plain_events import Waiters, is_plain_event
 from foundation_lab.simulation.simpy_models.run import NotRecorded, Run
 from foundation_lab.simulation.streams import replaced
 from foundation_lab.simulation.watching.names import is_of_model
+from foundation_lab.telemetry.application.listeners import MODEL_FINDERS, receiver
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.telemetry.bus import Telemetry
 
 KINDS: Final = {simpy.Resource: "resource", simpy.Store: "store", simpy.Container: "container"}
 
@@ -44,6 +49,8 @@ class Recordings(Sequence["Recording"]):
         self._new_run = partial(Run, name=name, seed=seed, warm_up=warm_up, row_limit=row_limit)
         self._runs: list[Run] = []
         self._final: list[Recording] | None = None
+        self._thread = get_ident()
+        self._stray_event: object = None
 
     def __len__(self) -> int:
         return len(self._runs if self._final is None else self._final)
@@ -93,6 +100,12 @@ def recorded_in(block: Recordings) -> Iterator[Recordings]:
         for run in own:
             run.finish()
         block._final, block._runs = list(block), []
+        if block._stray_event is not None:
+            warn_without_failing(
+                f"{block._stray_event!r} was not recorded, because no SimPy model was running. "
+                "Call telemetry.emit and telemetry.span from a process of the model.",
+                NotRecorded,
+            )
 
 
 def _run_of(env: Any) -> Run | None:
@@ -105,7 +118,22 @@ def _run_of(env: Any) -> Run | None:
     return run
 
 
+def _bus_for(event: object) -> Telemetry | None:
+    """Return the bus of the plain model that is emitting an event, and note any stray event."""
+    if not _RUNS or is_cleaning_up():
+        return None
+    if run := _RUNS.get(id(running_environment())):
+        return run.bus()
+    for block in _BLOCKS[-1:]:
+        is_first = block._stray_event is None and block._thread == get_ident()
+        if is_first and receiver() is None and any(run.sim is not run.env for run in block._runs):
+            block._stray_event = event
+    return None
+
+
 def _wrap_classes() -> None:
+    MODEL_FINDERS.append(_bus_for)
+    _WRAPPERS.callback(MODEL_FINDERS.remove, _bus_for)
     wrappers: list[tuple[type, str, Callable[[Any], Any]]] = [
         *((cls, "__init__", partial(_watching, kind=kind)) for cls, kind in KINDS.items()),
         (BaseResource, "__init__", partial(_watching, kind="other")),

@@ -8,6 +8,8 @@ from __future__ import annotations
 import gc
 import weakref
 from array import array
+from inspect import getgeneratorlocals
+from types import GeneratorType
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -16,7 +18,7 @@ from simpy import PriorityItem
 from foundation_lab.telemetry.entity_facts import EntityFacts
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
 
 _LARGEST_HAND: Final = 1_000
 """The maximum number of items remembered for a process that takes items but passes none on."""
@@ -87,7 +89,7 @@ class Relations:
     """The relations between the processes and items of one environment.
 
     Attributes:
-        starters, awaited, joined, askers, unattended, sleeps, looks: See `EntityFacts`.
+        starters, awaited, joined, askers, unattended, sleeps, looks, span_ends: See `EntityFacts`.
         has_takers: Whether a process has taken an item yet.
         hands: By process and store, the items that it has taken; the store of the last take last.
         inherited: By process, the items that its starter had when it started it.
@@ -95,7 +97,7 @@ class Relations:
 
     def __init__(self) -> None:
         self.starters, self.awaited, self.joined = array("i"), array("i"), array("i")
-        self.askers, self.unattended = array("i"), array("i")
+        self.askers, self.unattended, self.span_ends = array("i"), array("i"), array("i")
         self.sleeps, self.looks = array("d"), array("d")
         self.has_takers = False
         self.hands: dict[int, dict[object, _Hand]] = {}
@@ -118,7 +120,7 @@ class Relations:
             known.insert(0, hand.objects)
             hand.has_started = True
             if hand.in_a_row > 1:
-                for argument in gc.get_referents(generator):
+                for argument in _arguments_of(generator):
                     for number in _numbers_in(argument, known[:1]):
                         self._started_with.extend((process, number))
         self.inherited[process] = known
@@ -174,7 +176,7 @@ class Relations:
             if hands:
                 hand.passed = each
 
-    def facts(self, awaited_now: Iterable[int]) -> EntityFacts:
+    def facts(self, awaited_now: Iterable[int], *, is_plain: bool) -> EntityFacts:
         """Return the relations so far, given the living processes that their starter waits for."""
         return EntityFacts(
             starters=self.starters.tobytes(),
@@ -188,7 +190,18 @@ class Relations:
             passed_on=self._passed_on.tobytes(),
             sleeps=self.sleeps.tobytes(),
             looks=self.looks.tobytes(),
+            span_ends=self.span_ends.tobytes(),
+            is_plain=is_plain,
         )
+
+
+def _arguments_of(generator: object) -> Iterator[Any]:
+    """Yield the objects that a generator refers to before it starts, which are its arguments."""
+    yield from gc.get_referents(generator)
+    # An argument that a lambda, comprehension or inner function mentions is hidden in a cell.
+    if isinstance(generator, GeneratorType) and (captured := generator.gi_code.co_cellvars):
+        variables = getgeneratorlocals(generator)
+        yield from (variables[name] for name in captured if name in variables)
 
 
 def _numbers_in(thing: Any, known: list[_Objects]) -> Iterable[int]:

@@ -14,9 +14,11 @@ import msgspec
 import simpy
 from simpy.events import Condition
 
+from foundation_lab.errors import warn_without_failing
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.assigned_items import AssignedItems
 from foundation_lab.simulation.simpy_models.lineage import Lineage
+from foundation_lab.simulation.simpy_models.model_bus import ModelBus
 from foundation_lab.simulation.simpy_models.plain_events import Waiters
 from foundation_lab.simulation.simpy_models.relations import Relations
 from foundation_lab.simulation.simpy_models.stores import Ledger
@@ -27,6 +29,7 @@ from foundation_lab.simulation.watching.watch import (
     Watch,
     other_references,
 )
+from foundation_lab.telemetry.application.listeners import receiver
 from foundation_lab.telemetry.events.simpy import (
     UNKNOWN_FIGURES,
     PriorityGiven,
@@ -112,6 +115,10 @@ class Run:
         self._ended = self._process_ended
         self._has_begun = False
         self._final: Recording | None = None
+        self._bus: ModelBus | None = None
+        self._outer_receiver = receiver()
+        if is_simulation:
+            env.telemetry.span_ended = self.span_ended
 
     # -- Resources -----------------------------------------------------------------------------
 
@@ -221,6 +228,8 @@ class Run:
         self.sim._now = now
         self._emit_process(name, "started", number, 0.0)
         callbacks.append(self._ended)
+        if self._bus is not None:
+            self._bus.process_started(process)
 
     def own_number(self, process: Any) -> int:
         """Return the number of a process; 0 if it is not recorded."""
@@ -305,6 +314,8 @@ class Run:
             self._woken.pop(process, None)
         if self._held_back:
             self.name_resources()
+        if self._bus is not None:
+            self._bus.process_ended(process)
         name, number, began, callbacks = self.living.pop(process)
         relations = self.relations
         if len(callbacks) > 1 and self._is_awaited(number, callbacks):
@@ -316,11 +327,39 @@ class Run:
         now = self.ends[number] = self.sim._now = self.env._now
         self._emit_process(name, "ended" if process._ok else "failed", number, now - began)
 
+    # -- The model's own events ----------------------------------------------------------------
+
+    def bus(self) -> ModelBus | None:
+        """Return the bus for an event that is emitted while this environment is running.
+
+        A `Simulation` receives such events itself. That includes one which the model is running
+        inside one of its processes.
+        """
+        inner = receiver()
+        if inner is self._outer_receiver:
+            inner = None
+        if self.sim is self.env or (inner and inner._clock._observation.is_running):
+            return None
+        if self._bus is None:
+            self._bus = ModelBus(self)
+        return self._bus
+
+    def catch_up(self) -> None:
+        """Prepare to record an event at the model's current time."""
+        if self._held_back:
+            self.name_resources()
+        self.sim._now = self._now()
+
+    def span_ended(self, sequence: int) -> None:
+        """Note that the active process has run the span that ended with this event."""
+        if number := self.own_number(self.env._active_proc):
+            self.relations.span_ends.extend((sequence, number))
+
     # -- The run -------------------------------------------------------------------------------
 
     def begin(self) -> None:
         """End the setup of the model."""
-        self._has_begun = True
+        self._has_begun, self._outer_receiver = True, receiver()
         if self.sim is not self.env:  # the model has handled the exception of an earlier `run`
             self.sim.failure, self.sim.stopped = None, False
         self.name_resources()
@@ -338,6 +377,8 @@ class Run:
                 if (watch, what) not in self._lost:
                     self._lost.add((watch, what))
                     watch.lost(what)
+        if self._bus is not None:
+            self._bus.check_types()
         recording = self.sim.recording
         if self.sim is not self.env:
             has_run = self._has_begun or self.env.now != self._start
@@ -376,6 +417,11 @@ class Run:
             self._final.facts = msgspec.structs.replace(self._final.facts, notes=notes)
         for note in notes:
             warnings.warn(note, NotRecorded, stacklevel=1)
+        self.sim.telemetry.span_ended = None
+        if self._bus is not None:
+            self._bus.seal()
+            for problem in self._bus.problems:
+                warn_without_failing(problem, NotRecorded)
 
     def _facts(self) -> dict[str, Any]:
         """Return the fields of `Facts` that say what the events of the model do not."""
@@ -386,15 +432,16 @@ class Run:
             if isinstance(watch, StoreWatch) and watch.name and watch not in incomplete
         ]
         at_work = self.lineage.still_at_work(map(self.own_number, self.living)) if stores else set()
+        awaited_now = (
+            number
+            for _, number, _, callbacks in self.living.values()
+            if self._is_awaited(number, callbacks)
+        )
         return {
             "requesters": self.requesters.tobytes(),
             "stores": tuple(ledger.facts(name, at_work) for name, ledger in stores),
             "handovers": self._handovers.tobytes(),
-            "entities": self.relations.facts(
-                number
-                for _, number, _, callbacks in self.living.values()
-                if self._is_awaited(number, callbacks)
-            ),
+            "entities": self.relations.facts(awaited_now, is_plain=self._bus is not None),
         }
 
     def _end_open_waits(self) -> None:

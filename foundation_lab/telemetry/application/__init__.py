@@ -2,7 +2,8 @@
 
 Start with `emitting`, which defines `emit` and `span`.
 
-- `listeners`: the buses that receive the events: a simulation's, and each open real-time bus.
+- `listeners`: the buses that receive the events: a simulation's, a recorded SimPy model's, and each
+  open real-time bus.
 - `real_time_bus`: a bus for threads that emit events outside a simulation.
 - `forwarding`: forwards events to OpenTelemetry.
 - `caller`: keeps a separate context for each thread and task.

@@ -7,8 +7,10 @@ from typing import TYPE_CHECKING, Any, Final, Self
 from foundation_lab.telemetry.application.caller import CONTEXTS, caller_in
 from foundation_lab.telemetry.application.listeners import (
     EMITTING,
+    MODEL_FINDERS,
     REAL_TIME_BUSES,
     SIMULATIONS,
+    model_bus,
     receiver,
 )
 from foundation_lab.telemetry.call_parts import OUTCOMES
@@ -47,7 +49,8 @@ def emit(
 
     The event is sent to the running simulation or test, to `lab.record`, and to OpenTelemetry if
     you have called `forward_events`. If nothing is listening, the call returns immediately. It is
-    safe to call from any thread.
+    safe to call from any thread. In a recorded SimPy model, the event is stamped with model time.
+    An event with a `duration`, and optionally an `outcome`, counts as one finished piece of work.
 
     The arguments match those of ``sim.telemetry.emit``, except that any name is allowed. For
     example, ``cache.hit`` is treated as the built-in event only if it has that event's fields, and
@@ -80,10 +83,15 @@ def emit(
     See Also:
         `span` times a block of code, and `testing.assert_event` checks for an event in a test.
     """
-    if not (SIMULATIONS or REAL_TIME_BUSES):
+    if not (SIMULATIONS or REAL_TIME_BUSES or MODEL_FINDERS):
         return NO_SIMULATION
     numbers, labels = split_fields(measurements, metadata, fields)
-    return publish(event, numbers, labels, cause, REAL_TIME_BUSES)
+    sequence = publish(event, numbers, labels, cause, REAL_TIME_BUSES)
+    if MODEL_FINDERS and (model := model_bus(event)) is not None:
+        if sequence == NO_SIMULATION:
+            return model.emit_as(model.running, event, numbers, labels, cause)
+        model.emit_as(model.running, event, numbers, labels)  # `cause` is a number of another bus
+    return sequence
 
 
 def publish(
@@ -121,6 +129,9 @@ def span(name: str, /, **fields: Any) -> ApplicationSpan:
     block raises. The closing event carries the `duration` and `outcome`. Analyses treat spans with
     the same name as one stream of requests. If nothing is listening, the span does nothing.
 
+    In a recorded SimPy model, a span measures model time, and declares one entity's time in the
+    system. `lab.breakdown` then shows the resources that its process waited for.
+
     To mark a span as failed without raising, pass an outcome or error to `ApplicationSpan.set`.
 
     Args:
@@ -148,7 +159,7 @@ def span(name: str, /, **fields: Any) -> ApplicationSpan:
 class ApplicationSpan:
     """The context manager that `span` returns; it opens a `Span` on each bus that listens."""
 
-    __slots__ = ("_fields", "_in_real_time", "_later_fields", "_name", "_simulated")
+    __slots__ = ("_fields", "_later_fields", "_name", "_on_other_buses", "_simulated")
 
     def __init__(self, name: str, fields: dict[str, Any]) -> None:
         check_span_fields(fields, allowed=CONTEXT_FIELDS)
@@ -156,7 +167,7 @@ class ApplicationSpan:
         self._fields = fields
         self._later_fields: dict[str, Any] = {}
         self._simulated: Span | None = None
-        self._in_real_time: list[Span] = []
+        self._on_other_buses: list[Span] = []
 
     def set(self, **fields: Any) -> None:
         """Add fields to the end event.
@@ -171,9 +182,9 @@ class ApplicationSpan:
         self._later_fields |= fields
 
     def __enter__(self) -> Self:
-        if not (SIMULATIONS or REAL_TIME_BUSES):
+        if not (SIMULATIONS or REAL_TIME_BUSES or MODEL_FINDERS):
             return self
-        if self._simulated or self._in_real_time:
+        if self._simulated or self._on_other_buses:
             raise RuntimeError(f"span {self._name!r} is open already; call telemetry.span() again")
         simulation, name = receiver(), self._name
         if simulation is not None:
@@ -182,7 +193,9 @@ class ApplicationSpan:
                 opened = Span(simulation, OwnName(name), self._fields, caller_in(simulation))
                 self._simulated = opened.__enter__()
         buses = [bus for bus in tuple(REAL_TIME_BUSES) if bus.accepts(simulation)]
-        self._in_real_time = [Span(bus, name, self._fields).__enter__() for bus in buses]
+        self._on_other_buses = [Span(bus, name, self._fields).__enter__() for bus in buses]
+        if MODEL_FINDERS and (model := model_bus(name)) is not None:
+            self._on_other_buses.append(Span(model, OwnName(name), self._fields).__enter__())
         return self
 
     def __exit__(
@@ -191,8 +204,9 @@ class ApplicationSpan:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        while self._in_real_time:
-            self._with_end_fields(self._in_real_time.pop(), error).__exit__(kind, error, traceback)
+        while self._on_other_buses:
+            opened = self._on_other_buses.pop()
+            self._with_end_fields(opened, error).__exit__(kind, error, traceback)
         simulated, self._simulated = self._simulated, None
         if simulated is not None:
             with EMITTING:

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from foundation_lab.telemetry.application.real_time_bus import RealTimeBus
     from foundation_lab.telemetry.bus import Telemetry
@@ -19,6 +19,9 @@ SIMULATIONS: Final[list[Telemetry]] = []
 REAL_TIME_BUSES: Final[list[RealTimeBus]] = []
 """The open real-time buses, the newest last; each decides whether it accepts an event."""
 
+MODEL_FINDERS: Final[list[Callable[[object], Telemetry | None]]] = []
+"""While SimPy models are recorded, the function that `model_bus` calls."""
+
 EMITTING: Final[Any] = RLock()
 """Held while an event is emitted or the recorder is read, because real threads emit at any time."""
 
@@ -27,6 +30,13 @@ def receiver() -> Telemetry | None:
     """Return the bus of the simulation that receives the application's events, if there is one."""
     last = SIMULATIONS[-1:]  # another thread may empty the list
     return last[0] if last else None
+
+
+def model_bus(event: object) -> Telemetry | None:
+    """Return the bus of the recorded plain SimPy model that is emitting an event, if any."""
+    for find in MODEL_FINDERS:
+        return find(event)
+    return None
 
 
 @contextmanager
