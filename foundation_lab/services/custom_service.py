@@ -30,11 +30,14 @@ from foundation_lab.services.custom.methods import (
     waits,
 )
 from foundation_lab.services.custom.open_calls import Dropped, OpenCalls
+from foundation_lab.services.custom.own_events import may_wait_for
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.invocation import invoke
+from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.resource_facts import UNDECLARED, WITHOUT_JOBS, ResourceFacts
 
 
 def _any_signature(method: Method) -> Method:
@@ -106,6 +109,7 @@ class CustomService(Service):
         self.__jobs = Jobs(sim, f"{self.kind} {name!r}")
         self.__has_main = type(self).main is not CustomService.main
         self.__main: object = None
+        self.__has_background_work = False
         super().__init__(sim, name, health_interval=health_interval)
         self._follow_availability()
 
@@ -170,6 +174,8 @@ class CustomService(Service):
             The seconds of work that are left; exactly 0 if it is done.
         """
         seconds, impairments = length("seconds", seconds, zero=True), self._call_guard.impairments
+        if not (self.__jobs.arrivals or self.__has_background_work):
+            self.__check_for_background_work()
         slowdown = impairments.strike_slowdowns() if impairments.active else impairments.slowdown
         if not preemptible:
             yield seconds * slowdown
@@ -197,6 +203,16 @@ class CustomService(Service):
         self, way: Generator[Any, Any, None], /, *_: object
     ) -> Generator[Any, Any, None]:
         return way  # the events of the call include this time
+
+    def _resource_facts(self) -> list[ResourceFacts]:
+        is_undeclared = self.__jobs.arrivals or self.__has_background_work
+        return [ResourceFacts(UNDECLARED if is_undeclared else WITHOUT_JOBS, self.name)]
+
+    def __check_for_background_work(self) -> None:
+        worker, calls = self.sim._active_proc, self._call_guard.open
+        if isinstance(worker, Process) and (worker is self.__main or worker not in calls):
+            callers = (call.process for call in calls.values() if call.process is not self.__main)
+            self.__has_background_work = any(may_wait_for(each, worker) for each in callers)
 
     def _follow_availability(self) -> None:
         """Start `main` if the service is up and the loop is not running; forget it if down."""

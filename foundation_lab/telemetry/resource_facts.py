@@ -7,6 +7,7 @@ Both are therefore stored in the facts of the run, which do not affect its diges
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final
 
 import msgspec
@@ -33,6 +34,17 @@ NO_EVENT: Final = -1
 SPAN_FIELDS: Final = ("phase", "start", "end", "event")
 """The fields of a span. The end of an open one is infinite. `event` is the sequence number of an
 event of the same request, or `NO_EVENT`."""
+
+# Each custom service has facts of one of three kinds. Only the first describes a resource.
+
+CUSTOM_SERVICE: Final = "custom_service"
+"""The kind of a custom service that declares which jobs it works on."""
+
+UNDECLARED: Final = "undeclared"
+"""The kind of a custom service that works for its callers in another process without saying so."""
+
+WITHOUT_JOBS: Final = "without_jobs"
+"""The kind of any other custom service, such as one that works in its callers' processes."""
 
 
 class ResourceFacts(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -80,3 +92,8 @@ class ResourceFacts(msgspec.Struct, frozen=True, omit_defaults=True):
     def without_spans(self) -> ResourceFacts:
         """Return the facts that also hold for a part of the run."""
         return msgspec.structs.replace(self, spans=b"", is_complete=False)
+
+
+def measured(facts: Iterable[ResourceFacts]) -> tuple[ResourceFacts, ...]:
+    """Return the facts that describe a resource, and therefore have a row in results."""
+    return tuple(each for each in facts if each.kind not in {UNDECLARED, WITHOUT_JOBS})

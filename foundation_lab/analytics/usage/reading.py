@@ -38,6 +38,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.telemetry.events import custom_service
 from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
+from foundation_lab.telemetry.resource_facts import measured
 from foundation_lab.telemetry.store_facts import QUEUE
 
 MOST_SORTED_EVENTS: Final = 2_000_000
@@ -192,7 +193,9 @@ def overview(recording: Recording) -> Overview:
 def is_too_large(recording: Recording) -> bool:
     """Return whether a recording is too large to sort, and has totals to use instead."""
     facts = recording.facts
-    has_totals = any(each.is_complete for each in facts.resources) and facts.warm_up is None
+    has_totals = (
+        any(each.is_complete for each in measured(facts.resources)) and facts.warm_up is None
+    )
     is_of_services = ResourceChanged.event_name not in recording.counts
     return len(recording) > MOST_SORTED_EVENTS and has_totals and is_of_services
 

@@ -22,7 +22,13 @@ from foundation_lab.analytics.usage.history import (
 )
 from foundation_lab.analytics.usage.sources import SOURCES, Source, named, numbers_of
 from foundation_lab.recording.recording import Recording
-from foundation_lab.telemetry.resource_facts import HOLDING, SPAN_FIELDS, WITHDRAWN, ResourceFacts
+from foundation_lab.telemetry.resource_facts import (
+    HOLDING,
+    SPAN_FIELDS,
+    WITHDRAWN,
+    ResourceFacts,
+    measured,
+)
 
 _FEW_EVENTS: Final = 10_000
 """Up to this many names, a dict of Python looks them up faster than a query of polars starts."""
@@ -30,7 +36,7 @@ _FEW_EVENTS: Final = 10_000
 
 def history_of_services(recording: Recording, taken: Collection[str] = ()) -> History:
     """Return the history of all services with slots, under other names than those `taken`."""
-    stated = recording.facts.resources or legacy.resources_in_events(recording)
+    stated = measured(recording.facts.resources) or legacy.resources_in_events(recording)
     parts, recorded = [_stated_spans(stated)], recording.counts
     for source in SOURCES:
         if source.event.event_name in recorded:

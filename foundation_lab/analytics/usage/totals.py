@@ -26,6 +26,7 @@ from foundation_lab.telemetry.resource_facts import (
     PHASES,
     WAITING,
     WITHDRAWN,
+    measured,
 )
 
 _MOST_MISSING: Final = 0.01
@@ -34,7 +35,7 @@ _MOST_MISSING: Final = 0.01
 
 def rows_of_totals(run: Recording | Aggregates) -> list[dict[str, Any]]:
     """Return `as_rows` for the figures of services that follow from sums."""
-    stated = run.facts.resources
+    stated = measured(run.facts.resources)
     counts, seconds = _by_phase(run)
     since, capacity, slot_seconds, work = (
         np.array([getattr(each, name) for each in stated], np.float64)
@@ -65,7 +66,7 @@ def rows_of_totals(run: Recording | Aggregates) -> list[dict[str, Any]]:
 
 def _by_phase(run: Recording | Aggregates) -> tuple[Array, Array]:
     """Return the number and the total length of the spans, by phase and resource."""
-    stated, recorded = run.facts.resources, run.counts
+    stated, recorded = measured(run.facts.resources), run.counts
     counts = np.array([each.counts for each in stated]).reshape(-1, PHASES).T
     seconds = np.array([each.seconds for each in stated]).reshape(-1, PHASES).T
     for source in (each for each in SOURCES if each.event.event_name in recorded):
@@ -96,7 +97,7 @@ def _sums(
 
 def _p95_waits(run: Recording | Aggregates) -> Array:
     """Return the p95 of each resource whose sketch has nearly all granted waits, and no others."""
-    stated = run.facts.resources
+    stated = measured(run.facts.resources)
     found = np.full(len(stated), np.nan)
     for source in SOURCES:
         if not isinstance(run, Aggregates) or source.phase != GRANTED or source.wait is None:
