@@ -316,6 +316,8 @@ def metrics_of_other_kinds(outcomes: Sequence[Outcome]) -> list[str]:
     shown: dict[str, set[str]] = {}
     has_main_queues = bool(queues_behind_publishers(outcomes))
     for outcome in outcomes:
+        if outcome.work is None and is_simpy_model(outcome.events):
+            continue  # no span leads, so its resources have the default metrics
         for kind, work in outcome.other_kinds:
             has_queues = kind == MESSAGES and bool(outcome.consumers)  # each has its own p99
             figures = shown.setdefault(work.name, set())
@@ -522,6 +524,9 @@ def _reading(metric: Metric, outcome: Outcome) -> Reading:
     of_clients = [
         each for each in outcome.journeys[1:] if whose in {each.name, outcome.journeys[0].name}
     ]
+    is_declared = is_simpy_model(outcome.events) and (whose in named or not whose)
+    if work is not None and is_declared and not (of_clients or metric.is_measured):
+        of_clients = [work]
     # The durations of a SimPy model are not in seconds, but unfinished work biases them alike.
     is_latency = metric.is_latency or (bool(of_clients) and (key in LATENCIES or metric.q > 0))
     return Reading(

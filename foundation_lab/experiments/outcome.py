@@ -40,6 +40,9 @@ from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Defect, Estimate
+from foundation_lab.recording.work.custom_events import own_work_of
+from foundation_lab.recording.work.declared.doubts import doubts_of
+from foundation_lab.recording.work.declared.entities import leading_work
 from foundation_lab.recording.work.from_aggregates import counted_work, successful_requests
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
@@ -52,6 +55,8 @@ from foundation_lab.recording.work.kinds import (
     Kind,
     Work,
     has_clients,
+    has_entities,
+    kind_named,
     main_work,
     only_publish,
     work_of,
@@ -155,6 +160,8 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         journeys: If they were measured, all journeys and then those of each client. Their names
             are the prefixes of their metrics, as in ``journeys.web``.
         stored_backlog: The `backlog` of an outcome that version 0.4.0 stored without a `total`.
+        doubts: For the `journeys` of a SimPy model that may be misread, the statement and the
+            advice of a caveat, by the prefix of their metrics.
     """
 
     error: str | None = None
@@ -183,6 +190,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     stored_backlog: Backlog | None = msgspec.field(default=None, name="backlog")
     estimates: tuple[Estimate, ...] = ()
     journeys: tuple[requests.Client, ...] = ()
+    doubts: dict[str, tuple[str, str]] = {}
 
     @property
     def backlog(self) -> Backlog | None:
@@ -307,25 +315,29 @@ def with_warm_up(result: Any, warm_up: float) -> Recording:
 
 
 def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None) -> Outcome:
-    outcome, kinds = Outcome(), []
+    outcome = Outcome()
+    kinds: list[_KindOfWork] = []
+    further_kinds: list[_KindOfWork] = []
     if isinstance(result, WithDefects):
         result, outcome.defects = result
     _add(outcome, result)
     if isinstance(result, Aggregates | Recording):
         outcome.defects, outcome.estimates = result.facts.defects, result.facts.estimates
-        usage = usage_of(result)
-        outcome.figures |= resource_figures(usage)
-        outcome.usage = service_figures(usage)
-        if not is_simpy_model(result.counts):  # each SimPy resource has its own figures
+        if not is_simpy_model(result.counts):
             kinds = _counted_kinds(result) if isinstance(result, Aggregates) else _kinds(result)
+        elif isinstance(result, Recording):
+            kinds, further_kinds = _kinds_of_simpy_model(result)
         if kinds and not outcome.clients:
             outcome.work, outcome.total, outcome.samples[LATENCY], _ = kinds[0]
             outcome.figures |= _figures(outcome.total)
+        usage = usage_of(result)
+        outcome.figures |= resource_figures(usage)
+        outcome.usage = service_figures(usage)
         _add_consumers(outcome, result, model.layout)
         _add_load(outcome, result, load_of(result, usage, model.layout), kinds)
     if measure is not None:
         _add(outcome, measure(result))
-    for each in kinds:
+    for each in (*kinds, *further_kinds):
         _add_kind(outcome, each)
     if outcome.clients and outcome.total and _is_free(REQUESTS.name, outcome):
         _add_named(outcome, REQUESTS.name, outcome.total, outcome.samples[LATENCY])
@@ -483,13 +495,28 @@ def _kinds(run: Recording) -> list[_KindOfWork]:
     # Resources have figures of their own, and sessions tell what became of their messages.
     left_out = {kind.name for kind in (REQUESTS, *OF_SIMPY_MODELS, *(work.kind for work in first))}
     left_out |= {AGENT_MESSAGES.name} if SESSIONS.name in every else set()
-    found = []
-    for work in [*first, *(each for name, each in every.items() if name not in left_out)]:
-        account = requests.Account(work, run.facts.warm_up)
-        durations = account.successful().to_numpy()
-        total = account.total if work.has_outcomes else _without_success(account.total)
-        found.append(_KindOfWork(work.kind, total, Sample.of(durations), durations))
-    return found
+    others = (each for name, each in every.items() if name not in left_out)
+    return [_measured(work) for work in (*first, *others)]
+
+
+def _kinds_of_simpy_model(run: Recording) -> tuple[list[_KindOfWork], list[_KindOfWork]]:
+    """Return the spans and timed events that lead the results, and then the other ones.
+
+    The work at resources and stores is left out, because each of them has its own metrics.
+    """
+    leading = leading_work(run)
+    own = [_measured(Work(kind_named(name), run)) for name in own_work_of(run)]
+    return (
+        [work for work in own if work.kind.name in leading],
+        [work for work in own if work.kind.name not in leading],
+    )
+
+
+def _measured(work: Work) -> _KindOfWork:
+    account = requests.Account(work, work.recording.facts.warm_up)
+    durations = account.successful().to_numpy()
+    total = account.total if work.has_outcomes else _without_success(account.total)
+    return _KindOfWork(work.kind, total, Sample.of(durations), durations)
 
 
 def _counted_kinds(run: Aggregates) -> list[_KindOfWork]:
@@ -537,6 +564,11 @@ def _add_journeys(outcome: Outcome, result: Any) -> None:
     for name, client, work in [(prefix, None, account.total), *of_clients]:
         outcome.journeys += (msgspec.structs.replace(work, name=name),)
         _add_named(outcome, name, work, Sample.of(account.successful(client).to_numpy()))
+    if has_entities(result):
+        outcome.doubts = {
+            f"{prefix}.{client}": (doubt.statement, doubt.advice)
+            for client, doubt in doubts_of(result).items()
+        }
 
 
 def _is_free(name: str, outcome: Outcome) -> bool:

@@ -2,6 +2,7 @@
 
 Start with `api`.
 
+- `selection`: chooses the streams.
 - `stages`: averages the critical paths of typical and of slow journeys.
 - `steps`: follows the critical path of one journey. For SimPy models, see
   `recording.entities.steps` instead.

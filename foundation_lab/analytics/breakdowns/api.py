@@ -28,13 +28,14 @@ def breakdown(
     """Break down end-to-end latency by stage, into waiting time and service time.
 
     The analysis covers *journeys*. A journey is a request together with all the work that it
-    caused, or an entity's time in a SimPy model. Its time is attributed to the stages on its
-    critical path without overlap, so the parts add up to its duration. `lab.plot` draws the result
-    as stacked bars.
+    caused, or an entity's time in a SimPy model, which `telemetry.span` can declare. Its time is
+    attributed to the stages on its critical path without overlap, so the parts add up to its
+    duration. A caveat names any stage whose waiting and service cannot be separated. `lab.plot`
+    draws the result as stacked bars.
 
     Args:
         run: The recording of a simulation, a dict of recordings, or the results of `lab.sweep`.
-        stream: Clients or SimPy entities to include. Defaults to all, slowest first.
+        stream: Clients, SimPy entities or spans to include. Defaults to all, slowest first.
         start: Include only journeys that started at or after this time, such as ``120`` (seconds)
             or ``"2m"``.
         end: Include only journeys that started before this time.

@@ -3,27 +3,27 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.breakdowns import steps as of_services
+from foundation_lab.analytics.breakdowns.selection import chosen_streams
 from foundation_lab.analytics.explore import subjects
+from foundation_lab.analytics.explore.journey_cautions import doubts_about
 from foundation_lab.analytics.explore.study import Row
-from foundation_lab.analytics.metrics.end_to_end import (
-    journey_streams,
-    process_streams,
-    with_all_journeys,
-)
 from foundation_lab.analytics.metrics.ledger import ROUNDING
+from foundation_lab.analytics.usage.bottleneck import NEGLIGIBLE
 from foundation_lab.analytics.wording import breakdown as wording
-from foundation_lab.errors import UnknownName
 from foundation_lab.presentation.values import SECONDS, SHARE, TEXT
 from foundation_lab.recording.entities import steps as of_entities
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.kinds import JOURNEYS, has_entities, obstacle_to_derived_work
+from foundation_lab.recording.work.custom_services import undeclared_services
+from foundation_lab.recording.work.declared import span_steps
+from foundation_lab.recording.work.kinds import JOURNEYS, REQUESTS, has_entities, work_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -55,11 +55,14 @@ class Stages(NamedTuple):
 
     Attributes:
         times: The mean time in each band for each `stage` and `phase`. `position` is how far along
-            journeys are when they first reach the stage, from 0 to 1.
+            journeys are when they first reach the stage, from 0 to 1. The columns with the
+            suffix ``_mixed`` have the part of that time in which waiting and service are unknown.
         is_sampled: Whether any band had to be sampled.
         unfinished: The number of journeys in flight.
         older: How many of those are already old enough to fall in the slowest band.
         successes: The number of successful journeys.
+        mixed_stages: The caveat for each stage that has such time.
+        doubts: The caveat, by entity, if the inferred journeys may be misread.
     """
 
     times: pl.DataFrame
@@ -67,6 +70,8 @@ class Stages(NamedTuple):
     unfinished: int
     older: int
     successes: int
+    mixed_stages: dict[str, str]
+    doubts: dict[str, str]
 
 
 def examine(source: Source, names: Sequence[str]) -> dict[Label, Stages]:
@@ -74,7 +79,7 @@ def examine(source: Source, names: Sequence[str]) -> dict[Label, Stages]:
     run = source.data
     if not isinstance(run, Recording):
         raise TypeError("a breakdown needs a run, a dict of runs or a sweep, not a dataframe")
-    streams = _chosen(run, names)
+    streams = chosen_streams(run, names)
     return {
         subjects.of_stream(stream).label._replace(key=(stream.group,)): _stages(stream, source)
         for stream in streams
@@ -85,42 +90,50 @@ def conclude(study: Study[dict[Label, Stages]]) -> Analysis:
     """Return a row for each stage and phase, in the order in which journeys reach them."""
     streams = list(study.by_subject(dict))
     tables = [list(_rows(variant, label, seeds)) for variant, label, seeds in streams]
-    tables.sort(key=lambda rows: -sum(row.values["slowest"] for row in rows))
+    tables = sorted(filter(None, tables), key=_rank)
+    rows = [row for rows in tables for row in rows]
     every = [stages for _, _, seeds in streams for stages in seeds]
-    cautions = [text for stream in streams for text in _cautions(*stream)]
-    return study.result(
+    cautions = [
+        *_on_mixed_time(rows, every),
+        *(text for stream in streams for text in _on_unfinished(*stream)),
+    ]
+    return _with_doubts(study, every).result(
         "breakdown",
         wording.headline(tables[0] if tables else []),
         _COLUMNS,
-        [row for rows in tables for row in rows],
+        rows,
         footer=wording.footer(_MOST_PER_BAND if any(one.is_sampled for one in every) else None),
         cautions=cautions,
     )
 
 
-def _cautions(variant: Variant[Any], label: Label, seeds: Sequence[Stages]) -> Iterator[str]:
+def _rank(rows: Sequence[Row]) -> tuple[bool, float]:
+    """Put declared entities first, and then the slowest streams."""
+    leads = rows[0].variant.scope.leads(rows[0].label)
+    return not leads, -sum(row.values["slowest"] for row in rows)
+
+
+def _with_doubts(study: Study[Any], every: Sequence[Stages]) -> Study[Any]:
+    """Replace the doubts about a run's default streams by those about the chosen journeys."""
+    doubts = tuple(doubt for stages in every for doubt in stages.doubts.items())
+    variants = [replace(one, scope=replace(one.scope, doubts=doubts)) for one in study.variants]
+    return replace(study, variants=variants)
+
+
+def _on_mixed_time(rows: Sequence[Row], every: Sequence[Stages]) -> Iterator[str]:
+    """Yield a caveat for each stage whose service time may include a notable wait."""
+    caveats = {stage: text for stages in every for stage, text in stages.mixed_stages.items()}
+    for row in rows:
+        if max(row.values[f"{band}_mixed_share"] for band in BANDS) >= NEGLIGIBLE:
+            yield caveats[row.values["stage"]]
+
+
+def _on_unfinished(variant: Variant[Any], label: Label, seeds: Sequence[Stages]) -> Iterator[str]:
     """Yield a caveat if the unfinished journeys alone would fill the slowest band."""
     successes = sum(seed.successes for seed in seeds)
     if sum(seed.older for seed in seeds) > successes * (1 - BANDS["slowest"][0]):
         unfinished = sum(seed.unfinished for seed in seeds)
         yield wording.on_unfinished(variant, label, unfinished, successes)
-
-
-def _chosen(run: Recording, names: Sequence[str]) -> list[Stream]:
-    if obstacle := obstacle_to_derived_work(run):
-        raise ValueError(f"a breakdown needs journeys, which are unknown: {obstacle}")
-    names = with_all_journeys(run, names)
-    streams, processes = journey_streams(run), process_streams(run, names)
-    if not streams and not processes:
-        raise ValueError(
-            "this run has no journeys, which start with a request of a Workload, a message, a "
-            "session, or a SimPy process of a kind that ends several times"
-        )
-    known = {name: one for one in (*processes, *streams) for name in (one.name, one.group)}
-    for name in names:
-        if name not in known:
-            raise UnknownName.among("stream", name, [stream.group for stream in streams])
-    return [known[name] for name in names] or streams or processes
 
 
 def _stages(stream: Stream, source: Source) -> Stages:
@@ -134,10 +147,26 @@ def _stages(stream: Stream, source: Source) -> Stages:
     slow = chosen.filter(band="slowest")["duration"].to_numpy()
     ages = subject.work.wait[subject.work.is_open]
     older = int(np.sum(ages > slow.min())) if len(slow) else len(ages)
+    steps, mixed_stages = _steps(stream, chosen)
+    doubts = doubts_about(stream.recording, [stream])
+    times = _means(steps, chosen)
+    return Stages(times, is_sampled, len(ages), older, len(journeys), mixed_stages, doubts)
+
+
+def _steps(stream: Stream, journeys: pl.DataFrame) -> tuple[pl.DataFrame, dict[str, str]]:
+    """Return the steps with the column `is_mixed`, and the caveat for each stage that has any."""
     run = whole_run(stream.recording)
-    is_of_services = stream.kind == JOURNEYS and not has_entities(run)
-    steps = (of_services if is_of_services else of_entities).steps(run, chosen)
-    return Stages(_means(steps, chosen), is_sampled, len(ages), older, len(journeys))
+    if stream.kind == JOURNEYS and not has_entities(run):
+        steps = of_services.steps(run, journeys)
+        caveats = {name: wording.on_undeclared_jobs(name) for name in undeclared_services(run)}
+        is_mixed = pl.col("stage").is_in(list(caveats)) & ~pl.col("is_waiting")
+        return steps.with_columns(is_mixed=is_mixed), caveats
+    steps = (span_steps if stream.kind.is_own else of_entities).steps(run, journeys)
+    if any(work.kind == REQUESTS for work in work_of(run)):  # its processes call services
+        steps = steps.with_columns(is_mixed=~pl.col("is_waiting"))
+        return steps, dict.fromkeys(steps["stage"].unique(), wording.ON_CALLS_OF_PROCESSES)
+    stages = steps.filter("is_mixed")["stage"].unique()
+    return steps, {stage: wording.on_plain_events(stage) for stage in stages}
 
 
 def _ranks(count: int, low: float, high: float) -> np.ndarray:
@@ -160,7 +189,7 @@ def _sample(band: pl.DataFrame) -> pl.DataFrame:
 def _means(steps: pl.DataFrame, journeys: pl.DataFrame) -> pl.DataFrame:
     length = pl.col("time") - pl.col("start")
     phase = pl.when("is_waiting").then(pl.lit("waiting")).otherwise(pl.lit("service"))
-    visit = pl.col("first_visit").rank("dense")
+    visit, weighted = pl.col("first_visit").rank("dense"), length * pl.col("weight")
     return (
         steps.hstack(journeys["band", "weight"][steps["journey"]])
         .filter(length > 2 * ROUNDING)
@@ -168,7 +197,11 @@ def _means(steps: pl.DataFrame, journeys: pl.DataFrame) -> pl.DataFrame:
         .with_columns(position=(visit / (visit.max() + 1)).over("journey"))
         .group_by("stage", phase=phase, maintain_order=True)
         .agg(
-            *((length * pl.col("weight")).filter(band=band).sum().alias(band) for band in BANDS),
+            *(weighted.filter(band=band).sum().alias(band) for band in BANDS),
+            *(
+                weighted.filter("is_mixed", band=band).sum().alias(f"{band}_mixed")
+                for band in BANDS
+            ),
             pl.mean("position"),
         )
     )
@@ -180,8 +213,10 @@ def _rows(variant: Variant[Any], label: Label, seeds: Sequence[Stages]) -> Itera
     times = (
         pl.concat(seed.times for seed in seeds)
         .group_by("stage", "phase", maintain_order=True)
-        .agg(pl.col(*BANDS).sum() / count, pl.mean("position"))
-        .with_columns((pl.col(*BANDS) / pl.col(*BANDS).sum()).name.suffix("_share"))
+        .agg(pl.exclude("position").sum() / count, pl.mean("position"))
+        .with_columns(
+            (pl.col(band, f"{band}_mixed") / pl.sum(band)).name.suffix("_share") for band in BANDS
+        )
         .sort(pl.mean("position").over("stage"), "stage", "phase", descending=[False, False, True])
     )
     return (Row(variant, label, values, SECONDS) for values in times.iter_rows(named=True))

@@ -13,7 +13,7 @@ from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.replays.comparison import MUCH_SLOWER
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Collection, Iterable, Mapping, Sequence
 
     from foundation_lab.analytics.changes.effects import Effect
     from foundation_lab.analytics.changes.replicates import Contrast
@@ -141,6 +141,7 @@ class Overview:
         write: The formatter for values.
         edits: A phrase that describes what was changed for a replay.
         scope: A phrase that describes which runs were compared.
+        declared: The streams that a SimPy model declares as its entities.
     """
 
     rows: Sequence[Row]
@@ -151,13 +152,19 @@ class Overview:
     write: Formatter
     edits: str = ""
     scope: str = ""
+    declared: Collection[str] = ()
 
     @classmethod
     def of(
-        cls, rows: Sequence[Row], effects: Sequence[Effect], moves: Iterable[Move], write: Formatter
+        cls,
+        rows: Sequence[Row],
+        effects: Sequence[Effect],
+        moves: Iterable[Move],
+        write: Formatter,
+        declared: Collection[str] = (),
     ) -> Overview:
         """Rank the significant changes, and collect other effects that could mislead a reader."""
-        moves = _ranked(moves)
+        moves = _ranked(moves, declared)
         stated = {move.gist for move in moves}
         doubts, biased, is_inconclusive = [], [], False
         for effect in effects:
@@ -175,7 +182,8 @@ class Overview:
                 doubts.append(move)
         for found in (doubts, biased):
             found.sort(key=lambda move: -move.size)
-        return cls(rows, moves, doubts, biased, is_inconclusive, write)
+        rows = sorted(rows, key=lambda row: row.name not in declared)
+        return cls(rows, moves, doubts, biased, is_inconclusive, write, declared=declared)
 
     @property
     def table_rows(self) -> list[Row]:
@@ -184,7 +192,8 @@ class Overview:
 
     def with_slices(self, slices: Sequence[Change]) -> Overview:
         """Add the findings of the search by attributes."""
-        return replace(self, moves=_ranked([*self.moves, *map(Move.of_slice, slices)]))
+        moves = [*self.moves, *map(Move.of_slice, slices)]
+        return replace(self, moves=_ranked(moves, self.declared))
 
     @property
     def leading(self) -> list[Move]:
@@ -241,12 +250,15 @@ def move_of(effect: Effect, rows: Sequence[Row]) -> Move:
     return Move.showing(row, effect.metric, rose=effect.rose)
 
 
-def _ranked(moves: Iterable[Move]) -> list[Move]:
-    """Put regressions and new failures first, and changes of load last; then sort by size."""
+def _ranked(moves: Iterable[Move], declared: Collection[str]) -> list[Move]:
+    """Put regressions and new failures first, and changes of load last; then sort by size.
 
-    def rank(move: Move) -> tuple[bool, bool, float]:
+    A declared entity comes before its stages, whatever the size of their changes.
+    """
+
+    def rank(move: Move) -> tuple[bool, bool, bool, float]:
         is_urgent = bool(move.is_harm) and (not move.is_tolerated or move.metric in _FAILURES)
         weight = move.row.weight * (_MEAN_WEIGHT if move.metric == "mean" else 1)
-        return is_urgent, move.is_harm is not None, move.size * weight
+        return is_urgent, move.is_harm is not None, move.row.name in declared, move.size * weight
 
     return sorted(dict.fromkeys(moves), key=rank, reverse=True)

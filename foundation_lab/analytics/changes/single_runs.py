@@ -26,6 +26,7 @@ from foundation_lab.analytics.changes.result import Change, Changes, OfStreams
 from foundation_lab.analytics.changes.search import LEAST_MOVE
 from foundation_lab.analytics.changes.settings import changed_settings, is_same_model, replay_of
 from foundation_lab.analytics.changes.stream_table import StreamTable, slice_of
+from foundation_lab.analytics.metrics.end_to_end import leading_streams
 from foundation_lab.analytics.metrics.ledger import Pieces, ledger_of
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.replays.comparison import DELAYS, Measure, Pair, compare
@@ -182,10 +183,11 @@ class TwoRuns:
         overall = {move.gist for move in moves if not (move.row.period or move.is_tolerated)}
         moves = [move for move in moves if not (move.row.period and move.gist in overall)]
         write = Formatter(self._runs[1].clock, self._in_model_time)
+        declared = {stream.name for run in self._runs for stream in leading_streams(run)}
         first, second = (run.facts.seed for run in self._runs)
         seeds = f"seed {first}" if self._is_replay else f"seeds {first} and {second}"
         return replace(
-            Overview.of(rows, self._effects, moves, write),
+            Overview.of(rows, self._effects, moves, write, declared),
             edits=changed_settings(*self._runs) if self._is_replay else "",
             scope=seeds if self._has_seeds else "",
         )

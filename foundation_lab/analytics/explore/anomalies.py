@@ -209,7 +209,7 @@ def judge(study: Study[Summary]) -> Verdict:
         for group in (subjects, pools)
     )
     entries = [*(each for each in of_pools if _adds_to(of_subjects, *each)), *of_subjects]
-    entries.sort(key=lambda each: (each.anomaly.outcome is not Outcome.FOUND, -each.anomaly.size))
+    entries.sort(key=_rank)
     shown = [each for each in entries if each.anomaly.outcome is not Outcome.NOT_FOUND]
     dismissed = [each for each in entries if each.anomaly.outcome is Outcome.NOT_FOUND]
     failing = [
@@ -244,6 +244,12 @@ def curve_of(subject: Tested, metric: str) -> Curve:
         band = low, high.clip(max=1) if metric == ERROR_RATE else high
     panel = wording.subject_metric(subject.label, metric)
     return Curve(panel, subject.variant.name, subject.unit_of(metric), middles(edges), values, band)
+
+
+def _rank(entry: Entry) -> tuple[bool, bool, float]:
+    subject, anomaly = entry
+    leads = subject.variant.scope.leads(subject.label)
+    return anomaly.outcome is not Outcome.FOUND, not leads, -anomaly.size
 
 
 def _adds_to(entries: Sequence[Entry], pool: Tested, anomaly: Anomaly) -> bool:

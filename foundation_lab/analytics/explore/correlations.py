@@ -93,9 +93,12 @@ def examine(source: Source, *, with_metrics: bool = True) -> Examined:
         return _of_series(source, selected | subjects)
     subjects |= selected
     nouns = {subject.label.noun for subject in subjects.values()}
-    if not source.query.streams and nouns & _OF_ENTITIES:
+    declared = {name: one for name, one in subjects.items() if source.scope.leads(one.label)}
+    if not source.query.streams and (declared or nouns & _OF_ENTITIES):
         # Time at a resource always correlates with its queue, so only entities need explaining.
-        subjects = {name: one for name, one in subjects.items() if one.label.noun not in _OF_STAGES}
+        subjects = declared or {
+            name: one for name, one in subjects.items() if one.label.noun not in _OF_STAGES
+        }
         source = replace(source, subjects=list(subjects.values()))
     return _of_streams(source, subjects, with_metrics=with_metrics)
 

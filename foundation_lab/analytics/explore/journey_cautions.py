@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from foundation_lab.analytics.metrics.end_to_end import leading_streams
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.prose import Note, code
+from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work import kinds
+from foundation_lab.recording.work.declared.doubts import doubts_of
 from foundation_lab.recording.work.journeys.rows import untraced_workers
 from foundation_lab.telemetry.events import queue, simpy
 from foundation_lab.telemetry.store_facts import QUEUE
@@ -34,6 +37,17 @@ def cautions_on_journeys(run: Recording, streams: Sequence[Stream]) -> Iterator[
     for stream in streams:
         if stream.kind == kinds.PROCESSES and len(stream.pieces) > 1:
             yield from _on_processes(stream)
+
+
+def doubts_about(run: Recording, streams: Sequence[Stream]) -> dict[str, str]:
+    """Return the caveat for each inferred SimPy entity among the streams that may be misread."""
+    if not kinds.has_entities(run) or kinds.obstacle_to_derived_work(run):
+        return {}
+    # Below a declared entity, a process or a store is just a stage, and its row is right as such.
+    if leading_streams(run):
+        streams = [stream for stream in streams if stream.kind == kinds.JOURNEYS]
+    shown = {stream.group for stream in streams if not stream.kind.is_own}
+    return {name: doubt for name, doubt in doubts_of(whole_run(run)).items() if name in shown}
 
 
 def _unfollowed_stores(run: Recording) -> list[str]:

@@ -125,7 +125,8 @@ def _pooled(
     return values
 
 
-def _importance(row: Row, tail: str) -> tuple[bool, float, int]:
-    """Return a sort key that ranks subjects with no successes, and hence no latency, first."""
+def _importance(row: Row, tail: str) -> tuple[bool, bool, float, int]:
+    """Rank declared entities first, and then subjects with no successes and hence no latency."""
     latency = -math.inf if math.isnan(row.values[tail]) else row.values[tail]
-    return row.values["error_rate"] == 1, latency, row.values["count"]
+    leads = row.variant.scope.leads(row.label)
+    return leads, row.values["error_rate"] == 1, latency, row.values["count"]

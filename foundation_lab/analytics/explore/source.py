@@ -12,11 +12,15 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import group_columns, require_numbers
 from foundation_lab.analytics.explore import subjects
-from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys
+from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys, doubts_about
 from foundation_lab.analytics.explore.subjects import Label, Subject
 from foundation_lab.analytics.frames import Timed, as_polars, holds_seconds, time_column
 from foundation_lab.analytics.metrics.definitions import LATENCY
-from foundation_lab.analytics.metrics.end_to_end import explored_streams, with_all_journeys
+from foundation_lab.analytics.metrics.end_to_end import (
+    explored_streams,
+    leading_streams,
+    with_all_journeys,
+)
 from foundation_lab.analytics.metrics.streams import Stream
 from foundation_lab.analytics.named_series.table import holds_series, values_in
 from foundation_lab.analytics.subjects import refuse_several, require_calls, unmixed
@@ -79,6 +83,8 @@ class Scope:
         backdrop: The faults to show in a plot.
         cautions: Caveats that apply to every analysis of this data.
         omits_stuck_work: Whether the run has stuck work that cannot be assigned to a subject.
+        leading: The streams that a SimPy model declares as its entities.
+        doubts: Pairs of an inferred SimPy entity that may be misread, and the caveat on it.
     """
 
     keys: tuple[str, ...]
@@ -91,6 +97,12 @@ class Scope:
     backdrop: dataframes.Backdrop | None = None
     cautions: tuple[str, ...] = ()
     omits_stuck_work: bool = False
+    leading: tuple[str, ...] = ()
+    doubts: tuple[tuple[str, str], ...] = ()
+
+    def leads(self, label: Label) -> bool:
+        """Return whether a subject ranks before others with the same outcome."""
+        return bool(self.leading) and label.key[0] in self.leading
 
 
 @dataclass(frozen=True)
@@ -181,8 +193,16 @@ def _of_run(run: Recording, query: Query) -> Source:
     on_open_work = omitted or filter(None, [caution_on(estimates_in(run))])
     defects = (defect.text for defect in run.facts.defects)
     cautions = (*on_open_work, *defects, *cautions_on_journeys(run, streams))
+    shown = [one for one in streams if one.name in query.streams or not query.streams]
     scope = Scope(
-        keys, (first, last), write, seed, cautions=cautions, omits_stuck_work=bool(omitted)
+        keys,
+        (first, last),
+        write,
+        seed,
+        cautions=cautions,
+        omits_stuck_work=bool(omitted),
+        leading=tuple(stream.name for stream in leading_streams(run)),
+        doubts=tuple(doubts_about(run, shown).items()),
     )
     return Source(run, query, scope, found)
 

@@ -144,6 +144,12 @@ class Study(Generic[Summary]):
     def _cautions_of_variants(self) -> Iterator[str]:
         for variant in self.variants:
             yield from (with_variant(variant.phrase, text) for text in variant.scope.cautions)
+        # A doubt concerns the model rather than a setting, so the first variant speaks for all.
+        doubts: dict[str, str] = {}
+        for variant in self.variants:
+            for name, doubt in variant.scope.doubts:
+                doubts.setdefault(name, doubt)
+        yield from doubts.values()
 
     def _frame(self, columns: Mapping[str, str], rows: Sequence[Row]) -> pl.DataFrame:
         scope = self.variants[0].scope

@@ -51,6 +51,10 @@ def conclude(study: Study[dict[Label, History]]) -> Analysis:
     trends = find_trends(
         [replicates(seeds, variant.phrase) for variant, _, seeds in subjects], _CONFIDENCE
     )
+    leading = {
+        group for group, (variant, label, _) in enumerate(subjects) if variant.scope.leads(label)
+    }
+    trends = trends.led_by(leading)
     rows, curves = [], []
     for found in trends.rows:
         variant, label, _ = subjects[found.group]

@@ -12,6 +12,7 @@ from foundation_lab.analytics.metrics.streams import Stream, by_group, streams_o
 from foundation_lab.recording.entities.processes import entity_kinds
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work import kinds
+from foundation_lab.recording.work.declared.entities import leading_work
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, Kind
 
 if TYPE_CHECKING:
@@ -33,6 +34,12 @@ def explored_streams(run: Recording, named: Collection[str] = ()) -> list[Stream
     usual = [until_done(stream) for stream in streams_of(run)]
     journeys = [one for one in journey_streams(run) if one.name in named or _outlasts_response(one)]
     return [*process_streams(run, named), *usual, *journeys]
+
+
+def leading_streams(run: Recording) -> list[Stream]:
+    """Return the entities that a plain SimPy model declares. Results show them first."""
+    names = leading_work(run)
+    return [stream for stream in streams_of(run) if stream.kind.name in names] if names else []
 
 
 def until_done(stream: Stream) -> Stream:

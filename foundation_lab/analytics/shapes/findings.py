@@ -19,7 +19,7 @@ from foundation_lab.presentation.values import SHARE
 from foundation_lab.recording.aggregates import intervals
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Sequence
 
     from foundation_lab.analytics.floats import Numbers
 
@@ -150,6 +150,11 @@ class Trends(NamedTuple):
     def outcome(self) -> Outcome:
         """The outcome of the first row."""
         return self.rows[0].outcome if self.rows else Outcome.UNDECIDED
+
+    def led_by(self, groups: Collection[int]) -> Trends:
+        """Return the findings with some groups first, among those that have the same outcome."""
+        rows = sorted(self.rows, key=lambda found: (*_rank(found)[:2], found.group not in groups))
+        return self._replace(rows=rows)
 
     def named(self, name: str) -> Trends:
         """Return the findings for one stream."""

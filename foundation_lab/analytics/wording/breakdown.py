@@ -1,18 +1,23 @@
-"""The headline, footer and caveat for `lab.breakdown`."""
+"""The headline, footer and caveats for `lab.breakdown`."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.wording.phrases import with_variant
 from foundation_lab.formatting import count_text, share_text
-from foundation_lab.presentation.prose import code
+from foundation_lab.presentation.prose import Note, code
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.explore.study import Row, Variant
     from foundation_lab.analytics.explore.subjects import Label
+
+ON_CALLS_OF_PROCESSES: Final = Note(
+    "calls from SimPy processes to services are shown as service, including any waits within them",
+    'start each entity with `sim.process(request(sim, "entity", function))` to separate them',
+)
 
 
 def headline(rows: Sequence[Row]) -> str:
@@ -23,6 +28,8 @@ def headline(rows: Sequence[Row]) -> str:
     total = variant.scope.write.value(sum(row.values["slowest"] for row in rows), unit)
     share = share_text(round(values["slowest_share"], 2))
     place = "waiting for" if values["phase"] == "waiting" else "in service at"
+    if 2 * values["slowest_mixed"] > values["slowest"]:
+        place = "waiting or in service at"
     journeys = f"the slowest {code(label.name)} journeys (mean {total})"
     clause = f"{journeys} spend {share} of their time {place} {code(values['stage'])}"
     return with_variant(variant.phrase, clause)
@@ -32,6 +39,25 @@ def footer(sample_size: int | None) -> list[str]:
     """Explain the typical and slowest bands."""
     bands = "means of successful journeys: typical is p40 to p60, slowest is the top 5 %"
     return [bands if sample_size is None else f"{bands}; up to {sample_size} are sampled from each"]
+
+
+def on_undeclared_jobs(service: str) -> str:
+    """Return the caveat for a custom service that does not say which jobs it is working on."""
+    return Note(
+        f"{code(service)} does not record when it starts a job, so its waiting and service cannot "
+        "be separated, and both are shown as service",
+        "use `self.work(seconds, jobs=[job])` to separate them",
+    )
+
+
+def on_plain_events(stage: str) -> str:
+    """Return the caveat for a stage in which a SimPy process waits for a plain event."""
+    return Note(
+        f"the service time at {code(stage)} includes waits for plain events, in which waiting and "
+        "service cannot be separated",
+        'mark the entity with `with telemetry.span("entity"):`, and each wait inside it with '
+        '`with telemetry.span("entity.wait"):`',
+    )
 
 
 def on_unfinished(variant: Variant[Any], label: Label, unfinished: int, count: int) -> str:

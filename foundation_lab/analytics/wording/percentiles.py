@@ -28,7 +28,7 @@ def headline(rows: Sequence[Row], tail: str, typical: str) -> str:
         clause = f"no {name} {label.noun} succeeded"
     elif math.isnan(values[tail]):
         clause = f"{name} has no {label.quantity} values"
-    elif len(rows) > 1 and label.quantity:
+    elif len(rows) > 1 and label.quantity and not variant.scope.leads(label):
         quantity = "tail latency" if label.quantity == LATENCY else code(label.quantity)
         clause = f"{name} has the highest {quantity}: {numbers}"
     else:

@@ -97,7 +97,8 @@ def _result(
     findings = without_repeats(map(record, found))
     rows = [Row.of(stream) for stream in streams]
     write = Formatter(in_model_time=not subject.is_seconds)
-    overview = Overview.of(rows, effects, (move_of(effect, rows) for effect in found), write)
+    moves = (move_of(effect, rows) for effect in found)
+    overview = Overview.of(rows, effects, moves, write, subject.declared)
     runs = [pair for stream in streams for pair in stream.wholes]
     before, after = (int(sum(pair[side].values["started"] for pair in runs)) for side in (0, 1))
     return Changes(

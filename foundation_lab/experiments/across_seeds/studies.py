@@ -65,7 +65,8 @@ def _rerun(results: Results, query: Query, examiners: _Examiners) -> Study[_Exam
             name = result_frames.label(repeats, index)
             omits = any(run.scope.omits_stuck_work for run in runs)
             # The sweep already has the caveats of all its runs.
-            scope = replace(runs[0].scope, cautions=(), omits_stuck_work=omits)
+            doubts = tuple(doubt for run in runs for doubt in run.scope.doubts)
+            scope = replace(runs[0].scope, cautions=(), omits_stuck_work=omits, doubts=doubts)
             is_same = results.runs[index].are_all_the_same
             variants.append(
                 Variant(index, name, name and f"with {code(name)}", scope, runs, is_same)

@@ -11,6 +11,7 @@ import polars as pl
 from foundation_lab.analytics.arguments import group_columns, require_numbers
 from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.frames import as_polars, holds_seconds
+from foundation_lab.analytics.metrics.end_to_end import leading_streams
 from foundation_lab.analytics.metrics.streams import Stream, streams_of
 from foundation_lab.analytics.subjects import require_calls, unmixed
 from foundation_lab.experiments.across_seeds.reruns import Run
@@ -38,6 +39,7 @@ class Subject(NamedTuple):
         is_seconds: Whether it holds seconds.
         in_model_time: Whether times are those of a SimPy model.
         has_times: Whether the values have times, and not only an order.
+        declared: The streams that a SimPy model declares as its entities.
     """
 
     groups: tuple[str, ...]
@@ -45,6 +47,7 @@ class Subject(NamedTuple):
     is_seconds: bool
     in_model_time: bool = False
     has_times: bool = True
+    declared: tuple[str, ...] = ()
 
 
 class Part(NamedTuple):
@@ -127,7 +130,9 @@ def work_in(
             parts += _of_rows(rows.filter(pl.col("time") >= begin), noun, groups, column, time)
     if np.isinf(end):  # a SimPy model ran until an infinite timeout ended
         end = max(part.times[np.isfinite(part.times)].max(initial=begin) for part in parts)
-    return Work(Subject(tuple(groups), column, is_seconds, in_model_time), parts, (begin, end))
+    declared = tuple(stream.name for stream in leading_streams(run))
+    subject = Subject(tuple(groups), column, is_seconds, in_model_time, declared=declared)
+    return Work(subject, parts, (begin, end))
 
 
 def _of_stream(stream: Stream, begin: float) -> Part:

@@ -7,6 +7,8 @@
 
 from __future__ import annotations
 
+from itertools import chain
+
 from foundation_lab.experiments.cautions import failed_runs, run_length
 from foundation_lab.experiments.cautions.listing import Settings
 from foundation_lab.experiments.resources import overload_cautions
@@ -17,6 +19,7 @@ def cautions_of(settings: Settings) -> list[str]:
     figures = {label: [each.figures for each in runs] for label, runs in settings.items()}
     return [
         *failed_runs.bad_news(settings),
+        *failed_runs.on_doubtful_journeys(chain(*settings.values())).values(),
         *failed_runs.on_open_work(settings),
         *failed_runs.on_estimates(settings),
         *overload_cautions(figures),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from operator import attrgetter
 from typing import Final
 
@@ -55,6 +55,15 @@ def on_estimates(settings: Settings) -> Iterator[str]:
     if where := _where(settings, lambda run: bool(run.estimates)):
         first = next(run.estimates for runs in settings.values() for run in runs if run.estimates)
         yield caution_on(first, where)
+
+
+def on_doubtful_journeys(runs: Iterable[Outcome]) -> dict[str, Note]:
+    """Return the caveats on inferred SimPy journeys, by the prefix of their metrics."""
+    found: dict[str, Note] = {}
+    for run in runs:
+        for prefix, (statement, advice) in run.doubts.items():
+            found.setdefault(prefix, Note(statement, f"{advice}."))
+    return found
 
 
 def on_open_work(settings: Settings) -> Iterator[str]:

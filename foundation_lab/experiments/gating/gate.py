@@ -10,7 +10,8 @@ from functools import cached_property
 from typing import Any, Final, Literal, NamedTuple
 
 from foundation_lab._interface.suggestions import explains_options
-from foundation_lab.experiments.cautions.failed_runs import on_unjudged_work
+from foundation_lab.errors import warn_without_failing
+from foundation_lab.experiments.cautions.failed_runs import on_doubtful_journeys, on_unjudged_work
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.journeys import wanted_for
@@ -82,6 +83,10 @@ def gate(
     Returns:
         A `Verdicts` object, which is truthy if every run completed and met every objective.
 
+    Warns:
+        UserWarning: If a limit applies to the inferred journeys of a SimPy model, and they may not
+            be its time in the system. The verdict stands, even if warnings are errors.
+
     Raises:
         ValueError: If there are no objectives or limits, a scenario has a limit above 1 for a
             fraction such as `success`, or `sweep` rejects an argument.
@@ -126,7 +131,17 @@ def gate(
         until=until,
         **options,
     )
+    _warn_of_doubtful_journeys(results)
     return Verdicts(results)
+
+
+def _warn_of_doubtful_journeys(results: Results) -> None:
+    """Warn if a limit applies to inferred journeys that may be misread."""
+    limited = {limit.metric.rpartition(".")[0] for limit in results.limits}
+    (runs,) = results.runs
+    for prefix, doubt in on_doubtful_journeys(runs.finished).items():
+        if any(f"{prefix}.".startswith(f"{whose}.") for whose in limited):
+            warn_without_failing(f"The gate on {results.name} may be unreliable: {doubt}")
 
 
 class Observation(NamedTuple):

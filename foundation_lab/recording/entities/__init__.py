@@ -12,5 +12,8 @@ The input is the set of arrays in `tables`, from which five modules infer the mo
 - `handling`: when a worker finished with an item.
 - `links`: which process or item continues the journey of another.
 
+The inference is frozen. Where it fails, the user declares the entity with a span or an event; see
+`recording.work.declared`.
+
 `arrays` contains their shared search routines, and `frames` their shared columns.
 """

@@ -49,12 +49,7 @@ def journeys(recording: Recording) -> pl.DataFrame:
     if is_of_model and not has_journeys(recording):
         raise record_again("its journeys")
     links, processes = links_of(recording), processes_of(recording)
-    roots = np.flatnonzero(links.is_root)
-    takes_time = marked(
-        len(links.names), links.label[roots[links.reach[roots] > links.start[roots]]]
-    )
-    counts = takes_time[links.label[roots]] | (roots >= len(processes.end))
-    roots = roots[counts & after_warm_up(recording, links.start[roots])]
+    roots = roots_of(recording)
     roots = roots[np.lexsort((links.start[roots], links.reach[roots]))]
     start, first_end = links.start[roots], np.append(processes.end, ends_of_items(recording).end)
     end = np.maximum(links.reach[roots], first_end[roots])
@@ -68,6 +63,17 @@ def journeys(recording: Recording) -> pl.DataFrame:
             pl.Series("part", roots),
         ]
     )
+
+
+def roots_of(recording: Recording) -> Array:
+    """Return the first part of each journey. Process kinds that take no time start none."""
+    links = links_of(recording)
+    roots = np.flatnonzero(links.is_root)
+    takes_time = marked(
+        len(links.names), links.label[roots[links.reach[roots] > links.start[roots]]]
+    )
+    counts = takes_time[links.label[roots]] | (roots >= len(processes_of(recording).end))
+    return np.asarray(roots[counts & after_warm_up(recording, links.start[roots])])
 
 
 def _endings(recording: Recording) -> Array:

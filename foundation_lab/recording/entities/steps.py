@@ -19,12 +19,13 @@ from foundation_lab.recording.entities.tables import (
     once_per_recording,
     processes_of,
     requests_of,
+    sleeps_of,
 )
 from foundation_lab.recording.entities.waits import waits_of
 from foundation_lab.telemetry.events import simpy
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
 
     from foundation_lab.recording.recording import Recording
 
@@ -49,38 +50,54 @@ def steps(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
     most recently acquired resource, or the store whose worker has the item, or failing that the
     process kind. Among parallel branches, the path follows the one that ended last.
 
+    The additional column `is_mixed` marks the waits for plain events. They count as service, but
+    the event may stand for the end of a queue as well as for the end of another process's work.
+
     Raises:
         ValueError: The recording is from an older version.
     """
     if rows.is_empty():
-        return pl.DataFrame(schema=STEP_SCHEMA)
+        return as_frame([])
     if recording.facts.entities is None:
         raise record_again("the steps of its work")
-    paths, found = _paths_of(recording), list[tuple[int, str, bool, float, float]]()
-    for journey, (part, start, end) in enumerate(rows.select("part", "start", "time").iter_rows()):
-        for step in paths.of_part(part, start, end, 0):
+    paths, parts = _paths_of(recording), rows.select("part", "start", "time").iter_rows()
+    return as_frame(paths.of_part(part, start, end, 0) for part, start, end in parts)
+
+
+def as_frame(paths: Iterable[Iterable[Step]]) -> pl.DataFrame:
+    """Return the steps of each journey as rows, merging consecutive steps of the same sort."""
+    found: list[tuple[int, str, bool, bool, float, float]] = []
+    for journey, path in enumerate(paths):
+        for step in path:
             if step.end <= step.start:
                 continue
-            same = journey, step.stage, step.is_waiting
-            began = found.pop()[3] if found and found[-1][:3] == same else step.start
+            same = journey, step.stage, step.is_waiting, step.is_mixed
+            began = found.pop()[4] if found and found[-1][:4] == same else step.start
             found.append((*same, began, step.end))
-    return pl.DataFrame(found, STEP_SCHEMA, orient="row")
+    schema = STEP_SCHEMA | {"is_mixed": pl.Boolean}
+    columns = "journey", "stage", "is_waiting", "is_mixed", "start", "time"
+    rows = pl.DataFrame(found, {name: schema[name] for name in columns}, orient="row")
+    return rows.select(*schema)
 
 
-class _Step(NamedTuple):
+class Step(NamedTuple):
+    """An interval on a critical path."""
+
     stage: str
     start: float
     end: float
     is_waiting: bool = False
+    is_mixed: bool = False
 
 
-class _Hold(NamedTuple):
-    """A slot or item held by a process. The innermost hold sorts last."""
+class Hold(NamedTuple):
+    """A slot, item or span held by a process. The innermost hold sorts last."""
 
     start: float
-    request: int
+    order: int
     end: float
     stage: str
+    is_span: bool = False
 
 
 class _Delay(NamedTuple):
@@ -92,7 +109,7 @@ class _Delay(NamedTuple):
     request: int = 0
 
 
-class _Paths:
+class Paths:
     """Follows the critical paths in one recording."""
 
     def __init__(self, recording: Recording) -> None:
@@ -115,8 +132,11 @@ class _Paths:
         self._children = Timeline(links.parent, links.start[links.child], links.child)
         handed, carriers = pairs(recording.facts.handovers)
         self._carried = Timeline(carriers, np.zeros(len(handed)), handed)
+        self._sleeps = sleeps = sleeps_of(recording)
+        blocked = np.flatnonzero(sleeps.has_occurred)
+        self._slept = Timeline(sleeps.process[blocked], sleeps.end[blocked], blocked)
 
-    def of_part(self, part: int, start: float, end: float, depth: int) -> Iterator[_Step]:
+    def of_part(self, part: int, start: float, end: float, depth: int) -> Iterator[Step]:
         """Yield the steps of a part, and of those that continue it, between two times."""
         links = self._links
         while links.end[part] < end and depth < _DEEPEST:
@@ -135,7 +155,7 @@ class _Paths:
 
     def _carried_by(
         self, part: int, carriers: list[int], start: float, end: float, depth: int
-    ) -> Iterator[_Step]:
+    ) -> Iterator[Step]:
         links = self._links
         carrier = max(carriers, key=links.reach.__getitem__, default=None)
         handed = end if carrier is None else max(links.start[carrier], start)
@@ -143,48 +163,47 @@ class _Paths:
         if carrier is not None:
             yield from self.of_part(carrier, handed, end, depth + 1)
 
-    def _of_own(self, part: int, start: float, end: float, depth: int) -> Iterator[_Step]:
+    def _of_own(self, part: int, start: float, end: float, depth: int) -> Iterator[Step]:
         if part < self._first_item:
             yield from self._of_process(part, start, end, self._holds_around(part), depth)
             return
         items, processes, item = self._items, self._processes, part - self._first_item
         store, left = self._stages[items.store[item]], items.left[item]
         taken = min(max(left, start), end)
-        yield _Step(store, start, taken, is_waiting=True)
+        yield Step(store, start, taken, is_waiting=True)
         worker = self._requests.process[items.get[item]] or items.taker[item]
         while processes.end[worker] < end and processes.is_awaited[worker]:  # skip fetchers
             worker = processes.starter[worker]
-        held = [_Hold(left, items.get[item], inf, store)]
+        held = [Hold(left, items.get[item], inf, store)]
         done = min(max(self._links.end[part], taken), end)
         asked = min(self._requests.asked[items.get[item]], left)
         yield from self._of_process(worker, taken, done, held, depth, since=asked)
-        yield _Step(store, done, end)
+        yield Step(store, done, end)
 
     def _of_process(
         self,
         process: int,
         start: float,
         end: float,
-        outer: list[_Hold],
+        outer: list[Hold],
         depth: int,
         *,
         since: float = -inf,
-    ) -> Iterator[_Step]:
+    ) -> Iterator[Step]:
         """Yield the steps of a process between two times, given the holds of its callers."""
         if end <= start:
             return
         holds = outer + self._holds(process, since, end, depth)
-        kind = self._processes.names[self._processes.kind[process]]
         for delay in self._critical_delays(process, since, end, depth):
             if since > -inf and delay.start < start and delay.end > end:
                 continue  # a worker left a get pending at another store
             began, ended = max(delay.start, start), min(delay.end, end)
             if ended <= began:
                 continue
-            yield from _service(holds, kind, start, began)
+            yield from self._service(process, holds, start, began)
             if delay.request:
                 stage = self._stages[self._requests.resource[delay.request]]
-                yield _Step(stage, began, ended, is_waiting=True)
+                yield Step(stage, began, ended, is_waiting=True)
             elif delay.part < self._first_item:
                 inherited = [hold for hold in holds if hold.start <= began < hold.end]
                 yield from self._of_process(delay.part, began, ended, inherited, depth + 1)
@@ -192,7 +211,36 @@ class _Paths:
                 ended = max(min(ended, self._links.reach[delay.part]), began)
                 yield from self.of_part(delay.part, began, ended, depth + 1)
             start = ended
-        yield from _service(holds, kind, start, end)
+        yield from self._service(process, holds, start, end)
+
+    def _service(self, process: int, holds: list[Hold], start: float, end: float) -> Iterator[Step]:
+        """Split an interval without waits for resources, and name each step after a hold."""
+        if end <= start:
+            return
+        holds = [hold for hold in holds if hold.start < end and hold.end > start]
+        sleeps = self._sleeps_within(process, start, end)
+        edges = {time for hold in holds for time in (hold.start, hold.end)}.union(*sleeps)
+        inner_edges = sorted(time for time in edges if start < time < end)
+        for began, ended in pairwise([start, *inner_edges, end]):
+            current = [hold for hold in holds if hold.start <= began < hold.end]
+            spans = [hold for hold in current if hold.is_span]
+            stage = max(spans or current).stage if current else self._name_of(process)
+            is_asleep = any(first <= began < last for first, last in sleeps)
+            # With a span, the user has declared a wait for a plain event as a stage of its own.
+            is_waiting = is_asleep and bool(spans)
+            yield Step(stage, began, ended, is_waiting, is_mixed=is_asleep and not is_waiting)
+
+    def _sleeps_within(self, process: int, start: float, end: float) -> list[tuple[float, float]]:
+        """Return the start and end of the waits for plain events that ended in an interval."""
+        sleeps = self._sleeps
+        if not len(sleeps.process):
+            return []
+        ended = self._slept.between(process, start, end)
+        return [(sleeps.start[each], sleeps.end[each]) for each in ended]
+
+    def _name_of(self, process: int) -> str:
+        name: str = self._processes.names[self._processes.kind[process]]
+        return name
 
     def _critical_delays(self, process: int, since: float, end: float, depth: int) -> list[_Delay]:
         """Return the delays that blocked a process, in order; among parallel ones, the last."""
@@ -224,7 +272,7 @@ class _Paths:
             return delay.end, False, self._links.reach[delay.part]
         return delay.end, has_won, -delay.start
 
-    def _holds(self, process: int, since: float, end: float, depth: int) -> list[_Hold]:
+    def _holds(self, process: int, since: float, end: float, depth: int) -> list[Hold]:
         """Return the slots that a process holds, including those left by its sub-processes."""
         if not process or depth >= _DEEPEST:
             return []
@@ -235,14 +283,14 @@ class _Paths:
                 holds += [hold for hold in left if hold.end > ended]
         return holds
 
-    def _holds_around(self, process: int) -> list[_Hold]:
+    def _holds_around(self, process: int) -> list[Hold]:
         """Return the slots that a process releases on behalf of another."""
         return self._as_holds(self._carried.between(process, 0, 0))
 
-    def _as_holds(self, numbers: list[int]) -> list[_Hold]:
+    def _as_holds(self, numbers: list[int]) -> list[Hold]:
         requests = self._requests
         return [
-            _Hold(
+            Hold(
                 requests.answered[each],
                 each,
                 requests.released[each],
@@ -253,7 +301,7 @@ class _Paths:
         ]
 
 
-_paths_of = once_per_recording(_Paths)
+_paths_of = once_per_recording(Paths)
 
 
 def _stages_of(recording: Recording) -> list[str]:
@@ -267,14 +315,3 @@ def _stages_of(recording: Recording) -> list[str]:
         first if name in late and first in known else name
         for name, first in zip(names, firsts, strict=True)
     ]
-
-
-def _service(holds: list[_Hold], kind: str, start: float, end: float) -> Iterator[_Step]:
-    """Split an interval without waits into steps, each attributed to the innermost hold."""
-    if end <= start:
-        return
-    holds = [hold for hold in holds if hold.start < end and hold.end > start]
-    changes = {time for hold in holds for time in (hold.start, hold.end) if start < time < end}
-    for began, ended in pairwise([start, *sorted(changes), end]):
-        innermost = max((hold for hold in holds if hold.start <= began < hold.end), default=None)
-        yield _Step(kind if innermost is None else innermost.stage, began, ended)

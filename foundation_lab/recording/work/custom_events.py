@@ -83,13 +83,21 @@ def own_work_of(recording: Recording) -> dict[str, OwnWork]:
     found = own_work_among(recording.counts, timed, of_spans)
     if not recording.facts.is_of_application:
         return found
-    return dict(sorted(found.items(), key=lambda item: _is_nested(recording, item[1])))
+    return dict(sorted(found.items(), key=lambda item: is_nested(recording, item[1])))
 
 
 def outermost_work(recording: Recording) -> list[str]:
     """Return the work that a real application's users wait for: everything except nested spans."""
     every = own_work_of(recording) if recording.facts.is_of_application else {}
-    return [name for name, work in every.items() if not _is_nested(recording, work)]
+    return [name for name, work in every.items() if not is_nested(recording, work)]
+
+
+def is_nested(recording: Recording, work: OwnWork) -> bool:
+    """Return whether most spans of a name are inside other spans."""
+    if work.start is None or "parent_span_id" not in recording.schema(work.start):
+        return False
+    parents = recording.frame(work.start, ["parent_span_id"]).to_series()
+    return parents.count() > parents.null_count()
 
 
 def states_outcomes(recording: Recording, work: OwnWork) -> bool:
@@ -127,14 +135,6 @@ def own_rows(recording: Recording, work: OwnWork) -> pl.DataFrame:
 
 
 # -- Private ---------------------------------------------------------------------------------------
-
-
-def _is_nested(recording: Recording, work: OwnWork) -> bool:
-    """Return whether most spans of a name are inside other spans."""
-    if work.start is None or "parent_span_id" not in recording.schema(work.start):
-        return False
-    parents = recording.frame(work.start, ["parent_span_id"]).to_series()
-    return parents.count() > parents.null_count()
 
 
 def _ended(recording: Recording, event: str) -> pl.DataFrame:

@@ -24,6 +24,7 @@ from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.dataframes import with_facts_of
 from foundation_lab.recording.entities import items, journeys as entity_journeys, processes
+from foundation_lab.recording.entities.tables import relations_of
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.sessions.table import (
@@ -609,6 +610,8 @@ def _rows_of(recording: Recording, kind: Kind) -> _Rows:
             every = _ROWS[name](recording)
         else:
             every = custom_events.own_rows(recording, custom_events.own_work_of(recording)[name])
+            if recording.facts.warm_up is not None and relations_of(whole_run(recording)).is_plain:
+                every = every.filter(pl.col("start") >= recording.facts.warm_up - rows.ROUNDING)
         # These columns survive a filter, so that an analysis can still name the work and its unit.
         every = rows.with_core(every).with_columns(work=pl.lit(name))
         if simpy.is_simpy_model(recording.counts):

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from foundation_lab.analytics.explore import api
 from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys
 from foundation_lab.analytics.metrics.definitions import measure
-from foundation_lab.analytics.metrics.end_to_end import journey_streams
+from foundation_lab.analytics.metrics.end_to_end import journey_streams, leading_streams
 from foundation_lab.analytics.metrics.ledger import pieces_of
 from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.presentation.card import Card
@@ -155,8 +155,9 @@ def _patterns(evidence: Evidence) -> list[str]:
 
 def _unserved(evidence: Evidence) -> list[str]:
     """Return a line for the entities of a SimPy model that balked, reneged or failed."""
-    streams = journey_streams(evidence.recording) if evidence.has_entities else []
-    measured = [(one.group, measure(one.pieces, evidence.recording.horizon)) for one in streams]
+    run = evidence.recording
+    streams = (leading_streams(run) or journey_streams(run)) if evidence.has_entities else []
+    measured = [(one.group, measure(one.pieces, run.horizon)) for one in streams]
     return [
         f"{metrics.failed:,} of {count_text(metrics.total, f'{code(name)} journey')} "
         f"({share_text(metrics.error_rate)}) ended without full service"

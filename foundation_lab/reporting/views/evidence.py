@@ -15,10 +15,15 @@ import polars as pl
 
 from foundation_lab import analytics
 from foundation_lab.analytics.breakdowns.api import breakdown
+from foundation_lab.analytics.breakdowns.selection import leading_spans
 from foundation_lab.analytics.explore.result import Analysis
 from foundation_lab.analytics.investigation.result import Requests
 from foundation_lab.analytics.investigation.survey import is_large
-from foundation_lab.analytics.metrics.end_to_end import journey_streams, longer_journeys
+from foundation_lab.analytics.metrics.end_to_end import (
+    journey_streams,
+    leading_streams,
+    longer_journeys,
+)
 from foundation_lab.analytics.metrics.ledger import pieces_of
 from foundation_lab.analytics.series.latency_drift import Drift, drift_of
 from foundation_lab.analytics.usage.reading import is_too_large
@@ -124,8 +129,9 @@ class Evidence:
 
     @cached_property
     def has_entities(self) -> bool:
-        """Whether the recording is of a SimPy model in which a journey has ended."""
-        streams = journey_streams(self.recording) if has_entities(self.recording) else []
+        """Whether the recording is of a SimPy model in which an entity has left the system."""
+        run = self.recording
+        streams = [*leading_streams(run), *journey_streams(run)] if has_entities(run) else []
         return any(not stream.pieces.is_open.all() for stream in streams)
 
     def analysis(self, analyse: Callable[[Recording], Analysis]) -> Analysis:
@@ -139,7 +145,8 @@ class Evidence:
         """The stages of SimPy entities, or of the journeys that outlast their responses."""
         run = self.recording
         shown = journey_streams if self.has_entities else longer_journeys
-        names = [] if is_too_large(run) else [stream.name for stream in shown(run)]
+        # A declared entity replaces the inferred ones, which would only repeat or contradict it.
+        names = [] if is_too_large(run) else [one.name for one in leading_spans(run) or shown(run)]
         result = breakdown(run, stream=names) if names else None
         return result if result is not None and len(result.frame) else None
 

@@ -61,5 +61,5 @@ def rows(frame, *columns, service=None):
 def path(recording, frame, start, service=None):
     """Return the steps of the row with a start, as texts such as ``wait desk 1-2``."""
     chosen = frame.filter(start=start, **({"service": service} if service else {}))
-    found = steps(recording, chosen.head(1)).drop("journey").iter_rows()
+    found = steps(recording, chosen.head(1)).drop("journey", "is_mixed").iter_rows()
     return [f"{'wait ' * waits}{stage} {began:g}-{end:g}" for stage, waits, began, end in found]

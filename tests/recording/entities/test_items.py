@@ -316,3 +316,31 @@ def test_items_that_are_taken_in_advance_last_until_they_are_passed_on(ahead, is
 
     arrivals = range(1, 9)
     assert served_by(prefetcher, arrivals) == [(at, 1 + 10 * at) for at in arrivals]
+
+
+def plain_courier(env, parcel):
+    yield env.timeout(parcel["trip"])
+
+
+def courier_with_a_lambda(env, parcel):
+    yield env.timeout(min(range(20), key=lambda road: abs(road - parcel["trip"])))
+
+
+def courier_with_a_generator_expression(env, parcel):
+    yield env.timeout(sum(parcel["trip"] for _ in range(1)))
+
+
+@pytest.mark.parametrize(
+    "courier", [plain_courier, courier_with_a_lambda, courier_with_a_generator_expression]
+)
+def test_an_item_ends_with_its_own_process_even_if_an_inner_function_mentions_it(courier):
+    def dispatcher():
+        while True:
+            for parcel in [(yield depot.get()), (yield depot.get())]:
+                env.process(courier(env, parcel))
+
+    with model() as env:
+        depot, trips = simpy.Store(env), iter([10, 2] * 10)
+        arrive(env, range(20), lambda: depot.put({"trip": next(trips)}))
+        env.process(dispatcher())
+    assert env.result.work("journeys").sort("start")["duration"].to_list() == [11, 2] * 10

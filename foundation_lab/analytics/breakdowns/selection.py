@@ -1,0 +1,70 @@
+"""Selects the streams of a breakdown: journeys, SimPy processes, and spans in SimPy models."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from foundation_lab.analytics.metrics.end_to_end import (
+    journey_streams,
+    leading_streams,
+    process_streams,
+    with_all_journeys,
+)
+from foundation_lab.analytics.metrics.streams import streams_of
+from foundation_lab.errors import UnknownName
+from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.work.declared.doubts import HOW_TO_DECLARE
+from foundation_lab.recording.work.declared.span_steps import can_be_followed
+from foundation_lab.recording.work.kinds import has_entities, obstacle_to_derived_work
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.metrics.streams import Stream
+    from foundation_lab.recording.recording import Recording
+
+
+def chosen_streams(run: Recording, names: Sequence[str]) -> list[Stream]:
+    """Return the named streams, or all declared and inferred journeys if `names` is empty.
+
+    Raises:
+        ValueError: The run has no journeys, or a named stream is unknown or has no stages.
+    """
+    if obstacle := obstacle_to_derived_work(run):
+        raise ValueError(f"a breakdown needs journeys, which are unknown: {obstacle}")
+    names = with_all_journeys(run, names)
+    journeys, processes = journey_streams(run), process_streams(run, names)
+    known = {name: one for one in (*processes, *journeys) for name in (one.name, one.group)}
+    custom = {one.name: one for one in streams_of(run) if one.kind.is_own}
+    spans = {name: one for name, one in custom.items() if name in names and _has_steps(one)}
+    # A span may be named after the process that runs it. The name then means whatever leads.
+    leading = leading_spans(run)
+    known = spans | known | {one.name: one for one in leading}
+    default = [*leading, *journeys] or processes or [*filter(_has_steps, custom.values())]
+
+    wanted = names or ([] if default else list(custom))
+    if without_steps := [name for name in wanted if name in custom and name not in known]:
+        raise ValueError(
+            f"The stages of {without_steps[0]!r} are unknown. A breakdown needs journeys, or a "
+            "span that one process of a recorded SimPy model runs from start to end."
+        )
+    if not default and not known:
+        remedy = f". In a SimPy model, {HOW_TO_DECLARE}" if has_entities(run) else ""
+        raise ValueError(
+            "this run has no journeys, which start with a request of a Workload, a message, a "
+            f"session, or a SimPy process of a kind that ends several times{remedy}"
+        )
+    for name in names:
+        if name not in known:
+            raise UnknownName.among("stream", name, [stream.group for stream in default])
+    return [known[name] for name in names] or default
+
+
+def leading_spans(run: Recording) -> list[Stream]:
+    """Return the entities that a plain SimPy model declares, if they can be broken down."""
+    return [stream for stream in leading_streams(run) if _has_steps(stream)]
+
+
+def _has_steps(stream: Stream) -> bool:
+    run = whole_run(stream.recording)
+    return has_entities(run) and can_be_followed(run, stream.ended.filter(outcome="ok"))

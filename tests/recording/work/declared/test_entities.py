@@ -1,0 +1,187 @@
+"""Declared entities in the analyses, comparisons, sweeps, gates and reports."""
+
+from functools import partial
+
+import numpy as np
+import pytest
+import simpy
+
+from foundation_lab import Simulation, analytics, lab, telemetry
+from foundation_lab.recording.work.declared.entities import declared_work, leading_work
+from foundation_lab.reporting.views.evidence import Evidence
+from tests.recording.entities.models import arrive, model, use
+from tests.recording.work.declared.models import line, workshop
+
+IN_PROCESS = {"seeds": 3, "until": 2000, "workers": 0, "progress": False}
+
+
+def recorded(build, until=2000, warm_up=None, **options):
+    log = []
+    with lab.record(warm_up=warm_up) as runs:
+        build(log=log.append, **options).run(until=until)
+    return runs[0], log
+
+
+def test_a_span_gives_the_model_s_own_downtime():
+    run, downtimes = recorded(workshop)
+    first = lab.percentiles(run).frame.row(0, named=True)
+    assert (first["stream"], first["count"]) == ("downtime", len(downtimes))
+    assert first["p99"] == pytest.approx(np.quantile(downtimes, 0.99))
+    assert not lab.percentiles(run).cautions
+
+
+def test_an_event_gives_the_model_s_own_flow_time_and_scrap_rate():
+    run, parts = recorded(line)
+    good = [duration for duration, outcome in parts if outcome == "ok"]
+    first = lab.percentiles(run).frame.row(0, named=True)
+    assert (first["stream"], first["count"]) == ("part", len(parts))
+    assert first["error_rate"] == pytest.approx(1 - len(good) / len(parts))
+    assert first["p50"] == pytest.approx(np.median(good))
+    assert not lab.percentiles(run, stream="part").cautions
+
+
+def test_the_warm_up_is_left_out():
+    run, _ = recorded(workshop, warm_up=500)
+    whole = recorded(workshop)[0].work("downtime")
+    assert run.work("downtime")["start"].to_list() == [t for t in whole["start"] if t >= 500]
+
+
+def clinic(make=simpy.Environment, slow=1):
+    """The declared visit is shorter than its process, and changes less than its stage."""
+    env, draw = make(), np.random.default_rng(1)
+    desk = simpy.Resource(env, 5)
+
+    def patient():
+        with telemetry.span("visit"):
+            yield env.timeout(1)
+            with telemetry.span("visit.desk"):
+                factor = slow if 300 < env.now < 400 else 1
+                yield from use(env, desk, draw.uniform(0.4, 0.6) * factor)
+        with telemetry.span("library.call"):
+            yield from ()
+        yield env.timeout(1)
+
+    arrive(env, range(1, 990), patient)
+    return env
+
+
+@pytest.fixture(scope="module")
+def incident():
+    return lab.run(clinic, until=1000, overrides={"slow": 8})
+
+
+def test_only_outermost_work_that_takes_time_is_an_entity(incident):
+    assert leading_work(incident) == leading_work(incident.between(100, 200)) == ["visit"]
+
+
+@pytest.mark.parametrize(
+    "analyse", [lab.percentiles, lab.trends, lab.anomalies, lab.correlations, lab.breakdown]
+)
+def test_the_declared_entity_leads_every_analysis(incident, analyse):
+    assert analyse(incident).frame["stream"][0] == "visit"
+
+
+def test_a_change_elsewhere_outranks_a_declared_entity_that_is_steady():
+    def patient():
+        with telemetry.span("visit"):
+            yield env.timeout(1)
+        yield from use(env, desk, 9 if 300 < env.now < 400 else 1)
+
+    with model(until=1000) as env:
+        desk = simpy.Resource(env, 20)
+        arrive(env, range(1, 990), patient)
+    for analyse in (lab.trends, lab.anomalies):
+        assert analyse(env.result).outcome == "found"
+        assert analyse(env.result).frame["stream"][0] != "visit"
+
+
+def test_the_declared_entity_leads_a_comparison(incident):
+    changes = analytics.what_changed(lab.run(clinic, until=1000), incident)
+    assert changes.regressions
+    assert changes._overview.leading[0].row.name == "visit"
+    results = lab.sweep(line, {"drilling": [1, 2.5]}, **IN_PROCESS)
+    assert analytics.what_changed(results)._overview.leading[0].row.name == "part"
+
+
+def test_a_span_on_a_simulation_keeps_its_row_and_can_be_broken_down():
+    with lab.record() as runs:
+        clinic(Simulation).run(until=1000)
+    assert (declared_work(runs[0]), leading_work(runs[0])) == (["visit"], [])
+    assert lab.percentiles(runs[0]).frame["stream"][0] == "patient"
+    assert lab.breakdown(runs[0]).frame["stream"].unique().to_list() == ["patient"]
+    assert lab.breakdown(runs[0], stream="visit").frame["stage"].to_list() == [
+        "visit",
+        "visit.desk",
+    ]
+
+
+def test_spans_that_never_end_still_lead():
+    def patient():
+        with telemetry.span("visit"):
+            yield env.timeout(1000)
+
+    with model() as env:
+        arrive(env, range(10), patient)
+    assert leading_work(env.result) == ["visit"]
+
+
+def test_a_sweep_measures_the_declared_entity_by_name_and_by_default():
+    results = lab.sweep(workshop, {"mechanics": [1, 2]}, **IN_PROCESS)
+    truths = [np.mean(recorded(workshop, seed=seed)[1]) for seed in range(3)]
+    assert results.frame.filter(mechanics=1)["mean"].to_list() == pytest.approx(truths)
+    assert results.summary("downtime.mean")["estimate"][0] == pytest.approx(np.mean(truths))
+    shown = results.summary()["metric"].unique(maintain_order=True).to_list()
+    assert shown[:4] == ["success", "mean", "p99", "mechanic.utilisation"]
+
+
+def test_a_span_on_a_simulation_is_a_metric_but_not_a_default():
+    def simulated(seed):
+        with lab.record(seed=seed) as runs:
+            clinic(Simulation).run(until=50)
+        return runs[0]
+
+    results = lab.sweep(simulated, [{}], seeds=2, workers=0, progress=False)
+    assert results.summary("visit.mean")["estimate"][0] == pytest.approx(1.5, abs=0.05)
+    assert all(name.startswith("desk.") for name in results.summary()["metric"])
+
+
+def test_a_gate_judges_the_declared_entity():
+    gate = partial(lab.gate, **IN_PROCESS)
+    assert not gate(workshop, at_most={"downtime.mean": 2.5})
+    assert gate(workshop, at_most={"downtime.mean": 4.5})
+    assert not gate(line, at_least={"part.success": 0.9})
+    assert gate(line, at_least={"success": 0.7})
+    assert gate(clinic, at_most={"visit.desk.max": 0.6})
+
+
+@pytest.mark.parametrize("metric", ["p99", "job.p99", "job.mean"])
+def test_a_gate_gives_no_verdict_on_spans_that_pile_up(metric):
+    def overloaded(seed):
+        env = simpy.Environment()
+        desk = simpy.Resource(env)
+
+        def job():
+            with telemetry.span("job"):
+                yield from use(env, desk, 1.6)
+
+        arrive(env, range(2000), job)
+        return env
+
+    verdicts = lab.gate(overloaded, at_most={metric: 10_000}, **IN_PROCESS)
+    assert verdicts.objectives[0].verdict == "no verdict"
+
+
+def test_a_report_shows_a_model_that_has_only_declared_entities(tmp_path):
+    def lorry():
+        while True:
+            with telemetry.span("trip") as trip:
+                yield from use(env, ramp, 4)
+                trip.set(outcome="ok" if env.now % 8 else "error")
+
+    with model(until=401) as env:
+        ramp = simpy.Resource(env)
+        for _ in range(2):
+            env.process(lorry())
+    assert Evidence(env.result).breakdown.frame["stream"].unique().to_list() == ["trip"]
+    lab.report(env.result, tmp_path / "report.html")
+    assert "50 of 100" in (tmp_path / "report.html").read_text(encoding="utf-8")
