@@ -45,7 +45,7 @@ def check(seed):
     waits = assert_covered(recording, found.drop_nulls("time")).filter("is_waiting")
     ended = [job for job in jobs if job.outcome]
     totals = [Counter() for _ in ended]
-    for journey, stage, _, start, end in waits.iter_rows():
+    for journey, stage, _, start, end, _ in waits.iter_rows():
         totals[journey][stage] += end - start
     for job, total in zip(ended, totals, strict=True):
         assert total == pytest.approx(+job.waits)

@@ -8,7 +8,11 @@ import simpy
 from foundation_lab import telemetry
 
 
-def workshop(seed=1, mechanics=1, *, declare=True, log=None):
+def ignore(_entry):
+    pass
+
+
+def workshop(seed=1, mechanics=1, *, declare=True, log=ignore):
     """Six machines share the mechanics, and each repair is a sub-process."""
     env, draw = simpy.Environment(), random.Random(seed)
     mechanic = simpy.Resource(env, mechanics)
@@ -20,19 +24,18 @@ def workshop(seed=1, mechanics=1, *, declare=True, log=None):
         while True:
             yield env.timeout(draw.expovariate(1 / 20))
             broke = env.now
-            with telemetry.span("downtime") if declare else nullcontext():
-                with mechanic.request() as turn:
-                    yield turn
-                    yield env.process(repair())
-            if log is not None:
-                log(env.now - broke)
+            downtime = telemetry.span("downtime") if declare else nullcontext()
+            with downtime, mechanic.request() as turn:
+                yield turn
+                yield env.process(repair())
+            log(env.now - broke)
 
     for _ in range(6):
         env.process(machine())
     return env
 
 
-def line(seed=1, scrap=0.2, drilling=2, *, declare=True, log=None):
+def line(seed=1, scrap=0.2, drilling=2, *, declare=True, log=ignore):
     """A saw scraps some parts, and passes the others on to a drill."""
     env, draw = simpy.Environment(), random.Random(seed)
     to_saw, to_drill = simpy.Store(env), simpy.Store(env)
@@ -40,8 +43,7 @@ def line(seed=1, scrap=0.2, drilling=2, *, declare=True, log=None):
     def leave(part, outcome):
         if declare:
             telemetry.emit("part", duration=env.now - part["arrived"], outcome=outcome)
-        if log is not None:
-            log((env.now - part["arrived"], outcome))
+        log((env.now - part["arrived"], outcome))
 
     def source():
         while True:
@@ -63,6 +65,7 @@ def line(seed=1, scrap=0.2, drilling=2, *, declare=True, log=None):
             yield env.timeout(drilling)
             leave(part, "ok")
 
-    for station in (source, saw, drill):
-        env.process(station())
+    env.process(source())
+    env.process(saw())
+    env.process(drill())
     return env
