@@ -3,22 +3,28 @@
 `analytics.critical_path` traces a request backwards from its end. A journey, however, may end with
 work that its request did not wait for. Its path therefore climbs from that work up to the request,
 following each caller only until it started the next call in the chain.
+
+Messages between agents are followed in the same way. The path climbs from the reply that a caller
+waited for, or from the handler that ended a session, back to the first message.
 """
 
 from __future__ import annotations
 
+import math
 from typing import TYPE_CHECKING
 
 import polars as pl
 
-from foundation_lab.analytics.breakdowns.tree import Node, Tree
-from foundation_lab.analytics.calls.call_trees import path_steps
+from foundation_lab.analytics.breakdowns import doubts
+from foundation_lab.analytics.breakdowns.nodes import EXCHANGE, MESSAGE, SESSION, Node
+from foundation_lab.analytics.breakdowns.tree import Tree
+from foundation_lab.analytics.calls.call_trees import end_order, path_steps
 from foundation_lab.analytics.calls.groups import balancers
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.recording.entities.steps import STEP_SCHEMA
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
 
     from foundation_lab.recording.recording import Recording
 
@@ -26,50 +32,153 @@ if TYPE_CHECKING:
 def steps(recording: Recording, journeys: pl.DataFrame) -> pl.DataFrame:
     """Split each finished journey into steps that cover it with no gaps or overlaps.
 
-    In the result, `journey` is a row index into `journeys`, and `time` is the end of the step. The
-    replicas behind a load balancer count as one stage, as in the service map.
+    In the result, `journey` is a row index into `journeys`, `time` is the end of the step, and
+    `doubt` is null unless its phase is uncertain; see `doubts`. The replicas behind a load balancer
+    count as one stage, as in the service map.
     """
     tree = Tree(recording, journeys["origin"])
-    awaited = {
-        caller: [_ranked(node) for node in nodes if not tree.is_detached(node)]
-        for caller, nodes in tree.children.items()
-    }
+    paths = _Paths(tree)
     found = [
-        (number, step["stage"], step["is_waiting"], step["start"], step["time"])
+        (number, _stage(step), step["is_waiting"], step["start"], step["time"], step.get("doubt"))
         for number, journey in enumerate(journeys.iter_rows(named=True))
-        for step in _path(journey, tree, awaited)
+        for step in paths.of_journey(journey)
     ]
     groups = balancers(recording, tree.calls)
     balancer_of = {replica: group.name for group in groups for replica in group.members}
-    rows = pl.DataFrame(found, STEP_SCHEMA, orient="row")
+    names = ("journey", "stage", "is_waiting", "start", "time")
+    schema = {name: STEP_SCHEMA[name] for name in names} | {"doubt": pl.String}
+    rows = pl.DataFrame(found, schema, orient="row")
     return rows.with_columns(pl.col("stage").replace(balancer_of))
 
 
-def _path(journey: Node, tree: Tree, awaited: dict[int | None, list[Node]]) -> Iterator[Node]:
-    """Yield the steps of a journey in reverse order."""
-    now = journey["time"]
-    for node in tree.chain_to(journey["sequence"]):
-        if node["kind"] == "consumer" and node["outcome"] != "ok" and node["time"] < now - ROUNDING:
-            continue  # its message had returned to the queue
-        key, start = node["sequence"], min(max(node["start"], journey["start"]), now)
+class _Paths:
+    """The critical paths in a tree. All methods yield steps in reverse order."""
+
+    def __init__(self, tree: Tree) -> None:
+        self._tree = tree
+        self._awaited: dict[int | None, list[Node]] = {}
+        self._of_sessions: dict[int | None, list[Node]] = {}
+        for caller, nodes in tree.children.items():
+            self._awaited[caller] = _awaited(node for node in nodes if not tree.is_detached(node))
+        # To `path_steps`, a session is a leaf, so that its steps can be told from those around it.
+        for nodes in tree.children.values():
+            for key in (node["sequence"] for node in nodes if node["kind"] == SESSION):
+                self._of_sessions[key] = self._awaited.pop(key, [])
+
+    def of_journey(self, journey: Node) -> Iterator[Node]:
+        """Yield the steps of a row of journeys."""
+        client = {"stage": journey["client"], "is_waiting": False}
+        chain = self._tree.chain_to(journey["sequence"])
+        return self._climb(chain, client | {"start": journey["start"], "time": journey["time"]})
+
+    def _climb(
+        self, chain: Iterable[Node], span: Node, last_event: float = math.inf
+    ) -> Iterator[Node]:
+        """Cover `span` by following each node until it started the previous one in `chain`.
+
+        What the chain leaves uncovered is a step of `span` itself.
+        """
+        now = span["time"]
+        for node in chain:
+            if node["kind"] == "consumer" and node["outcome"] != "ok":
+                if node["time"] < now - ROUNDING:
+                    continue  # its message had returned to the queue
+            start = min(max(node["start"], span["start"]), now)
+            if node["kind"] == MESSAGE and start <= node["time"] < now - ROUNDING:
+                yield _after_handling(node, now)
+                now = node["time"]
+            if start < now:
+                found = self._descend(node, start, now, last_event)
+                yield from _in_session(node, found) if node["kind"] == SESSION else found
+            now = start
+            if now <= span["start"]:
+                return
+        yield span | {"time": now}
+
+    def _descend(self, node: Node, start: float, now: float, last_event: float) -> Iterator[Node]:
+        """Cover a period of a node with its own steps, and those of the nodes that it awaited."""
+        key, awaited = node["sequence"], self._awaited
         usual = awaited.get(key, [])
-        if abs(now - node["time"]) > ROUNDING:
-            awaited[key] = _ended_by(now, tree.children[key])
-        yield from path_steps(node | {"start": start, "time": now}, awaited)
+        if abs(now - node["time"]) > ROUNDING or last_event < key:
+            awaited[key] = _ended_by(now, last_event, self._tree.children.get(key, []))
+        elif key in self._of_sessions:
+            awaited[key] = self._of_sessions[key]
+        found = list(path_steps(node | {"start": start, "time": now}, awaited))
         awaited[key] = usual
-        now = start
-    if journey["start"] < now:
-        yield {
-            "stage": journey["client"],
-            "is_waiting": False,
-            "start": journey["start"],
-            "time": now,
-        }
+        for step in found:
+            if step["kind"] == EXCHANGE:
+                yield from self._of_exchange(step, node)
+            elif step["kind"] == SESSION and step["sequence"] != key:
+                yield from self._of_session(step)
+            else:
+                yield step
+
+    def _of_exchange(self, exchange: Node, waiter: Node) -> Iterator[Node]:
+        span = waiter | {"start": exchange["start"], "time": exchange["time"]}
+        return self._climb(self._tree.chain_from(exchange["last"]), span)
+
+    def _of_session(self, session: Node) -> Iterator[Node]:
+        """Cover the part of a session that is on the path."""
+        if session["has_coordinator"]:
+            return self._climb([self._tree.node(session["sequence"])], session)
+        if session["outcome"] == "timeout":
+            return _in_session(session, [session])
+        chain = self._tree.chain_from(session["last"])
+        span = session | {"doubt": doubts.HELD_REQUEST}
+        return _in_session(session, self._climb(chain, span, session["last_event"]))
 
 
-def _ended_by(now: float, nodes: list[Node]) -> list[Node]:
+def _in_session(session: Node, found: Iterable[Node]) -> Iterator[Node]:
+    """List the service time of some steps under a protocol, and its idle time as waiting.
+
+    Outside its handlers, a built-in protocol only ever waits for a deadline or a timer. The code of
+    a user's protocol may be working there, unless the session then timed out.
+    """
+    leader = session["sequence" if session["has_coordinator"] else "parent"]
+    is_timed = session["is_built_in"] or session["outcome"] == "timeout"
+    for step in found:
+        is_own = step.get("is_after_handling") or step["sequence"] in {leader, session["sequence"]}
+        if is_own and is_timed:
+            yield step | {"stage": session["stage"], "is_waiting": True, "doubt": None}
+        elif is_own and session.get("is_handed_over") and not step.get("doubt"):
+            yield step | {"shown_as": session["stage"], "doubt": doubts.TIMER_OR_WORK}
+        else:
+            yield step | {"shown_as": session["stage"]}
+
+
+def _after_handling(message: Node, now: float) -> Node:
+    """Return the step from the end of a handler to its next effect, such as that of a timer."""
+    doubt = message.get("doubt_after")
+    return message | {
+        "start": message["time"],
+        "time": now,
+        "is_after_handling": True,
+        "doubt": doubt,
+    }
+
+
+def _stage(step: Node) -> str:
+    return step["stage"] if step["is_waiting"] else step.get("shown_as", step["stage"])  # type: ignore[no-any-return]
+
+
+def _ended_by(now: float, last_event: float, nodes: list[Node]) -> list[Node]:
     """Return the nodes that had ended by `now`, and so may have been awaited by their caller."""
-    return [_ranked(node) for node in nodes if node["time"] <= now + ROUNDING]
+    return _awaited(
+        node for node in nodes if node["time"] <= now + ROUNDING and node["sequence"] <= last_event
+    )
+
+
+def _awaited(children: Iterable[Node]) -> list[Node]:
+    """Return the children of a node without the exchanges that it went on without."""
+    nodes = [_ranked(node) for node in children]
+    if len(nodes) == 1 or not any(node["kind"] == EXCHANGE for node in nodes):
+        return nodes
+    kept, now = [], math.inf
+    for node in sorted(nodes, key=end_order, reverse=True):
+        if node["duration"] and (node["kind"] != EXCHANGE or node["time"] <= now + ROUNDING):
+            kept.append(node)
+            now = min(now, node["start"])
+    return kept
 
 
 def _ranked(node: Node) -> Node:

@@ -1,39 +1,31 @@
 """A tree of the calls, sessions, agent messages and waits in a set of journeys.
 
-Each node is a child of the node that started it. A node is a dict with the keys that
-`call_trees.path_steps` reads, plus `stage` and `is_waiting`, which says whether its self time
-counts as waiting. Its `sequence` is that of the event that ended it, or a negative number for a
-wait.
+Each node is a child of the node that started it. `nodes` describes their keys.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING
 
 import polars as pl
 
-from foundation_lab.analytics.breakdowns.waits import waits_of
+from foundation_lab.analytics.breakdowns import doubts, nodes
+from foundation_lab.analytics.breakdowns.exchanges import Exchanges
+from foundation_lab.analytics.breakdowns.nodes import MESSAGE, SESSION, Node, as_wait
+from foundation_lab.analytics.breakdowns.scopes import Scopes
+from foundation_lab.analytics.breakdowns.waits import IN_FAILED_CALL, waits_of
 from foundation_lab.analytics.metrics.ledger import ROUNDING
-from foundation_lab.recording.call_roles import call_parts, has_role
-from foundation_lab.recording.work.journeys import parts
 from foundation_lab.recording.work.journeys.background import calls_in
-from foundation_lab.recording.work.journeys.origins import (
-    ANSWERS,
-    NO_EVENT,
-    origins_of,
-    publications_of,
-)
+from foundation_lab.recording.work.journeys.origins import NO_EVENT, origins_of
+from foundation_lab.telemetry.events import coordination, queue
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from foundation_lab.recording.recording import Recording
 
-Node: TypeAlias = dict[str, Any]
-
-_SESSION: Final = "session"
-_AGENT_MESSAGE: Final = "agent message"
+_OF_AGENTS = (coordination.MessageSent, coordination.Started, coordination.PeerStarted)
 
 
 class Tree:
@@ -41,51 +33,47 @@ class Tree:
 
     Attributes:
         calls: The journeys' rows in `Recording.calls`.
-        children: The children of each node, keyed by its `sequence`.
+        children: What each node may have waited for, keyed by its `sequence`. That is never a
+            message, but may be an exchange of messages.
     """
 
     def __init__(self, recording: Recording, origins: pl.Series) -> None:
         self._origins = origins_of(recording)
-        is_own = pl.col("origin").is_in(origins.implode())
         self.calls = calls_in(recording, origins.to_numpy())
-        rows = pl.concat(
-            [_as_nodes(recording, self.calls), _work_of_agents(recording).filter(is_own)],
-            how="diagonal",
-        )
-        anchors = self._origins.anchors_before(rows["sequence"].to_numpy())
-        self._nodes = {
-            node["sequence"]: node for node in rows.with_columns(anchor=anchors).to_dicts()
-        }
+        self._nodes: dict[int, Node] = {}
         self._by_anchor: dict[int, list[Node]] = defaultdict(list)
         self._by_origin: dict[int, list[Node]] = defaultdict(list)
-        for node in self._nodes.values():
-            self._by_anchor[node["anchor"]].append(node)
-            self._by_origin[node["origin"]].append(node)
+        self._add(nodes.call_nodes(recording, self.calls))
+        of_agents = self._add_agents(recording, origins)
 
         self.children: dict[int | None, list[Node]] = defaultdict(list)
         for node in self._nodes.values():
-            if node["kind"] in {_SESSION, _AGENT_MESSAGE}:
-                node["parent"] = self._initiator(node)
-            self.children[node["parent"]].append(node)
-        for number, wait in enumerate(waits_of(recording).filter(is_own).to_dicts()):
-            if (owner := self._owner(wait)) is not None:
-                node = wait | {"sequence": -1 - number, "stage": wait["stage"] or owner["stage"]}
-                self.children[owner["sequence"]].append(_as_wait(node))
+            if node["kind"] != MESSAGE:
+                self.children[node["parent"]].append(node)
+        for number, node in enumerate([*self._waits(recording, origins), *of_agents]):
+            self.children[node["parent"]].append({"sequence": -1 - number} | node)
+
+    def node(self, sequence: int) -> Node:
+        """Return the call, session or message that an event ended."""
+        return self._nodes[sequence]
 
     def chain_to(self, event: int) -> Iterator[Node]:
-        """Yield the node that an event ended, then the node that started it, and so on.
+        """Yield the node that an event ended, then the node that started it, and so on."""
+        return self.chain_from(next(self._ended_by(event), None))
+
+    def chain_from(self, node: Node | None) -> Iterator[Node]:
+        """Yield a node, then the node that started it, and so on.
 
         If a parent never ended, for example after a crash, the chain continues with a node that
         ended earlier.
         """
-        node = next(self._ended_by(event), None)
         passed = set()
         while node is not None:
             yield node
             passed.add(node["sequence"])
             earlier = (
                 other
-                for other in self._ended_by(node["sequence"])
+                for other in self._ended_by(node.get("opened", node["sequence"]))
                 if other["time"] <= node["start"] + ROUNDING
                 if self._outermost(other)["sequence"] not in passed
             )
@@ -109,31 +97,86 @@ class Tree:
             node = self._nodes[node["parent"]]
         return node
 
-    def _initiator(self, node: Node) -> int | None:
-        """Return the node whose code started a session or sent a message."""
-        running = [
-            other
-            for other in self._near(node["opened"], node["origin"])
-            if other["runs_code"] and other["sequence"] > node["opened"]
-            if other["start"] <= node["start"] + ROUNDING and other is not node
-            if other["opened"] is None or other["opened"] < node["opened"]
-        ]
-        return max(running, key=_depth)["sequence"] if running else None
+    def _add(self, rows: pl.DataFrame) -> list[Node]:
+        anchors = self._origins.anchors_before(rows["sequence"].to_numpy())
+        added = rows.to_dicts()
+        for node, anchor in zip(added, anchors.tolist(), strict=True):
+            self._nodes[node["sequence"]] = node
+            self._by_anchor[anchor].append(node)
+            self._by_origin[node["origin"]].append(node)
+        return added
 
-    def _owner(self, wait: Node) -> Node | None:
-        """Return the call that waited: the call to that service, or else the innermost one."""
+    # -- Agents ------------------------------------------------------------------------------------
+
+    def _add_agents(self, recording: Recording, origins: pl.Series) -> list[Node]:
+        """Add the sessions and messages, and return the exchanges and waits that follow."""
+        if not any(event.event_name in recording.counts for event in _OF_AGENTS):
+            return []
+        sessions = self._add(nodes.session_nodes(recording, origins))
+        messages = self._add(nodes.message_nodes(recording, origins))
+        with_agents = list({node["origin"] for node in (*sessions, *messages)})
+        if not with_agents:
+            return []
+        scopes = Scopes(recording, with_agents, self._nodes)
+        own = [node for origin in with_agents for node in self._by_origin[origin]]
+        for node in own:
+            _adopt(node, scopes.caller_of(node))
+        for session in sessions:
+            _note_end(session, scopes)
+        by_number = {session["number"]: session for session in sessions}
+        for message in messages:
+            _join_session(message, by_number.get(message["number"]))
+        # Callers end last, so a call in a handler gets the name that the handler has by then.
+        for call in sorted(own, key=lambda node: -node["sequence"]):
+            self._inherit_name(call)
+        exchanges = Exchanges({node["sequence"]: node for node in own}, scopes).nodes()
+        return [*exchanges, *_waits_in_mailboxes(messages)]
+
+    def _inherit_name(self, call: Node) -> None:
+        """List the service time of a call under the handler that waited for it, if there is one."""
+        caller = self._nodes.get(call["parent"])
+        if caller is None or call["kind"] in {MESSAGE, SESSION} or self.is_detached(call):
+            return
+        if caller["kind"] == MESSAGE or "shown_as" in caller:
+            call["shown_as"] = caller.get("shown_as", caller["stage"])
+
+    # -- Waits -------------------------------------------------------------------------------------
+
+    def _waits(self, recording: Recording, origins: pl.Series) -> Iterator[Node]:
+        """Yield the waits of calls and sessions, each with its owner as `parent`."""
+        is_own = pl.col("origin").is_in(origins.implode())
+        waits = waits_of(recording).filter(is_own).to_dicts()
+        owners = [self._possible_owners(wait) for wait in waits]
+        # Where calls run side by side, times do not tell which one waited, but causes do.
+        unclear = {
+            wait["origin"] for wait, each in zip(waits, owners, strict=True) if len(each) > 1
+        }
+        scopes = Scopes(recording, list(unclear), self._nodes) if unclear else None
+        for wait, candidates in zip(waits, owners, strict=True):
+            if candidates:
+                owner = _owner(wait, candidates, scopes.node_at(wait["event"]) if scopes else None)
+                stage, end = wait["stage"] or owner["stage"], min(wait["time"], owner["time"])
+                yield as_wait(wait | {"parent": owner["sequence"], "stage": stage, "time": end})
+
+    def _possible_owners(self, wait: Node) -> list[Node]:
+        """Return the calls that may have waited: those to that service, or else all that run."""
+        only_in, start = wait["only_in"], wait["start"] + ROUNDING
         covering = [
             node
             for node in self._near(wait["event"], wait["origin"])
-            if node["start"] <= wait["start"] + ROUNDING < node["time"]
+            if node["start"] <= start < node["time"]
+            if only_in != IN_FAILED_CALL or node["outcome"] != "ok"
         ]
-        candidates = (
+        return (
             [node for node in covering if node["sequence"] == wait["event"]]
-            or [node for node in covering if wait["stage"] is None and node["kind"] == _SESSION]
+            or [node for node in covering if wait["stage"] is None and node["kind"] == SESSION]
             or [node for node in covering if node["stage"] == wait["stage"]]
-            or [node for node in covering if node["runs_code"]]
+            or [
+                node
+                for node in covering
+                if not only_in and (node["runs_code"] or node.get("has_coordinator"))
+            ]
         )
-        return max(candidates, key=_depth, default=None)
 
     def _near(self, event: int, origin: int) -> list[Node]:
         """Return the nodes that belong to the same request or delivery as an event."""
@@ -147,41 +190,57 @@ def _depth(node: Node) -> tuple[float, int]:
     return round(node["start"], 9), -node["sequence"]
 
 
-def _as_wait(node: Node) -> Node:
-    length = node["time"] - node["start"]
-    return node | {"duration": length, "kind": "wait", "outcome": "ok", "is_waiting": True}
+def _owner(wait: Node, candidates: list[Node], scope: Node | None) -> Node:
+    """Return the node that waited, given the one whose code emitted the event of the wait."""
+
+    def fit(node: Node) -> tuple[object, ...]:
+        is_callee = scope is not None and node["parent"] == scope["sequence"]
+        is_called = is_callee and node["stage"] == wait["stage"]
+        return node is scope, is_called, node["time"] >= wait["time"] - ROUNDING, _depth(node)
+
+    return max(candidates, key=fit)
 
 
-def _as_nodes(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
-    """Return the calls as nodes. The stage of a consumer is its queue, as in `resource_usage`."""
-    answers, published = publications_of(recording, *ANSWERS)
-    publication = pl.col("sequence").replace_strict(
-        answers, published, default=None, return_dtype=pl.Int64
+def _adopt(node: Node, caller: Node | None) -> None:
+    """Set the parent of a session or message, or correct that of a call made by an agent."""
+    if node.setdefault("parent", None) is not None and node["kind"] == queue.DELIVERIES.name:
+        return  # it belongs to the publication of its message
+    if caller is not None and (node["parent"] is None or caller["kind"] in {MESSAGE, SESSION}):
+        node["parent"] = caller["sequence"]
+
+
+def _note_end(session: Node, scopes: Scopes) -> None:
+    """Add to a session without a coordinator the node that ended it, as `last`.
+
+    `last_event` is the latest event that it can have waited for. A timer, for example, does not
+    wait for what the code that set it does next.
+    """
+    if session["has_coordinator"]:
+        return
+    first, end = (scopes.events.get(session[name]) for name in ("opened", "sequence"))
+    is_handed_over = first is None or end is None or first.process != end.process
+    last_event = end.cause if end is not None and is_handed_over else None
+    session.update(
+        last=scopes.last_within(session),
+        last_event=last_event or session["sequence"] - 1,
+        is_handed_over=is_handed_over,
     )
-    calls = calls.with_columns(parent=pl.coalesce(publication, "parent"))
-    callers = calls.select(parent="sequence", caller="service")
-    nesting = [part.kind.name for part in call_parts(recording).values() if part.place == "start"]
-    is_consumer = has_role("consumer", recording) & pl.col("caller").is_not_null()
-    return calls.join(callers, on="parent", how="left", maintain_order="left").select(
-        "origin",
-        "sequence",
-        "parent",
-        "start",
-        "time",
-        "duration",
-        "kind",
-        "outcome",
-        stage=pl.when(is_consumer).then("caller").otherwise("service"),
-        is_waiting=has_role("gate", recording) | has_role("queue", recording),
-        runs_code=pl.col("kind").is_in(nesting),
-    )
 
 
-def _work_of_agents(recording: Recording) -> pl.DataFrame:
-    """Return the finished sessions and agent messages, each as a single stage."""
-    sessions = parts.sessions(recording).with_columns(kind=pl.lit(_SESSION), runs_code=False)
-    messages = parts.agent_messages(recording).with_columns(
-        kind=pl.lit(_AGENT_MESSAGE), runs_code=True
-    )
-    rows = pl.concat([sessions, messages]).drop_nulls(["sequence", "time"])
-    return rows.rename({"name": "stage"}).drop("error").with_columns(is_waiting=False)
+def _join_session(message: Node, session: Node | None) -> None:
+    """List a message under the protocol of its session, unless it was sent after the end."""
+    is_within = session is not None and message["start"] < session["time"] - ROUNDING
+    message["session"] = session if is_within else None
+    if session is not None and is_within:
+        message["shown_as"] = session["stage"]
+
+
+def _waits_in_mailboxes(messages: list[Node]) -> Iterator[Node]:
+    """Yield the time from the arrival of each message until its agent began to handle it."""
+    for message in messages:
+        arrived, began = message["arrived"], message["began"]
+        if began is None:
+            message["doubt"] = None if arrived is None else doubts.UNFINISHED_HANDLER
+        elif began > arrived + ROUNDING:
+            times = {"start": arrived, "time": began}
+            yield as_wait({"parent": message["sequence"], "stage": message["stage"], **times})

@@ -110,6 +110,8 @@ def _lost_for_good(to_agents: pl.DataFrame, every: pl.DataFrame) -> pl.DataFrame
     """Return the lost messages after which no part started, and no other message was handled."""
     handled = to_agents.filter(outcome="ok").select("origin", opened="sequence")
     lost = _failed(to_agents)
+    # A reply that is no longer needed, as after a second try or a hedge, is no failure in itself.
+    lost = lost.filter((pl.col("error") != "request_over").any().over("origin"))
     if lost.is_empty():
         return lost
     last = (

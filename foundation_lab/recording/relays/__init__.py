@@ -1,0 +1,6 @@
+"""Services that pass on a result which they did not produce, also from one request to another.
+
+`traces.failures` uses these to find the origin of a failure.
+
+- `cache_loads`: which call loaded the value that other calls of a cache received.
+"""
