@@ -35,7 +35,8 @@ def record(
     A SimPy model needs no changes and behaves exactly as it does outside the block. It can run on a
     `simpy.Environment` or a `Simulation`, and use any resource, store or container from SimPy or
     this package, including subclasses. Models in other threads are recorded too, but not those in
-    other processes.
+    other processes. The model's own `telemetry.span` and `telemetry.emit` calls are recorded in
+    model time, and can declare its entities.
 
     If the block neither creates nor runs a model, it records the application instead. The single
     recording then contains every `telemetry.emit` and `telemetry.span` call from any thread or task

@@ -178,7 +178,7 @@ def test_a_process_may_share_the_name_of_a_resource():
     assert streams(run, stream="machine (processes)") == {"machine (processes)"}
 
 
-@pytest.mark.parametrize(("every", "cautions"), [(1, 0), (2, 1), (99, 0)])
+@pytest.mark.parametrize(("every", "cautions"), [(1, 0), (2, 1), (99, 1)])
 def test_entities_that_take_time_but_use_nothing_are_counted(every, cautions):
     def car(number):
         yield env.timeout(0.1)
@@ -197,7 +197,9 @@ def test_entities_that_take_time_but_use_nothing_are_counted(every, cautions):
         env.process(arrivals())
         env.run()
     found = lab.percentiles(runs[0]).cautions
-    assert [text.startswith("5 of 10") for text in found] == [True] * cautions
+    assert [("5 of 10" if every == 2 else "telemetry.span") in text for text in found] == [
+        True
+    ] * cautions
 
 
 def test_a_store_behind_requests_is_pointed_out():
@@ -238,7 +240,7 @@ def test_entities_that_all_start_together_get_a_caution():
         for arrival in (1, 2, 3):
             env.process(car(arrival))
         env.run()
-    assert len(lab.percentiles(runs[0]).cautions) == 1
+    assert sum("together" in text for text in lab.percentiles(runs[0]).cautions) == 1
     assert not lab.percentiles(shop()[0]).cautions
 
 

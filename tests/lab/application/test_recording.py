@@ -290,7 +290,8 @@ def test_model_is_recorded_instead_of_the_application():
         env.process(customer(env))
         env.run()
     (run,) = runs
-    assert (run.facts.is_simulated, run.facts.until, sequences) == (True, 3, [-1])
+    assert (run.facts.is_simulated, run.facts.until, sequences) == (True, 3, [1])
+    assert run.counts.keys() == {"foundation.simpy.process", "shop.paid"}
     assert isinstance(run._parts[0], parts.FolderPart)
 
 
