@@ -131,6 +131,28 @@ def main_loop(seed: int = SEED) -> Simulation:
     return sim
 
 
+class Declaring(fl.CustomService):
+    """Serves one job at a time, which is the worst case for ``jobs=``, and may declare it."""
+
+    def __init__(self, sim: Simulation, *, declares: bool) -> None:
+        super().__init__(sim, "encoder")
+        self.declares, self.times = declares, sim.stream("times")
+
+    def main(self) -> Steps:
+        while True:
+            job = (yield from self.wait_for_jobs())[0]
+            jobs = [job] if self.declares else None
+            yield from self.work(draw(self.times, 0.8 / RATE), jobs=jobs)
+            job.finish()
+
+
+def one_job_at_a_time(seed: int = SEED, *, declares: bool) -> Simulation:
+    """Return a service of one's own that is 80 % busy."""
+    sim = Simulation(seed=seed)
+    Workload(sim, "users", poisson(RATE), Declaring(sim, declares=declares).request)
+    return sim
+
+
 def resource(seed: int = SEED) -> Simulation:
     """Return a plain resource beside a workload."""
     sim = Simulation(seed=seed)

@@ -3,7 +3,7 @@
 Our side is `lab.run` with all its checks; the other side logs a tuple for each call. Both draw the
 same random numbers, and each request or message must succeed at the same time. Further rows compare
 `lab.record` with the unrecorded SimPy model, and coroutines in virtual time with a bare event loop
-whose clock jumps.
+whose clock jumps. Another one shows what it costs a custom service to declare its jobs.
 
     python benchmarks/services.py [ROUNDS] [REQUESTS]
 """
@@ -60,6 +60,13 @@ def measure(rounds: int, size: int) -> list[Row]:
         rows.append(compare(what, run, partial(_run_by_hand, twin), "SimPy by hand", bar))
     for what, (plain, bar) in RECORDED.items():
         rows.append(compare(what, Candidate(partial(recorded, plain)), plain, "unrecorded", bar))
+    declared, undeclared = (
+        partial(ours.one_job_at_a_time, declares=each) for each in (True, False)
+    )
+    with_jobs, without = (
+        Candidate(partial(_run, each), _successes) for each in (declared, undeclared)
+    )
+    rows.append(compare("own service with jobs=", with_jobs, without, "without jobs=", 1 / 1.2))
     in_virtual_time = Candidate(in_a_simulation)
     return [*rows, compare("coroutines", in_virtual_time, _on_a_bare_loop, "a bare loop", 0.9)]
 
@@ -101,7 +108,7 @@ def _successes(run: Recording) -> list[float]:
 def _compare(
     what: str,
     own: Candidate,
-    other: Callable[[int], list[float]],
+    other: Candidate | Callable[[int], list[float]],
     beside: str,
     bar: float | None,
     *,
@@ -112,7 +119,10 @@ def _compare(
         here, there = ([round(end, 6) for end in ends[side]] for side in ("ours", "theirs"))
         same(f"{what}: end", here, there)
 
-    candidates = {"ours": own, "theirs": Candidate(other)}
+    candidates = {
+        "ours": own,
+        "theirs": other if isinstance(other, Candidate) else Candidate(other),
+    }
     seconds = compare_times(candidates, rounds=rounds, size=size, agree=agree)
     return Row(
         what=what,

@@ -284,7 +284,9 @@ class Facts(msgspec.Struct, frozen=True):
     def for_aggregates(self) -> Facts:
         """Return the facts without those on single requests, which grow with the run."""
         replace = msgspec.structs.replace
-        resources = tuple(replace(each, spans=b"", capacities=b"") for each in self.resources)
+        resources = tuple(
+            replace(each, spans=b"", capacities=b"", busy=b"") for each in self.resources
+        )
         return replace(
             self,
             resources=resources,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Generator
+from collections.abc import Generator, Iterable
 from contextlib import suppress
 from inspect import isfunction
 from typing import Any, ClassVar
@@ -20,6 +20,7 @@ from foundation_lab.quantities import (
     positive,
     whole,
 )
+from foundation_lab.services.custom.job_log import JobLog
 from foundation_lab.services.custom.jobs import Job, Jobs
 from foundation_lab.services.custom.methods import (
     USUAL_CALLS,
@@ -31,13 +32,14 @@ from foundation_lab.services.custom.methods import (
 )
 from foundation_lab.services.custom.open_calls import Dropped, OpenCalls
 from foundation_lab.services.custom.own_events import may_wait_for
+from foundation_lab.services.custom.workers import Turn
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.arguments import length
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.telemetry import events
-from foundation_lab.telemetry.resource_facts import UNDECLARED, WITHOUT_JOBS, ResourceFacts
+from foundation_lab.telemetry.resource_facts import ResourceFacts
 
 
 def _any_signature(method: Method) -> Method:
@@ -59,6 +61,8 @@ class CustomService(Service):
     - `Latency`, `ErrorRate`, `Outage`, `Hang`, `LostRequest`, `LostResponse` and `Partition` take
       effect before or after your method. Slowdowns apply to `work`, so they require a class that
       calls it.
+    - In `main`, pass ``jobs=`` to `work`. The service then has waits and a utilisation, like a
+      `Backend`. This works for a batch, for preemptible work, and in several worker processes.
     - `kind` defaults to the class name in snake_case. If that clashes with a built-in service, a
       prefix is added, as in ``custom_cache``.
 
@@ -80,6 +84,22 @@ class CustomService(Service):
         >>> sim.run()
         >>> sim.recording.calls.filter(service="hall").select("duration", "error").rows()
         [(2.0, None), (1.0, 'ServiceDown')]
+
+        A batcher that declares its jobs. The second and third wait for the first batch:
+
+        >>> from foundation_lab import analytics
+        >>> class Gpu(CustomService):
+        ...     def main(self):
+        ...         while True:
+        ...             batch = yield from self.wait_for_jobs()
+        ...             yield from self.work(2, jobs=batch)
+        ...             for job in batch:
+        ...                 job.finish()
+        >>> sim = Simulation(seed=1)
+        >>> users = Workload(sim, "users", timestamps([0, 0.5, 0.5]), Gpu(sim, "gpu").request)
+        >>> sim.run(until=10)
+        >>> analytics.resource_usage(sim.recording).select("utilisation", "mean_wait").row(0)
+        (0.4, 1.0)
     """
 
     kind: ClassVar[str] = "custom_service"
@@ -106,10 +126,10 @@ class CustomService(Service):
         self, sim: Simulation, name: str, *, health_interval: PositiveSeconds | None = None
     ) -> None:
         # The double underscores leave the plain names to subclasses.
-        self.__jobs = Jobs(sim, f"{self.kind} {name!r}")
+        self.__log = JobLog(self, sim, name)
+        self.__jobs = Jobs(sim, f"{self.kind} {name!r}", self.__log)
         self.__has_main = type(self).main is not CustomService.main
         self.__main: object = None
-        self.__has_background_work = False
         super().__init__(sim, name, health_interval=health_interval)
         self._follow_availability()
 
@@ -130,11 +150,13 @@ class CustomService(Service):
                 f"{type(self).__name__} cannot serve a request; give it a method request(self), "
                 "or a loop main(self) that finishes the jobs of self.wait_for_jobs()"
             )
-        job = self.__jobs.add(positive("size", size, zero=True), body)
+        if type(size) is not float or not 0 <= size < math.inf:
+            size = positive("size", size, zero=True)
+        job = self.__jobs.add(size, body)
         try:
             return (yield job._answer)
         except BaseException:
-            self.__jobs.remove(job)
+            self.__jobs.withdraw(job)
             raise
 
     # -- for subclasses ------------------------------------------------------------------------
@@ -157,31 +179,68 @@ class CustomService(Service):
             at_least: The number of jobs to wait for.
             timeout: Seconds after which fewer jobs are returned, perhaps none.
         """
-        jobs, at_least = self.__jobs, whole("at_least", at_least)
-        end = math.inf if timeout is None else self.sim.now + length("timeout", timeout, zero=True)
-        while len(jobs.open) < at_least and not reached(end, self.sim.now):
+        jobs, sim, log = self.__jobs, self.sim, self.__log
+        if type(at_least) is not int or at_least < 1:
+            at_least = whole("at_least", at_least)
+        end = math.inf if timeout is None else sim._now + length("timeout", timeout, zero=True)
+        while len(jobs.open) < at_least and not reached(end, sim._now):
+            if not log.is_undeclared:
+                log.latest[sim._active_proc] = None
             yield from jobs.wait_for_change(end)
+        if not log.is_undeclared:
+            log.latest[sim._active_proc] = sim._now
         return jobs.listed()
 
-    def work(self, seconds: Seconds, *, preemptible: bool = False) -> Generator[Any, Any, float]:
+    def work(  # noqa: C901  (not split: each further call would cost 2 % of a job)
+        self,
+        seconds: Seconds,
+        *,
+        jobs: Job | Iterable[Job] | None = None,
+        preemptible: bool = False,
+    ) -> Generator[Any, Any, float]:
         """Work for some time, or for longer if the service is slowed down (``yield from``).
 
         Args:
             seconds: The length of the work at full speed.
+            jobs: The job or jobs that this work serves. Their other time counts as waiting, and
+                the service gets a row in `analytics.resource_usage`. Leave it out for overhead that
+                serves no job, such as set-up time. Jobs that are no longer open are ignored.
             preemptible: Whether to stop as soon as a job arrives or leaves.
 
         Returns:
             The seconds of work that are left; exactly 0 if it is done.
+
+        Raises:
+            TypeError: `jobs` contains something other than a job.
+            ValueError: It contains a job of another service.
         """
-        seconds, impairments = length("seconds", seconds, zero=True), self._call_guard.impairments
-        if not (self.__jobs.arrivals or self.__has_background_work):
-            self.__check_for_background_work()
+        if type(seconds) is not float or not 0 <= seconds < math.inf:
+            seconds = length("seconds", seconds, zero=True)
+        impairments, log, turn = self._call_guard.impairments, self.__log, None
         slowdown = impairments.strike_slowdowns() if impairments.active else impairments.slowdown
-        if not preemptible:
-            yield seconds * slowdown
-            return 0.0
-        end = self.sim.now + seconds * slowdown
-        yield from self.__jobs.wait_for_change(end)
+        if jobs is not None:
+            if type(jobs) is not list:
+                jobs = [jobs] if type(jobs) is Job else self.__jobs.checked(jobs)
+            for job in jobs:
+                if type(job) is not Job or job._jobs is not self.__jobs:
+                    self.__jobs.checked(jobs)  # raises an error
+            if not log.is_undeclared:
+                turn = log.begin(jobs)
+        elif not log.is_undeclared:
+            process = self.sim._active_proc
+            if process is self.__main or process not in self._call_guard.open:
+                turn = self.__begin_without_jobs(process)
+        try:
+            if not preemptible:
+                yield seconds * slowdown
+                return 0.0
+            end = self.sim.now + seconds * slowdown
+            yield from self.__jobs.wait_for_change(end)
+        finally:
+            if turn is not None:
+                turn.end = self.sim._now
+                if turn.ceiling is not None:
+                    turn.ceiling.end(turn.end)
         return 0.0 if reached(end, self.sim.now) else (end - self.sim.now) / slowdown
 
     def fault_changed(self) -> None:
@@ -205,23 +264,26 @@ class CustomService(Service):
         return way  # the events of the call include this time
 
     def _resource_facts(self) -> list[ResourceFacts]:
-        is_undeclared = self.__jobs.arrivals or self.__has_background_work
-        return [ResourceFacts(UNDECLARED if is_undeclared else WITHOUT_JOBS, self.name)]
+        return [self.__log.facts(self.__jobs.open, has_jobs=self.__jobs.arrivals > 0)]
 
-    def __check_for_background_work(self) -> None:
-        worker, calls = self.sim._active_proc, self._call_guard.open
-        if isinstance(worker, Process) and (worker is self.__main or worker not in calls):
-            callers = (call.process for call in calls.values() if call.process is not self.__main)
-            self.__has_background_work = any(may_wait_for(each, worker) for each in callers)
+    def __begin_without_jobs(self, worker: object) -> Turn:
+        """Begin work in the background, which may be for callers that handed over no job."""
+        if isinstance(worker, Process) and not self.__jobs.arrivals:
+            callers = (call.process for call in self._call_guard.open.values())
+            if any(may_wait_for(each, worker) for each in callers if each is not self.__main):
+                self.__log.is_undeclared = True
+        return self.__log.begin(())
 
     def _follow_availability(self) -> None:
         """Start `main` if the service is up and the loop is not running; forget it if down."""
         if not self._takes_calls:
             self.__main = None
+            self.__log.service_stopped()
         elif self.__has_main and self.__main is None:
             with self.sim.telemetry.context(node=self.node):
                 name = f"{self.name}.main"
                 self.__main = self.sim.process(self.__run_main(), name=name, daemon=True)
+            self.__log.service_started(self.__main)
 
     def __run_main(self) -> Generator[Any, Any, None]:
         if self.__main is not self.sim.active_process:

@@ -14,6 +14,7 @@ from foundation_lab.formatting import count_text, duration_text, number_text, sh
 from foundation_lab.summary.simpy_models import OWN_UNIT, ModelResource
 from foundation_lab.summary.usage import ServiceUsage
 from foundation_lab.telemetry.events.simpy import UNKNOWN_FIGURES, ResourceChanged
+from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE
 from foundation_lab.telemetry.store_facts import POOL, QUEUE, STOCK
 
 if TYPE_CHECKING:
@@ -82,12 +83,12 @@ def evidence(summary: Summary) -> list[tuple[str, str]]:
 
 
 def among_services(summary: Summary) -> str | None:
-    """Return the bottleneck of a run in seconds with its figures, if it has one."""
+    """Return the bottleneck of a run in seconds with its figures, or why it is unknown."""
     found = summary.bottleneck
     resources: list[ServiceUsage | ModelResource] = [*summary.usage, *summary.model_resources]
     resource = next((each for each in resources if each.resource == found.resource), None)
     if found.resource is None:
-        return None
+        return f"unknown, because {found.clauses[0]}" if found.clauses else None
     if resource is None:  # only rate limiters have no row
         return f"{found.resource} (a rate limiter): {'; '.join(_reasons(found))}"
     if isinstance(resource, ModelResource) and resource.role == QUEUE:
@@ -222,6 +223,8 @@ def _use(resource: ModelResource | ServiceUsage) -> str:
         return f"{resource.resource} (a queue)"
     if isinstance(resource, ModelResource) and not resource.has_slots:
         return f"{resource.resource} (a {resource.kind})"
+    if resource.kind == CUSTOM_SERVICE and resource.capacity is None:
+        return f"{resource.resource} (number of workers unknown)"
     if isinstance(resource, ModelResource) and role == POOL:
         size = f"a pool of {number_text(resource.pool_size)}"
     elif resource.capacity is None:

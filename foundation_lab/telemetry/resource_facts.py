@@ -64,6 +64,11 @@ class ResourceFacts(msgspec.Struct, frozen=True, omit_defaults=True):
         has_events: Whether events state the other spans; otherwise `spans` has all.
         work: If requests share the slots instead of taking turns, the slot-seconds that they used.
         is_complete: False if `spans` is missing, as in a part of a run.
+        busy: For a custom service, the start and end of each period in which a worker was busy, as
+            packed doubles. The holds do not show this, since one worker may serve many jobs.
+        busy_seconds: The total length of these periods; ``None`` for other resources.
+        has_stages: Whether jobs pass from one kind of worker to another, so that they may have to
+            wait although a worker is idle.
     """
 
     kind: str
@@ -78,11 +83,14 @@ class ResourceFacts(msgspec.Struct, frozen=True, omit_defaults=True):
     has_events: bool = True
     work: float | None = None
     is_complete: bool = True
+    busy: bytes = b""
+    busy_seconds: float | None = None
+    has_stages: bool = False
 
     def __post_init__(self) -> None:
         double = 8  # bytes
-        span_size, change_size = double * len(SPAN_FIELDS), 2 * double
-        is_cut = len(self.spans) % span_size or len(self.capacities) % change_size
+        widths = (self.spans, len(SPAN_FIELDS)), (self.capacities, 2), (self.busy, 2)
+        is_cut = any(len(packed) % (double * width) for packed, width in widths)
         if is_cut or not len(self.counts) == len(self.seconds) == PHASES:
             raise ValueError(f"the facts of {self.kind} {self.name!r} are incomplete")
 
@@ -91,7 +99,7 @@ class ResourceFacts(msgspec.Struct, frozen=True, omit_defaults=True):
 
     def without_spans(self) -> ResourceFacts:
         """Return the facts that also hold for a part of the run."""
-        return msgspec.structs.replace(self, spans=b"", is_complete=False)
+        return msgspec.structs.replace(self, spans=b"", busy=b"", is_complete=False)
 
 
 def measured(facts: Iterable[ResourceFacts]) -> tuple[ResourceFacts, ...]:

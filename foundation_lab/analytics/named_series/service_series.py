@@ -21,8 +21,8 @@ from foundation_lab.recording.traces.failures import fatal_sessions
 from foundation_lab.recording.traces.self_times import measure_own_times
 from foundation_lab.recording.traces.trees import NO_ROW, find_parents, rows_of
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS, work_of
-from foundation_lab.telemetry.events import backend, cache, event_loop, rate_limiter
-from foundation_lab.telemetry.resource_facts import HOLDING
+from foundation_lab.telemetry.events import backend, cache, custom_service, event_loop, rate_limiter
+from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, HOLDING
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -174,7 +174,8 @@ def _waits_for_slots(recording: Recording, calls: pl.DataFrame, history: History
     """Return for each call the time in which it waited for its slot; 0 if it needed none."""
     spans = history.spans
     sequences, durations = calls["sequence"].to_numpy(), calls["duration"].to_numpy()
-    is_hold = (spans.phase == HOLDING) & np.isfinite(spans.length)
+    is_of_job = history.having(CUSTOM_SERVICE)[spans.resource]
+    is_hold = (spans.phase == HOLDING) & np.isfinite(spans.length) & ~is_of_job
     rows, holds = rows_of(spans.event[is_hold], sequences), spans.length[is_hold]
     rows, holds = rows[rows != NO_ROW], holds[rows != NO_ROW]
     waits = np.zeros(len(calls))
@@ -182,6 +183,13 @@ def _waits_for_slots(recording: Recording, calls: pl.DataFrame, history: History
     # A request to an event loop holds a thread several times, and states the sum of its waits.
     served = recording.frame(event_loop.Served, ["sequence", "lag"])
     waits[rows_of(served["sequence"].to_numpy(), sequences)] = served["lag"].to_numpy()
+    # The wait of a job has the last event of its caller, which then causes the end of the call.
+    if (of_jobs := spans.take(is_of_job & (spans.phase < HOLDING))).event.size:
+        ends = recording.frame(custom_service.Finished, ["sequence", "cause"]).join(
+            pl.DataFrame({"cause": of_jobs.event, "wait": of_jobs.length}), "cause"
+        )
+        rows = rows_of(ends["sequence"].to_numpy(), sequences)
+        np.add.at(waits, rows[rows != NO_ROW], ends["wait"].to_numpy()[rows != NO_ROW])
     return pl.Series(waits, nan_to_null=True)
 
 

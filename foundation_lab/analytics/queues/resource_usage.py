@@ -82,8 +82,9 @@ def resource_usage(
     """Return how busy each resource was, its queue and its waits, and which is the bottleneck.
 
     The resources are backends, the workers and cores of servers, event loops, pools, bulkheads,
-    other limits on concurrency, the consumers of each queue, and SimPy's resources, stores and
-    containers. Times are in seconds, or in the own unit of a SimPy model.
+    other limits on concurrency, the consumers of each queue, custom services that pass ``jobs=`` to
+    `CustomService.work`, and SimPy's resources, stores and containers. Times are in seconds, or in
+    the own unit of a SimPy model.
 
     Levels and queues are averages over time, from the creation of a resource on. They include
     requests that were abandoned or have not ended. Counts and waits are those of the requests made

@@ -8,6 +8,7 @@ import numpy as np
 
 from foundation_lab.analytics.usage.actors import Requesters
 from foundation_lab.analytics.usage.history import (
+    PAUSED,
     RATE_LIMITER,
     WITHOUT_SLOTS,
     Array,
@@ -51,6 +52,8 @@ def lacks_slots(history: History) -> Array:
     any_wait_counts = (is_shared | history.having("resource"))[steps.resource]
     has_slots = ~history.having(*WITHOUT_SLOTS)[steps.resource]
     is_short = has_slots & (steps.is_full | (any_wait_counts & (steps.waiting > 0)))
+    is_held_back = (steps.waiting > 0) & (steps.level > 0)
+    is_short |= history.with_hidden_limits()[steps.resource] & is_held_back
     return np.asarray(is_short | history.having(RATE_LIMITER)[steps.resource])
 
 
@@ -74,7 +77,8 @@ def links_of_holders(
     is_shared = np.array([each.is_shared for each in history.resources])
     queued = history.integrals(steps.waiting, *period)
     slowed = ratio(queued, queued + history.integrals(steps.level, *period))
-    waiting = np.where(spans.phase < HOLDING, 1, np.nan_to_num(slowed * is_shared)[spans.resource])
+    is_wait = (spans.phase < HOLDING) | (spans.phase == PAUSED)
+    waiting = np.where(is_wait, 1, np.nan_to_num(slowed * is_shared)[spans.resource])
     waits = np.flatnonzero(
         (waiting > 0) & ~history.having("consumers")[spans.resource] & (who >= 0)
     )
@@ -96,7 +100,7 @@ def links_of_holders(
     # A supply has something to spare only while its users have no backlog.
     backlog = history.integrals(steps.waiting > 0, *period) / (period[1] - period[0])
     utilisations = np.where(
-        history.having(*WITHOUT_SLOTS)[inner],
+        (history.having(*WITHOUT_SLOTS) & ~history.with_hidden_limits())[inner],
         backlog[outer].clip(min=_LEAST_USE_OF_A_SUPPLY),
         _inner_utilisations(history, weight, outer, inner),
     )
@@ -150,6 +154,7 @@ def _inner_utilisations(history: History, weight: Integral, outer: Array, inner:
     sampled = steps.at(inner.repeat(_SAMPLE_COUNT), instants)
     in_use = np.nan_to_num(ratio(steps.level[sampled], steps.slots[sampled]))
     in_use[steps.capacity[sampled] == 0] = 1
+    in_use[history.with_hidden_limits()[steps.resource[sampled]] & (steps.waiting[sampled] > 0)] = 1
     return np.asarray(in_use.reshape(-1, _SAMPLE_COUNT).mean(axis=1))
 
 

@@ -11,6 +11,7 @@ charge is a substantial fraction of the time that work spends in the system.
 
 `blocking` measures *b* and *u*, and `time_in_system` measures that total time. `other_waits` adds
 the waits that appear at no resource, such as those for a supply without suppliers.
+`custom_services` adds the calls to services that do not say how long their jobs wait.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ from foundation_lab.analytics.usage.history import (
 from foundation_lab.analytics.usage.statistics import Figures
 from foundation_lab.analytics.usage.time_in_system import TimeInSystem
 from foundation_lab.formatting import share_text
-from foundation_lab.telemetry.resource_facts import GRANTED, WITHDRAWN
+from foundation_lab.telemetry.resource_facts import GRANTED, UNDECLARED, WITHDRAWN
 
 NEGLIGIBLE: Final = 0.05
 """Waiting does not matter if it is less than this share of the time that it is a part of."""
@@ -74,9 +75,9 @@ class Bottleneck(msgspec.Struct, frozen=True):
 
 def unknown_use(history: History, figures: Figures) -> Bottleneck | None:
     """Return an unknown bottleneck if the use of a resource that may be it was not recorded."""
-    is_unknown = np.isnan(figures["requests"]) | (
-        np.isnan(figures["capacity"]) & (figures["mean_wait"] > NEGLIGIBLE * figures["mean_hold"])
-    )
+    has_waits = figures["mean_wait"] > NEGLIGIBLE * figures["mean_hold"]
+    lacks_capacity = np.isnan(figures["capacity"]) & ~history.with_hidden_limits()
+    is_unknown = np.isnan(figures["requests"]) | (lacks_capacity & has_waits)
     if not is_unknown.any():
         return None
     name = history.resources[is_unknown.argmax()].name
@@ -130,6 +131,10 @@ def find_bottleneck(
     charges = history.sums(roots, queues)
     found = int(charges.argmax())
     if not has_slots[found] or not charges[found] >= NEGLIGIBLE * total > 0:
+        return Bottleneck(None, waits_for)
+    # All the time in undeclared services may be waiting. They count together, as replicas would.
+    unseen = history.integrals(steps.waiting, *period) + charges
+    if unseen[history.in_role(UNDECLARED)].sum() > charges[found]:
         return Bottleneck(None, waits_for)
     if behind := [each for each in causes if roots[each] == found and queues[each]]:
         outer = max(behind, key=lambda each: queues[each])

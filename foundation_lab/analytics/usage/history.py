@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 
 import numpy as np
 
-from foundation_lab.telemetry.resource_facts import BUFFERED, HOLDING, NO_EVENT
+from foundation_lab.telemetry.resource_facts import BUFFERED, HOLDING, NO_EVENT, PHASES
 from foundation_lab.telemetry.store_facts import STOCK
 
 Array: TypeAlias = np.ndarray[Any, Any]
@@ -23,6 +23,10 @@ Array: TypeAlias = np.ndarray[Any, Any]
 OF_SIMPY: Final = ("resource", "store", "container", "other")
 WITHOUT_SLOTS: Final = OF_SIMPY[1:]
 RATE_LIMITER: Final = "rate_limiter"
+
+PAUSED: Final = PHASES
+"""The phase in which a custom service's job waits again after its first turn. It is part of the
+queue, but no new request."""
 
 _ROUNDING: Final = 8 * np.finfo(np.float64).eps
 """The relative error of a start that is computed from an end and two lengths, with a margin."""
@@ -38,7 +42,8 @@ class Resource(NamedTuple):
         is_shared: Whether requests share its slots, instead of taking turns.
         is_complete: Whether the requests that have no event are known.
         lost: Which figures are unknown: ``level``, ``all``, or none if it is empty.
-        role: The role of a store, if the recording states it.
+        role: The role of a store, if the recording states it; or ``undeclared`` for such a service.
+        has_hidden_limit: Whether requests may wait at a limit that its capacity does not state.
     """
 
     name: str
@@ -48,6 +53,7 @@ class Resource(NamedTuple):
     is_complete: bool = True
     lost: str = ""
     role: str | None = None
+    has_hidden_limit: bool = False
 
 
 class Spans(NamedTuple):
@@ -231,6 +237,10 @@ class History(NamedTuple):
     def in_role(self, role: str) -> Array:
         """Return a mask of the stores that have a role."""
         return np.array([resource.role == role for resource in self.resources], dtype=bool)
+
+    def with_hidden_limits(self) -> Array:
+        """Return a mask of the resources whose queue is the only sign that they are full."""
+        return np.array([resource.has_hidden_limit for resource in self.resources], dtype=bool)
 
     def holds_goods(self) -> Array:
         """Return a mask of the containers and stocks."""

@@ -14,6 +14,7 @@ import numpy as np
 from foundation_lab.analytics.usage import permits
 from foundation_lab.analytics.usage.actors import Actors
 from foundation_lab.analytics.usage.bottleneck import Bottleneck, find_bottleneck, unknown_use
+from foundation_lab.analytics.usage.custom_services import on_undeclared, with_undeclared
 from foundation_lab.analytics.usage.history import WITHOUT_SLOTS, Array, History, Resource
 from foundation_lab.analytics.usage.other_waits import with_other_waits
 from foundation_lab.analytics.usage.service_slots import history_of_services
@@ -36,7 +37,7 @@ from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
-from foundation_lab.telemetry.events import custom_service
+from foundation_lab.recording.work.custom_services import undeclared_services
 from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
 from foundation_lab.telemetry.resource_facts import measured
 from foundation_lab.telemetry.store_facts import QUEUE
@@ -119,11 +120,13 @@ class Usage:
         history, period = self.by_role.history, (self.first, self.last)
         found = unknown_use(history, self.figures_by_role)
         if found is None and self.recording is not None:
-            found = _bottleneck_of(self.recording, history, self._limiters, period)
+            found = _bottleneck_of(
+                self.recording, history, self._limiters, self._undeclared, period
+            )
         elif found is None:
             found = find_bottleneck(history, period, lambda: None, TimeInSystem)
         return msgspec.structs.replace(
-            found, clauses=(*found.clauses, *self._note_on_unseen_services())
+            found, clauses=(*found.clauses, *on_undeclared(self._undeclared))
         )
 
     @cached_property
@@ -151,16 +154,9 @@ class Usage:
             )
         return np.append(self.first + window * np.arange(count), self.last)
 
-    def _note_on_unseen_services(self) -> list[str]:
-        """Return a clause on the user's own services that have no resource among the rows."""
-        if self.recording is None or custom_service.Started.event_name not in self.recording.counts:
-            return []
-        if self.history.having("resource").any():  # their names do not say whose they are
-            return []
-        called = self.recording.frame(custom_service.Started, ["service_id"]).to_series()
-        owners = {each.service.partition(".")[0] for each in self.history.resources}
-        unseen = sorted(set(called.unique()) - owners)
-        return [f"{name} has no SimPy resource, so its queue is not seen" for name in unseen[:1]]
+    @cached_property
+    def _undeclared(self) -> frozenset[str]:
+        return frozenset() if self.recording is None else undeclared_services(self.recording)
 
     @cached_property
     def _limiters(self) -> History | None:
@@ -221,7 +217,11 @@ def _read_history(recording: Recording) -> History:
 
 
 def _bottleneck_of(
-    recording: Recording, history: History, limiters: History | None, period: tuple[float, float]
+    recording: Recording,
+    history: History,
+    limiters: History | None,
+    undeclared: frozenset[str],
+    period: tuple[float, float],
 ) -> Bottleneck:
     """Give slots to all that can be the bottleneck, take them from the rest, and search."""
     actors = Actors(recording)
@@ -232,7 +232,7 @@ def _bottleneck_of(
         history = without_surplus(history, who, actors.are_jobs(who), stores)
     if limiters is not None:
         history = permits.with_limiters(history, limiters)
-    history = with_other_waits(history, recording)
+    history = with_undeclared(with_other_waits(history, recording), recording, undeclared)
     return find_bottleneck(
         history,
         period,

@@ -11,6 +11,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.usage import legacy
+from foundation_lab.analytics.usage.custom_services import with_pauses
 from foundation_lab.analytics.usage.history import (
     Array,
     Capacities,
@@ -37,13 +38,13 @@ _FEW_EVENTS: Final = 10_000
 def history_of_services(recording: Recording, taken: Collection[str] = ()) -> History:
     """Return the history of all services with slots, under other names than those `taken`."""
     stated = measured(recording.facts.resources) or legacy.resources_in_events(recording)
-    parts, recorded = [_stated_spans(stated)], recording.counts
+    parts, recorded = [_stated_spans(stated, recording.facts.until)], recording.counts
     for source in SOURCES:
         if source.event.event_name in recorded:
             parts += _spans_of_events(recording, source, stated)
     spans = Spans.joined(parts)
     resources = legacy.with_losses(named(stated, taken), recording)
-    steps = Steps.of(spans, _capacities(stated))
+    steps = Steps.of(_with_workers(spans, stated), _capacities(stated))
     if any(each.is_shared for each in resources):
         steps = _with_sharing(steps, stated, *recording.horizon)
     return History(resources, spans, replace(steps, slots=_slots(steps, len(stated))))
@@ -56,10 +57,25 @@ def _unpacked(packed: Sequence[bytes], width: int) -> tuple[Array, Array]:
     return np.arange(len(packed)).repeat(sizes), rows.T
 
 
-def _stated_spans(stated: Sequence[ResourceFacts]) -> Spans:
+def _stated_spans(stated: Sequence[ResourceFacts], until: float) -> Spans:
     resource, columns = _unpacked([each.spans for each in stated], len(SPAN_FIELDS))
     phase, start, end, event = columns
-    return Spans.of(resource, phase, start, end, event=event.astype(np.int64))
+    spans = Spans.of(resource, phase, start, end, event=event.astype(np.int64))
+    return with_pauses(spans, _has_workers(stated)[resource], until)
+
+
+def _has_workers(stated: Sequence[ResourceFacts]) -> Array:
+    return np.array([each.busy_seconds is not None for each in stated], bool)
+
+
+def _with_workers(spans: Spans, stated: Sequence[ResourceFacts]) -> Spans:
+    """Replace the holds of jobs by the busy periods of workers: a batch of 8 takes one slot."""
+    has_workers = _has_workers(stated)
+    if not has_workers.any():
+        return spans
+    resource, (start, end) = _unpacked([each.busy for each in stated], 2)
+    others = spans.take(~has_workers[spans.resource] | (spans.phase != HOLDING))
+    return Spans.joined([others, Spans.of(resource, HOLDING, start, end)])
 
 
 def _capacities(stated: Sequence[ResourceFacts]) -> Capacities:

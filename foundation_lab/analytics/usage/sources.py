@@ -11,7 +11,12 @@ from foundation_lab.analytics.usage.history import Resource
 from foundation_lab.errors import BackendError
 from foundation_lab.telemetry import events as e
 from foundation_lab.telemetry.event import Event
-from foundation_lab.telemetry.resource_facts import GRANTED, WITHDRAWN, ResourceFacts
+from foundation_lab.telemetry.resource_facts import (
+    CUSTOM_SERVICE,
+    GRANTED,
+    WITHDRAWN,
+    ResourceFacts,
+)
 
 
 class Source(NamedTuple):
@@ -116,6 +121,7 @@ def named(stated: Sequence[ResourceFacts], taken: Collection[str] = ()) -> list[
             service=each.name,
             is_shared=each.work is not None,
             is_complete=each.is_complete,
+            has_hidden_limit=each.kind == CUSTOM_SERVICE and (each.has_stages or not each.capacity),
         )
         for each in stated
     ]

@@ -37,13 +37,14 @@ def rows_of_totals(run: Recording | Aggregates) -> list[dict[str, Any]]:
     """Return `as_rows` for the figures of services that follow from sums."""
     stated = measured(run.facts.resources)
     counts, seconds = _by_phase(run)
-    since, capacity, slot_seconds, work = (
+    since, capacity, slot_seconds, work, of_workers = (
         np.array([getattr(each, name) for each in stated], np.float64)
-        for name in ("since", "capacity", "slot_seconds", "work")
+        for name in ("since", "capacity", "slot_seconds", "work", "busy_seconds")
     )
     age = run.facts.until - since
     busy = np.where(np.isnan(work), seconds[HOLDING] - seconds[BUFFERED], work)
     after_grant = (seconds[HOLDING] - busy).round(9).clip(0)
+    busy = np.where(np.isnan(of_workers), busy, of_workers)
     requests = counts[GRANTED] + counts[WITHDRAWN] + counts[WAITING]
     waited = seconds[GRANTED] + seconds[WITHDRAWN] + seconds[WAITING] + after_grant
     waits_after_grant = ~np.isnan(work) | (counts[BUFFERED] > 0)

@@ -14,6 +14,7 @@ from foundation_lab.analytics.usage.reading import Usage, is_too_large, overview
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.reporting.views.drawing import words
 from foundation_lab.summary.spans import breaker_spans, capacities
+from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -120,6 +121,7 @@ def activity(
         _add_workers(recording, services, windows)
         _add_backlog(found, calls, kinds_with_role(recording, "client", "wrapper"), windows, weight)
         _add_queues(recording, found, windows)
+        _add_jobs(recording, services, windows)
     return found
 
 
@@ -317,6 +319,21 @@ def _add_backlog(
             level = _passed(lost["start"].to_numpy(), np.zeros(len(lost), int), 1, windows)[0]
             backend.waiting += weight * level
             traffic.held[:] += weight * level
+
+
+def _add_jobs(recording: Recording, services: list[Service], windows: Windows) -> None:
+    """Show the busy workers and the waiting jobs of the custom services that declare their jobs."""
+    own = {service.name: service for service in services if service.kind == CUSTOM_SERVICE}
+    if not own or is_too_large(recording):
+        return
+    usage = Usage.of(recording)
+    for number, resource in enumerate(usage.history.resources):
+        if resource.kind == CUSTOM_SERVICE and (service := own.get(resource.service)):
+            figures = usage.in_windows_by_role(windows.edges, np.array([number]))
+            service.busy = np.nan_to_num(figures["mean_level"])
+            service.waiting = np.nan_to_num(figures["mean_queue"])
+            workers = np.nan_to_num(usage.figures["capacity"][number])
+            service.capacity = np.full(windows.count, workers)
 
 
 def _add_queues(recording: Recording, found: Activity, windows: Windows) -> None:

@@ -5,15 +5,18 @@ from __future__ import annotations
 import math
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterable
 from functools import partial
 from operator import attrgetter
 from sys import getrefcount
 from typing import Any, Final
 
+from foundation_lab.services.custom.job_log import JobLog
+from foundation_lab.services.custom.workers import Turn
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Wait, trigger
+from foundation_lab.telemetry.resource_facts import NO_EVENT
 
 _FEW_JOBS: Final = 200
 """Copying a list of this many jobs takes about as long as applying one change to it."""
@@ -28,23 +31,48 @@ class Job:
         arrived: The virtual time of the arrival, in seconds.
     """
 
+    # The state that `JobLog` keeps. The two lists are replaced before they are changed.
+    _event: int  # an event of the caller
+    _turn: Turn  # the last call to `work` that named the job
+    _began: float  # the start of the first such call
+    _parallel: list[Turn] = []  # noqa: RUF012  (turns that were in progress when the last began)
+    _pauses: list[tuple[float, float]] = []  # noqa: RUF012  (the waits between its turns)
+
     def __init__(self, jobs: Jobs, size: float, body: Any) -> None:
         self.size = size
         self.body = body
-        self.arrived = jobs.sim.now
+        self.arrived = jobs.sim._now
+        self._turn = jobs.log.unstarted
         self._jobs = jobs
         self._number = jobs.arrivals
         self._answer = Wait(jobs.sim, jobs.awaited_answer)
 
     def finish(self, result: object = None) -> None:
         """Give the caller a result, unless it has one or has given up."""
-        if self._jobs.remove(self):
-            self._answer.succeed(result)
+        jobs = self._jobs
+        log = jobs.log
+        if self not in jobs.open:
+            log.answered_late(self)
+            return
+        del jobs.open[self]  # as in `Jobs.remove`, to save a call
+        if jobs._watchers or jobs._backlogs:
+            jobs._announce(self)
+        if not log.is_undeclared:
+            turn = self._turn
+            if turn.end == jobs.sim._now and not (self._pauses or self._parallel):
+                cause = turn.worker.emitter.cause
+                log.add_served(self.arrived, self._began, turn.end, self._event, cause)
+            else:
+                log.job_left(self, is_answered=True, is_finished=True)
+        self._answer.succeed(result)
 
     def fail(self, error: Exception) -> None:
         """Raise an error in the caller, unless it has a result or has given up."""
         if self._jobs.remove(self):
+            self._jobs.log.job_left(self, is_answered=True, is_finished=False)
             self._answer.fail(error).defused = True
+        else:
+            self._jobs.log.answered_late(self)
 
     def __repr__(self) -> str:
         return f"<Job of size {self.size:g}, arrived at {self.arrived:g} s>"
@@ -58,8 +86,10 @@ class Jobs:
         awaited_answer: What the caller of a job waits for, in deadlock messages.
     """
 
-    def __init__(self, sim: Simulation, subject: str) -> None:
+    def __init__(self, sim: Simulation, subject: str, log: JobLog) -> None:
         self.sim = sim
+        self.log = log
+        self._subject = subject
         self.open: dict[Job, None] = {}
         self.arrivals = 0
         self.awaited_answer = f"{subject} to finish the job"
@@ -73,6 +103,8 @@ class Jobs:
         job = Job(self, size, body)
         self.arrivals += 1
         self.open[job] = None
+        if not self.log.is_undeclared:
+            job._event = getattr(self.sim._active_proc, "cause", NO_EVENT)
         if self._watchers or self._backlogs:
             self._announce(job)
         return job
@@ -85,6 +117,26 @@ class Jobs:
         if self._watchers or self._backlogs:
             self._announce(job)
         return True
+
+    def withdraw(self, job: Job) -> None:
+        """Remove a job whose caller has given up or was dropped, unless it has its answer."""
+        if self.remove(job):
+            self.log.job_left(job, is_answered=False, is_finished=False)
+
+    def checked(self, jobs: Any) -> list[Job]:
+        """Return the ``jobs=`` argument of `CustomService.work` as a list, if it is valid."""
+        listed = list(jobs) if isinstance(jobs, Iterable) else [jobs]
+        for job in listed:
+            if not isinstance(job, Job):
+                raise TypeError(
+                    f"jobs= takes a job or a list of jobs from wait_for_jobs(), but got {job!r}"
+                )
+            if job._jobs is not self:
+                raise ValueError(
+                    f"{self._subject} cannot work on a job of {job._jobs._subject}. "
+                    "Pass only jobs from its own wait_for_jobs()."
+                )
+        return listed
 
     def listed(self) -> list[Job]:
         """Return the open jobs, in a list that belongs to the caller.

@@ -106,7 +106,7 @@ class OpenCalls:
             ServiceDown: The service is down, or went down.
         """
         sim, service, impairments = self.sim, self._service, self.impairments
-        began, outcome, error = sim.now, "ok", None
+        began, outcome, error = sim._now, "ok", None
         try:
             if self._records:
                 self._starts(service.name, operation)
@@ -143,7 +143,7 @@ class OpenCalls:
             raise
         finally:
             if self._records:
-                self._finishes(service.name, operation, outcome, error, sim.now - began)
+                self._finishes(service.name, operation, outcome, error, sim._now - began)
         return result
 
     def failure(self, error: BaseException | None) -> Exception | None:

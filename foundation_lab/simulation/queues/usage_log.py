@@ -30,6 +30,7 @@ _UNLIMITED: Final = math.isqrt(sys.maxsize)
 """Services without a limit have `sys.maxsize` slots, of which a fault may take a share."""
 
 _pack_span: Final = struct.Struct("4d").pack
+_pack_two_spans: Final = struct.Struct("8d").pack
 
 
 class UsageLog:
@@ -89,6 +90,28 @@ class UsageLog:
                 keep(_pack_span(phase, start, end, event))
 
         return add
+
+    def adding_served(self) -> Callable[[float, float, float, int, int], None]:
+        """Return a faster `add` for a granted wait together with its hold.
+
+        It takes the arrival, the grant, the end, and the events of the wait and of the hold.
+        """
+        counts, seconds, keeps_spans = self._counts, self._seconds, self._keeps_spans
+        keep, wait, hold = self._spans.frombytes, GRANTED, HOLDING
+
+        def add(arrived: float, granted: float, end: float, of_wait: int, of_hold: int) -> None:
+            counts[wait] += 1
+            counts[hold] += 1
+            seconds[wait] += granted - arrived
+            seconds[hold] += end - granted
+            if keeps_spans:
+                keep(_pack_two_spans(wait, arrived, granted, of_wait, hold, granted, end, of_hold))
+
+        return add
+
+    def count(self, phase: int) -> int:
+        """Return the number of spans of a phase so far."""
+        return self._counts[phase]
 
     def not_granted(self, wait: float) -> None:
         """Correct the totals for a request that got no slot, but has the event of a served one."""

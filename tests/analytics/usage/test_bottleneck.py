@@ -180,14 +180,16 @@ def test_rejections_count_only_while_all_slots_are_busy(slots, expected):
     assert named(sim.recording) == expected
 
 
-def test_own_service_without_a_resource_gives_no_all_clear():
+def test_own_service_with_undeclared_jobs_gives_no_all_clear():
     class Oven(fl.CustomService):
-        def request(self):
+        def main(self):
+            (job,) = yield from self.wait_for_jobs()
             yield 1.0
+            job.finish()
 
     sim = fl.Simulation()
     sim.run(sim.process(Oven(sim, "oven").request()))
-    assert "oven has no SimPy resource" in analytics.resource_usage(sim.recording)._repr_html_()
+    assert "jobs=[job]" in analytics.resource_usage(sim.recording)._repr_html_()
 
 
 def test_paused_queue_is_no_bottleneck():

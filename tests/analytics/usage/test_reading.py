@@ -1,9 +1,6 @@
 """What is said of the resources that a reading cannot see."""
 
-import pytest
-
 import foundation_lab as fl
-from foundation_lab import lab
 from foundation_lab.analytics.usage import reading
 from foundation_lab.reporting import summarise
 
@@ -13,27 +10,20 @@ class Press(fl.CustomService):
         yield 1
 
 
-def presses(*, with_slots=()):
+class Oven(fl.CustomService):
+    def main(self):
+        (job,) = yield from self.wait_for_jobs()
+        yield 1
+        job.finish()
+
+
+def test_only_services_with_undeclared_jobs_get_a_note():
     sim = fl.Simulation(1)
-    for name in ("north", "south", "west"):
-        press = Press(sim, name)
-        if name in with_slots:
-            press.worker = sim.Resource()
-        sim.process(press.request())
+    for service in (Oven(sim, "north"), Press(sim, "west"), Oven(sim, "south")):
+        sim.process(service.request())
     sim.run(until=2)
-    return sim.recording
-
-
-@pytest.mark.parametrize(("with_slots", "unseen"), [((), "north"), (("north",), "south")])
-def test_the_first_service_without_a_resource_is_named(with_slots, unseen):
-    (clause,) = summarise(presses(with_slots=with_slots)).bottleneck.clauses
-    assert clause.startswith(unseen)
-
-
-def test_recorded_resources_may_belong_to_any_service():
-    with lab.record() as runs:
-        presses(with_slots=["north"])
-    assert not summarise(runs[0]).bottleneck.clauses
+    (clause,) = summarise(sim.recording).bottleneck.clauses
+    assert [name in clause for name in ("north", "south", "west")] == [True, True, False]
 
 
 def test_a_large_run_has_its_totals_but_leaves_its_bottleneck_to_the_analysis(monkeypatch):
