@@ -1,7 +1,8 @@
 """Where requests wait, in sentences; `analytics.usage.bottleneck` decides what the bottleneck is.
 
 A resource is not called so without reserve if processes wait longer for plain events, of which a
-model may have built a resource of its own.
+model may have built a resource of its own. A store that is a queue is named by its `staff`, since
+the remedy is more workers and not a larger store.
 """
 
 from __future__ import annotations
@@ -18,6 +19,9 @@ from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE
 from foundation_lab.telemetry.store_facts import POOL, QUEUE, STOCK
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from foundation_lab.analytics.usage.store_workers import Staff
     from foundation_lab.summary.summary import Summary
 
 _ROLES: Final = {POOL: "a pool", QUEUE: "a queue of jobs", STOCK: "a stock of goods"}
@@ -26,7 +30,7 @@ _MOST_STORES: Final = 4
 """The stores whose roles a sentence gives; a model may have one for each customer."""
 
 
-def finding(summary: Summary) -> tuple[str, bool]:
+def finding(summary: Summary, staff: Mapping[str, Staff]) -> tuple[str, bool]:
     """Return the opening sentence for a SimPy model, and whether it reports trouble."""
     run, resources = summary.run, summary.model_resources
     if run.warm_up is not None and run.warm_up >= run.end:
@@ -50,13 +54,13 @@ def finding(summary: Summary) -> tuple[str, bool]:
         parts.append(f"the longest queue is at the {_kind(longest)}: {_waits(longest)}")
     if served:
         among = "among SimPy's resources, " if reservation else "among the resources, "
-        parts.append((among if parts or reservation else "") + _of_slots(summary))
+        parts.append((among if parts or reservation else "") + _of_slots(summary, staff))
     parts = parts or ["no get or put had to wait"]
     is_trouble = any(map(_has_backlog, served))
     return "; ".join(parts + _other_backlogs(summary) + reservation), is_trouble
 
 
-def evidence(summary: Summary) -> list[tuple[str, str]]:
+def evidence(summary: Summary, staff: Mapping[str, Staff]) -> list[tuple[str, str]]:
     """Return what the opening sentence rests on, as headings and sentences."""
     lines = []
     served = _served(summary)
@@ -70,10 +74,10 @@ def evidence(summary: Summary) -> list[tuple[str, str]]:
             text += f", or {share_text(length / total)} of all waiting for slots"
         lines.append(("Evidence", f"{text}."))
         others = [each for each in queued[1:] if each.resource != summary.bottleneck.resource]
-        lines += [("Runner-up", f"{_use(each)}: {_waits(each)}.") for each in others[:1]]
+        lines += [("Runner-up", f"{_use(each, staff)}: {_waits(each)}.") for each in others[:1]]
         busiest = max(served, key=lambda each: each.utilisation or 0)
-        if busiest is not first and first.role != QUEUE:  # its workers may be busier
-            lines.append(("Busiest", f"{_use(busiest)}."))
+        if busiest is not first and first.utilisation is not None:  # otherwise it may be busier
+            lines.append(("Busiest", f"{_use(busiest, staff)}."))
     if backlogs := [each.resource for each in served if _has_backlog(each)]:
         text = f"The waits at {', '.join(backlogs[:3])} leave out many requests that still wait"
         lines.append(("Backlog", f"{text}, so they are too low. The model may be overloaded."))
@@ -82,7 +86,7 @@ def evidence(summary: Summary) -> list[tuple[str, str]]:
     return lines + [("Note", f"{note}.") for note in summary.imported]
 
 
-def among_services(summary: Summary) -> str | None:
+def among_services(summary: Summary, staff: Mapping[str, Staff]) -> str | None:
     """Return the bottleneck of a run in seconds with its figures, or why it is unknown."""
     found = summary.bottleneck
     resources: list[ServiceUsage | ModelResource] = [*summary.usage, *summary.model_resources]
@@ -93,7 +97,7 @@ def among_services(summary: Summary) -> str | None:
         return f"{found.resource} (a rate limiter): {'; '.join(_reasons(found))}"
     if isinstance(resource, ModelResource) and resource.role == QUEUE:
         waits = f"items waited {duration_text(resource.mean_item_wait)} on average"
-        return "; ".join([f"{_use(resource)}: {waits}", *_reasons(found)])
+        return "; ".join([f"{_use(resource, staff)}: {waits}", *_reasons(found)])
     is_queue = any(queue.name == resource.resource for queue in summary.queues)
     noun = "message" if is_queue else "request"
     parts = []
@@ -108,7 +112,7 @@ def among_services(summary: Summary) -> str | None:
         outage = f" and was down for {duration_text(down)}" if down else ""
         requests = count_text(resource.requests, noun)
         parts.append(f"it rejected {rejected:,} of {requests}{outage}")
-    return "; ".join([f"{_use(resource)}: {', '.join(parts)}", *_reasons(found)])
+    return "; ".join([f"{_use(resource, staff)}: {', '.join(parts)}", *_reasons(found)])
 
 
 def basis(summary: Summary) -> str:
@@ -136,20 +140,22 @@ def _reasons(found: Bottleneck) -> list[str]:
     return [share, *found.clauses] if found.share else list(found.clauses)
 
 
-def _of_slots(summary: Summary) -> str:
+def _of_slots(summary: Summary, staff: Mapping[str, Staff]) -> str:
     served = _served(summary)
     if summary.bottleneck.resource not in {None, *(each.resource for each in served)}:
-        return f"the bottleneck is {among_services(summary)}"
+        return f"the bottleneck is {among_services(summary, staff)}"
     if not served[0].waiters.mean_queue:
         if not served[0].has_slots:
             return "no item had to wait in a queue"
-        return f"no request had to wait; the busiest resource is {_use(served[0])}"
+        return f"no request had to wait; the busiest resource is {_use(served[0], staff)}"
     for each in served:
         if each.resource == summary.bottleneck.resource:
-            opening = f"the bottleneck is {_use(each)}: {_waits(each)}"
+            opening = f"the bottleneck is {_use(each, staff)}: {_waits(each)}"
             return "; ".join([opening, *_reasons(summary.bottleneck), *_unseen_blocking(summary)])
     longest = served[0]
-    parts = [f"there is no bottleneck; the longest queue is at {_use(longest)}: {_waits(longest)}"]
+    parts = [
+        f"there is no bottleneck; the longest queue is at {_use(longest, staff)}: {_waits(longest)}"
+    ]
     if cause := summary.bottleneck.waits_for.get(longest.resource):
         parts.append(f"{longest.resource} is held up by {cause}")
     return "; ".join(parts)
@@ -217,8 +223,11 @@ def _kind(store: ModelResource) -> str:
     return kind if store.resource == kind else f"{kind} {store.resource}"
 
 
-def _use(resource: ModelResource | ServiceUsage) -> str:
+def _use(resource: ModelResource | ServiceUsage, staff: Mapping[str, Staff]) -> str:
     role = resource.role if isinstance(resource, ModelResource) else None
+    if workers := staff.get(resource.resource):
+        busy = [] if resource.utilisation is None else [f"{share_text(resource.utilisation)} busy"]
+        return workers.text(resource.resource, *busy)
     if role == QUEUE:
         return f"{resource.resource} (a queue)"
     if isinstance(resource, ModelResource) and not resource.has_slots:

@@ -49,9 +49,9 @@ def by_queue(recording: Recording) -> list[dict[str, Any]]:
     rows, _ = overview(recording)
 
     def load(row: dict[str, Any]) -> tuple[float, float]:
-        return row["mean_level" if row["role"] == QUEUE else "mean_queue"] or 0, row[
-            "utilisation"
-        ] or 0
+        if row["role"] == QUEUE:
+            return row["mean_level"] or 0, 0
+        return row["mean_queue"] or 0, row["utilisation"] or 0
 
     return sorted(rows, key=load, reverse=True)
 

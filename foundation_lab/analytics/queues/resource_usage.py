@@ -121,9 +121,11 @@ def resource_usage(
           If a name is taken, the kind is appended: ``api.cores``, ``db.pool``.
         - `capacity`: at the end; infinite without a limit
         - `requests`: for a store or container, the gets; so for the waits and `withdrawn`
-        - `utilisation`: the share of the slots' time in use; null for containers, and for stores
-          other than pools. A slot that is still in use after the model lowered the capacity counts
-          as a slot. So do those of a service that is down, unless it never returns.
+        - `utilisation`: the share of the slots' time in use; null for containers and stocks. A
+          slot that is still in use after the model lowered the capacity counts as a slot. So do
+          those of a service that is down, unless it never returns. For a store that is a queue, it
+          is the share of time in which its workers are neither starved nor blocked; null if that is
+          unknown, as for workers that poll.
         - `mean_level`: slots in use, items or amount
         - `mean_queue`, `max_queue`: waiting requests, or gets and puts
         - `mean_wait`, `p95_wait`, `max_wait`: with the requests that were granted at once. Shared
@@ -353,8 +355,9 @@ def _on_stores(usage: Usage) -> tuple[str, ...]:
 def _on_bottleneck(usage: Usage) -> list[str]:
     found = usage.bottleneck
     if found.resource is not None:
+        staff = usage.staff.get(found.resource)
         return [
-            f"the bottleneck is {found.resource}",
+            f"the bottleneck is {staff.text(found.resource) if staff else found.resource}",
             *(f"note that {text}" for text in found.clauses),
         ]
     if found.clauses:

@@ -35,12 +35,14 @@ from foundation_lab.analytics.usage.history import (
     WITHOUT_SLOTS,
     Array,
     History,
+    Resource,
     rounding_error,
 )
 from foundation_lab.analytics.usage.statistics import Figures
 from foundation_lab.analytics.usage.time_in_system import TimeInSystem
 from foundation_lab.formatting import share_text
 from foundation_lab.telemetry.resource_facts import GRANTED, UNDECLARED, WITHDRAWN
+from foundation_lab.telemetry.store_facts import QUEUE
 
 NEGLIGIBLE: Final = 0.05
 """Waiting does not matter if it is less than this share of the time that it is a part of."""
@@ -138,7 +140,7 @@ def find_bottleneck(
         return Bottleneck(None, waits_for)
     if behind := [each for each in causes if roots[each] == found and queues[each]]:
         outer = max(behind, key=lambda each: queues[each])
-        clause = _cause_text(names[outer], causes[outer], names)
+        clause = _cause_text(history.resources[outer], causes[outer], names)
         is_direct = causes[outer].inner == found
         clauses.append(clause if is_direct else f"{clause}, which {names[found]} holds up")
     if who is not None and found not in causes:
@@ -184,12 +186,13 @@ def _root(resource: int, causes: dict[int, Link]) -> int:
     return resource
 
 
-def _cause_text(name: str, link: Link, names: list[str]) -> str:
+def _cause_text(outer: Resource, link: Link, names: list[str]) -> str:
+    name, holders = outer.name, "workers" if outer.role == QUEUE else "holders"
     if not link.blocked:
         return f"the waits at {name} depend on {names[link.inner]}"
     share = share_text(round(link.blocked, 2))
     return (
-        f"{name} is full because its holders spend {share} of their time "
+        f"{name} is full because its {holders} spend {share} of their time "
         f"in the queue of {names[link.inner]}"
     )
 

@@ -31,6 +31,7 @@ from foundation_lab.analytics.usage.statistics import (
     in_windows,
     with_figures_of_roles,
 )
+from foundation_lab.analytics.usage.store_workers import Staff, staff_of, store_workers
 from foundation_lab.analytics.usage.surplus import without_surplus
 from foundation_lab.analytics.usage.time_in_system import TimeInSystem, time_in_system
 from foundation_lab.analytics.usage.totals import rows_of_totals
@@ -85,9 +86,15 @@ class Usage:
         if self.by_role.history is not self.history:
             plain = figures_of(self.history, self.first, self.last)
         meant = {name: values[self.by_role.places] for name, values in self.figures_by_role.items()}
-        return with_figures_of_roles(
-            plain, meant, self.history, np.arange(len(self.by_role.places))
-        )
+        numbers = np.arange(len(self.by_role.places))
+        is_queue, of_workers = self.history.in_role(QUEUE), np.full(len(numbers), np.nan)
+        if self._workers is not None:
+            rows, places = self._rows_of_workers(self._workers, numbers)
+            of_workers[rows] = figures_of(self._workers, self.first, self.last)["utilisation"][
+                places
+            ]
+        meant["utilisation"] = np.where(is_queue, of_workers, meant["utilisation"])
+        return with_figures_of_roles(plain, meant, self.history, numbers)
 
     @cached_property
     def by_role(self) -> ByRole:
@@ -102,12 +109,24 @@ class Usage:
     def in_windows_by_role(self, edges: Array, chosen: Array) -> Figures:
         """Return `in_windows` for some resources, with the items of a queue as those that wait.
 
-        A queue has no utilisation, because a worker that polls seems to be busy while it sleeps.
+        The utilisation and the level of a queue are those of its workers, if they are known.
         """
         figures = in_windows(self.by_role.history, edges, self.by_role.places[chosen])
-        is_queue = self.history.in_role(QUEUE)[chosen].repeat(len(edges) - 1)
-        unknown = ("utilisation", "mean_level")
-        return figures | {name: np.where(is_queue, np.nan, figures[name]) for name in unknown}
+        shape = len(chosen), len(edges) - 1
+        levels = {name: figures[name].reshape(shape) for name in ("utilisation", "mean_level")}
+        for values in levels.values():
+            values[self.history.in_role(QUEUE)[chosen]] = np.nan
+        if self._workers is not None:
+            rows, places = self._rows_of_workers(self._workers, chosen)
+            of_workers = in_windows(self._workers, edges, places)
+            for name, values in levels.items():
+                values[rows] = of_workers[name].reshape(-1, shape[1])
+        return figures | {name: values.ravel() for name, values in levels.items()}
+
+    @cached_property
+    def staff(self) -> dict[str, Staff]:
+        """The workers of each store that is a queue, if the recording shows them."""
+        return {} if self.recording is None else staff_of(self.recording)
 
     @property
     def rows(self) -> list[dict[str, Any]]:
@@ -153,6 +172,18 @@ class Usage:
                 f"a window of {window:g} gives {count:,} rows for each resource; give a longer one"
             )
         return np.append(self.first + window * np.arange(count), self.last)
+
+    @cached_property
+    def _workers(self) -> History | None:
+        """The history of the workers of those queues whose utilisation is known."""
+        found = None if self.recording is None else store_workers(self.recording)
+        return found.history if found is not None and found.history.resources else None
+
+    def _rows_of_workers(self, workers: History, chosen: Array) -> tuple[Array, Array]:
+        """Return which of some resources have a history of workers, and their indices in it."""
+        numbers = {each.name: number for number, each in enumerate(workers.resources)}
+        places = np.array([numbers.get(self.history.resources[n].name, -1) for n in chosen], int)
+        return np.flatnonzero(places >= 0), places[places >= 0]
 
     @cached_property
     def _undeclared(self) -> frozenset[str]:

@@ -39,6 +39,7 @@ TIMES: Final = (
 _OF_ROLES: Final = {
     POOL: {"utilisation": "utilisation", "mean_hold": "mean_hold", "pool_size": "capacity"},
     QUEUE: {
+        "utilisation": "utilisation",
         "items": "requests",
         "mean_item_wait": "mean_wait",
         "p95_item_wait": "p95_wait",

@@ -15,6 +15,7 @@ from foundation_lab.analytics.explore.journey_cautions import cautions_on_journe
 from foundation_lab.analytics.metrics.definitions import measure
 from foundation_lab.analytics.metrics.end_to_end import journey_streams, leading_streams
 from foundation_lab.analytics.metrics.ledger import pieces_of
+from foundation_lab.analytics.usage.store_workers import staff_of
 from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import code, sentence
@@ -67,7 +68,7 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     trouble += other_trouble(evidence, summary, kinds_in_fault_table(evidence))
     remarks = _patterns(evidence)
     if _is_about_a_model(summary):
-        finding, has_backlog = bottleneck.finding(summary)
+        finding, has_backlog = bottleneck.finding(summary, staff_of(run))
         trouble += [finding] if has_backlog else []
         remarks = [*([] if has_backlog else [finding]), *_unserved(evidence), *remarks]
 
@@ -100,11 +101,11 @@ def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
     if reactions := reaction_lines(evidence.faults.findings, formatter_of(evidence.recording)):
         lines.append(("Reactions", "\n".join(map(sentence, reactions))))
     if _is_about_a_model(summary):
-        return [*lines, *bottleneck.evidence(summary)]
+        return [*lines, *bottleneck.evidence(summary, staff_of(evidence.recording))]
     lines += errors(evidence, evidence.requests) if len(evidence.requests) else []
     for slowest in evidence.examples[:1]:
         lines += described(slowest, "Slowest request", evidence.recording.clock)
-    if narrowest := bottleneck.among_services(summary):
+    if narrowest := bottleneck.among_services(summary, staff_of(evidence.recording)):
         lines.append(("Bottleneck", f"{narrowest}."))
     if evidence.weight > 1:
         share = f"one request in {evidence.weight:,}"

@@ -16,6 +16,7 @@ from foundation_lab.summary.simpy_models import OWN_UNIT
 from foundation_lab.telemetry.store_facts import QUEUE
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.usage.store_workers import Staff
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.drawing import Numbers
     from foundation_lab.summary.simpy_models import ModelResource
@@ -61,14 +62,19 @@ def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOUR
 
     cells = [f"<small>{heading}</small>" for heading in _HEADINGS]
     for resource, number, level, queue in zip(shown, places[chosen], levels, queues, strict=True):
-        top = _top(history.steps.capacity[history.steps.resource == number], level)
+        staff = usage.staff.get(resource.resource)
+        top = (
+            staff.size
+            if staff
+            else _top(history.steps.capacity[history.steps.resource == number], level)
+        )
+        figure = resource.utilisation if resource.role == QUEUE else resource.mean_level
+        no_level = "not known" if figure is None else "0 throughout"
         name = safe(resource.resource, _LONGEST_NAME)
         cells += [
-            f"<div><b>{name}</b><small>{_level_text(resource, top)}</small></div>",
-            _panel(
-                band, "" if resource.mean_level is None else area(level / top, "busy", _HEIGHTS)
-            ),
-            _panel(band, area(queue / longest, "wait", _HEIGHTS)),
+            f"<div><b>{name}</b><small>{_level_text(resource, top, staff)}</small></div>",
+            _panel(band, area(level / top, "busy", _HEIGHTS), no_level),
+            _panel(band, area(queue / longest, "wait", _HEIGHTS), "nothing waited"),
             _wait_text(resource),
         ]
     axis = x_axis(tick for tick in time.ticks(_TICKS) if tick.share < 1)  # the next axis follows
@@ -91,13 +97,21 @@ def _top(capacities: Numbers, level: Numbers) -> float:
     return (capacity if math.isfinite(capacity) else float(level.max())) or 1.0
 
 
-def _panel(band: str, shapes: str) -> str:
+def _panel(band: str, shapes: str, otherwise: str) -> str:
+    """Return a panel, or a remark in its place if it would be empty."""
+    if not shapes:
+        return f"<small>{otherwise}</small>"
     return f'<div class="panel">{stretched(shapes, WINDOWS)}{band}</div>'
 
 
-def _level_text(resource: ModelResource, top: float) -> str:
+def _level_text(resource: ModelResource, top: float, staff: Staff | None) -> str:
     if resource.role == QUEUE:
-        return "queue of items"
+        if staff is None or resource.utilisation is None:
+            return "queue of items"
+        workers = safe(
+            f"{count_text(staff.size, 'worker')} ({', '.join(staff.functions)})", _LONGEST_NAME
+        )
+        return f"{workers}, {share_text(resource.utilisation)} busy"
     if resource.has_slots:
         return f"{share_text(resource.utilisation)} of {number_text(top)} busy"
     return f"mean level {number_text(resource.mean_level)} of {number_text(top)}"
