@@ -27,7 +27,7 @@ class ChartOfRecording(Protocol):
 
 CHARTS: dict[str, ChartOfRecording] = {
     "coordination": agents.coordination,
-    "utilisation": usage.utilisation,
+    "utilisation": usage.utilisation_in_report,
     "breakers": timelines.breakers,
     "pools": line_charts.pools,
     "replicas": levels.replicas,

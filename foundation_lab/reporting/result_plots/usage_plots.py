@@ -112,7 +112,7 @@ def _usage_over_time(usage: pl.DataFrame, about: About) -> Chart:
     keys = [name for name in ("run", "resource") if name in usage.columns]
     rows = usage.with_columns(name=pl.concat_str(keys, separator=", "))
     means = rows.group_by("name", maintain_order=True).agg(pl.mean("mean_queue", "utilisation"))
-    chosen = most_loaded(canvas, floats(means["mean_queue"]), floats(means["utilisation"]))
+    chosen = most_loaded(canvas.notes, floats(means["mean_queue"]), floats(means["utilisation"]))
     lines = {}
     for name in means["name"].gather(chosen):
         own = rows.filter(name=name).sort("time")
