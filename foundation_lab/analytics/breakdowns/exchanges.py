@@ -93,7 +93,11 @@ class Exchanges:
                 continue
             instants = {node["time"], *(child["start"] for child in children)}
             for child in children:
-                if child["kind"] == SESSION:
+                if (
+                    child["kind"] == SESSION
+                    and not child["has_coordinator"]
+                    and "causes" not in child
+                ):
                     instants.add(child["time"])
                 elif child["kind"] != MESSAGE and child["duration"]:
                     explained.add((key, round(child["time"], 9)))
@@ -217,4 +221,7 @@ def _exchange(waiter: Node, first: Node, last: Node, event: int, end: float) -> 
 
 def _wait(message: Node, start: float, end: float) -> Node:
     stage = message.get("shown_as", message["stage"])
-    return as_wait({"parent": message["parent"], "stage": stage, "start": start, "time": end})
+    times = {"start": start, "time": end}
+    return as_wait(
+        {"parent": message["parent"], "event": message["opened"], "stage": stage, **times}
+    )

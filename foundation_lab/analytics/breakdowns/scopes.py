@@ -80,7 +80,9 @@ class Scopes:
         self._around: dict[int, _Scope | None] = {}
         self._at_ends: dict[int, _Scope | None] = {}
         self._attempts: dict[tuple[int, str, int], list[_Scope]] = defaultdict(list)
-        self.events = {row[0]: Event(*row) for row in _rows(recording, origins)}
+        self.events: dict[int | None, Event] = {
+            row[0]: Event(*row) for row in _rows(recording, origins)
+        }
         self.next_events: dict[int | None, Event] = {}
         self._follow(recording)
 

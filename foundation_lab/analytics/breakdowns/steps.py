@@ -72,11 +72,12 @@ class _Paths:
         return self._climb(chain, client | {"start": journey["start"], "time": journey["time"]})
 
     def _climb(
-        self, chain: Iterable[Node], span: Node, last_event: float = math.inf
+        self, chain: Iterable[Node], span: Node, session: Node | None = None
     ) -> Iterator[Node]:
         """Cover `span` by following each node until it started the previous one in `chain`.
 
-        What the chain leaves uncovered is a step of `span` itself.
+        What the chain leaves uncovered is a step of `span` itself. Pass a `session` without a
+        coordinator if the chain starts at its end.
         """
         now = span["time"]
         for node in chain:
@@ -88,19 +89,22 @@ class _Paths:
                 yield _after_handling(node, now)
                 now = node["time"]
             if start < now:
-                found = self._descend(node, start, now, last_event)
+                found = self._descend(node, start, now, session)
                 yield from _in_session(node, found) if node["kind"] == SESSION else found
             now = start
             if now <= span["start"]:
                 return
         yield span | {"time": now}
 
-    def _descend(self, node: Node, start: float, now: float, last_event: float) -> Iterator[Node]:
+    def _descend(
+        self, node: Node, start: float, now: float, session: Node | None
+    ) -> Iterator[Node]:
         """Cover a period of a node with its own steps, and those of the nodes that it awaited."""
         key, awaited = node["sequence"], self._awaited
         usual = awaited.get(key, [])
-        if abs(now - node["time"]) > ROUNDING or last_event < key:
-            awaited[key] = _ended_by(now, last_event, self._tree.children.get(key, []))
+        if session is not None or abs(now - node["time"]) > ROUNDING:
+            children = self._tree.children.get(key, [])
+            awaited[key] = _awaited(each for each in children if _precedes(each, now, session))
         elif key in self._of_sessions:
             awaited[key] = self._of_sessions[key]
         found = list(path_steps(node | {"start": start, "time": now}, awaited))
@@ -125,7 +129,7 @@ class _Paths:
             return _in_session(session, [session])
         chain = self._tree.chain_from(session["last"])
         span = session | {"doubt": doubts.HELD_REQUEST}
-        return _in_session(session, self._climb(chain, span, session["last_event"]))
+        return _in_session(session, self._climb(chain, span, session))
 
 
 def _in_session(session: Node, found: Iterable[Node]) -> Iterator[Node]:
@@ -140,7 +144,7 @@ def _in_session(session: Node, found: Iterable[Node]) -> Iterator[Node]:
         is_own = step.get("is_after_handling") or step["sequence"] in {leader, session["sequence"]}
         if is_own and is_timed:
             yield step | {"stage": session["stage"], "is_waiting": True, "doubt": None}
-        elif is_own and session.get("is_handed_over") and not step.get("doubt"):
+        elif is_own and "causes" in session and not step.get("doubt"):
             yield step | {"shown_as": session["stage"], "doubt": doubts.TIMER_OR_WORK}
         else:
             yield step | {"shown_as": session["stage"]}
@@ -161,11 +165,13 @@ def _stage(step: Node) -> str:
     return step["stage"] if step["is_waiting"] else step.get("shown_as", step["stage"])  # type: ignore[no-any-return]
 
 
-def _ended_by(now: float, last_event: float, nodes: list[Node]) -> list[Node]:
-    """Return the nodes that had ended by `now`, and so may have been awaited by their caller."""
-    return _awaited(
-        node for node in nodes if node["time"] <= now + ROUNDING and node["sequence"] <= last_event
-    )
+def _precedes(node: Node, now: float, session: Node | None) -> bool:
+    """Return whether a node had ended by `now`, and may have led to the end of a session."""
+    if node["time"] > now + ROUNDING or (session and node["sequence"] >= session["sequence"]):
+        return False
+    if session and "causes" in session and node["parent"] == session["parent"]:
+        return node.get("event", node["sequence"]) in session["causes"]
+    return True
 
 
 def _awaited(children: Iterable[Node]) -> list[Node]:

@@ -212,19 +212,18 @@ def _adopt(node: Node, caller: Node | None) -> None:
 def _note_end(session: Node, scopes: Scopes) -> None:
     """Add to a session without a coordinator the node that ended it, as `last`.
 
-    `last_event` is the latest event that it can have waited for. A timer, for example, does not
-    wait for what the code that set it does next.
+    If another process than its starter ended it, `causes` has the events that led to the end. A
+    timer, for example, does not wait for what the code that set it does next.
     """
     if session["has_coordinator"]:
         return
-    first, end = (scopes.events.get(session[name]) for name in ("opened", "sequence"))
-    is_handed_over = first is None or end is None or first.process != end.process
-    last_event = end.cause if end is not None and is_handed_over else None
-    session.update(
-        last=scopes.last_within(session),
-        last_event=last_event or session["sequence"] - 1,
-        is_handed_over=is_handed_over,
-    )
+    session["last"] = scopes.last_within(session)
+    first, event = (scopes.events.get(session[name]) for name in ("opened", "sequence"))
+    if first is None or event is None or first.process != event.process:
+        session["causes"] = causes = set()
+        while event is not None and event.sequence > session["opened"]:
+            causes.add(event.sequence)
+            event = scopes.events.get(event.cause)
 
 
 def _join_session(message: Node, session: Node | None) -> None:

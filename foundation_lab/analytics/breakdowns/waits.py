@@ -69,7 +69,7 @@ def waits_of(recording: Recording) -> pl.DataFrame:
             if event.event_name in recording.counts
         ),
     ]
-    rows = pl.concat(waits, how="diagonal_relaxed").filter(_TIME > pl.col("start"))
+    rows = pl.concat(waits, how="diagonal_relaxed").filter(pl.col("start") < _TIME)
     return with_origins(recording, rows, "event")
 
 

@@ -48,29 +48,35 @@ def joined_loads(recording: Recording) -> pl.DataFrame:
         .rename({"sequence": "opened", "time": "start"})
         .with_columns(load=(~pl.col("joined")).cum_sum().over("service_id", "key"))
     )
-    calls = with_ends(recording, misses)
+    calls = _with_ends(recording, misses)
     load = ("service_id", "key", "load")
     end = pl.col("sequence").fill_null(_NEVER)
     was_interrupted = (pl.col("outcome") == "cancelled") | pl.col("error").eq_missing(
         DeadlinePassed.__name__
     )
     is_last_left = (end > end.cum_max().shift(fill_value=-1)) & (pl.col("load") > 0)
+    has_loaded = pl.col("had_turn") & ~was_interrupted
     return (
         calls.filter(pl.col("joined").any().over(load))
         .with_columns(
             had_turn=is_last_left.over(load), turn=pl.col("time").cum_max().shift().over(load)
         )
-        .with_columns(loader=end.filter(pl.col("had_turn") & ~was_interrupted).first().over(load))
+        .with_columns(
+            loader=end.filter(has_loaded).first().over(load),
+            loaded=pl.col("time").filter(has_loaded).first().over(load),
+        )
         .filter("joined", pl.col("sequence").is_not_null())
         .select(
             *("sequence", "service_id", "start", "time"),
             took_over=pl.when("had_turn", end <= pl.col("loader").fill_null(_NEVER)).then("turn"),
-            loader=pl.when(end > pl.col("loader")).then("loader"),
+            loader=pl.when(end > pl.col("loader"), pl.col("time") == pl.col("loaded")).then(
+                "loader"
+            ),
         )
     )
 
 
-def with_ends(recording: Recording, misses: pl.DataFrame) -> pl.DataFrame:
+def _with_ends(recording: Recording, misses: pl.DataFrame) -> pl.DataFrame:
     """Add to each miss the `sequence`, `time`, `outcome` and `error` of the end of its call."""
     columns = ["sequence", "time", "cause", "duration", "outcome", "error", *_SAME_CALL]
     ends = recording.frame(cache.Loaded, columns)

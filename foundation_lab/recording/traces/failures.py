@@ -3,6 +3,9 @@
 A recording does not say which exception caused which. A failed call is traced to the last call that
 failed within it, unless it went on after that one or ran into a time limit of its own. A session of
 agents counts as such a call if its failure ended the call that began it.
+
+A service that only passes a failure on is never its origin. `recording.relays` leads from such a
+call to one in another process, such as the load that it shared, or else back to its caller.
 """
 
 from __future__ import annotations
@@ -11,10 +14,13 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.errors import DeadlinePassed
 from foundation_lab.instants import latest
 from foundation_lab.recording.calls import ROOT_COLUMNS, calls_of
 from foundation_lab.recording.excerpt import excerpt, sequences_in_whole
-from foundation_lab.recording.sessions.table import failed_sessions
+from foundation_lab.recording.relays import handovers
+from foundation_lab.recording.relays.wrappers import is_relayed, responsible_callers
+from foundation_lab.recording.sessions.table import failed_sessions, sessions_of
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.traces.trees import or_null, rows_of
 from foundation_lab.telemetry.events import coordination, queue
@@ -22,8 +28,7 @@ from foundation_lab.telemetry.events import coordination, queue
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
-FAILED: Final = ("error", "timeout", "rejected")
-"""A cancelled call is the effect of its caller's decision, so it explains nothing."""
+FAILED: Final = handovers.FAILED
 
 RELAYS: Final = ("client", "retry", "hedge", "timeout", "circuit_breaker")
 """These kinds of simulated calls only pass a request on, so their self time is not their own
@@ -42,8 +47,8 @@ def with_root_errors(
         return _with_roots_from(recording.calls, rows)
     failed = rows.filter(pl.col("outcome") != "ok")
     roots = failed.select("sequence", root_error="error", root_service="service")
-    if failed["correlation_id"].count() and _may_have_inner_calls(recording):
-        roots = roots.update(_roots(recording, failed, calls), on="sequence")
+    if _may_have_inner_calls(recording, failed):
+        roots = roots.update(_roots(recording, failed, calls), on="sequence", include_nulls=True)
     return _with_roots_from(roots, rows)
 
 
@@ -66,7 +71,9 @@ def with_roots_of_messages(recording: Recording, messages: pl.DataFrame) -> pl.D
     roots = failed.select(
         "sequence", "message_id", root_error="error", root_service="service"
     ).update(
-        with_root_errors(recording, last_calls).select("message_id", *ROOT_COLUMNS), on="message_id"
+        with_root_errors(recording, last_calls).select("message_id", *ROOT_COLUMNS),
+        on="message_id",
+        include_nulls=True,
     )
     return messages.join(roots.drop("message_id"), on="sequence", how="left", maintain_order="left")
 
@@ -158,35 +165,105 @@ def _with_roots_from(known: pl.DataFrame, rows: pl.DataFrame) -> pl.DataFrame:
     return rows.with_columns(known.select(*ROOT_COLUMNS).rechunk()[places])
 
 
-def _may_have_inner_calls(recording: Recording) -> bool:
-    """Return whether calls can be nested; the lines of an access log are not."""
-    return not recording.facts.files or recording.calls["parent"].count() > 0
+def _may_have_inner_calls(recording: Recording, failed: pl.DataFrame) -> bool:
+    """Return whether failed calls can be nested; the lines of an access log are not."""
+    if not recording.facts.files:
+        return not failed.is_empty()
+    return failed["correlation_id"].count() > 0 and recording.calls["parent"].count() > 0
 
 
 def _roots(recording: Recording, failed: pl.DataFrame, calls: pl.DataFrame | None) -> pl.DataFrame:
     """Return the `sequence` and the `ROOT_COLUMNS` of failed calls."""
+    ids, is_complete = failed["correlation_id"], calls is not None
     if calls is None:
-        calls = calls_with_ids(recording, failed["correlation_id"].drop_nulls())
-    has_failed = pl.col("outcome") != "ok"
-    is_within = pl.col("parent").is_in(pl.col("sequence").filter(has_failed).implode())
-    calls = calls.filter(has_failed | is_within)
-    sessions = fatal_sessions(recording, calls)
+        is_complete = ids.has_nulls() and not recording.facts.files
+        calls = calls_of(recording) if is_complete else calls_with_ids(recording, ids.drop_nulls())
+    if recording.facts.files:
+        calls = _near_failures(calls)
+        return _followed(failed, calls, inner_failures(calls, are_simulated=False))
+
+    whole, numbers = _in_whole_run(recording, failed["sequence"])
+    has_handovers = handovers.may_have_handovers(whole, calls)
+    if has_handovers and whole is not recording:  # the other request may be outside this part
+        roots = _with_roots_from(whole.calls, numbers.to_frame("sequence"))
+        return roots.with_columns(failed["sequence"])
+    if has_handovers and not is_complete:
+        calls = calls_of(recording)
+    return _simulated_roots(recording, failed, calls, has_handovers=has_handovers)
+
+
+def _simulated_roots(
+    recording: Recording, failed: pl.DataFrame, calls: pl.DataFrame, *, has_handovers: bool
+) -> pl.DataFrame:
+    near = _near_failures(calls)
+    sessions = fatal_sessions(recording, near)
     # The error of a session is a reason, such as no_bids, and never the type that its caller saw.
     unnamed = sessions.with_columns(error=pl.lit(None, pl.String))
-    links = inner_failures(pl.concat([calls, unnamed]), are_simulated=not recording.facts.files)
-    calls = pl.concat([calls, sessions])
-    steps = links.join(calls.select("service", "error", inner="sequence"), on="inner").select(
-        "inner", "service", "error", reached="sequence"
+    links = inner_failures(pl.concat([near, unnamed]), are_simulated=True)
+    if len(sessions):
+        calls, links = _with_calls_of_sessions(recording, calls, links, sessions)
+    calls = pl.concat([calls, sessions]).with_columns(is_relayed=is_relayed(recording))
+    if has_handovers:
+        links = pl.concat([links, handovers.handovers(recording, calls, links)], how="diagonal")
+    return _followed(failed, _without_relays(calls, links), links.drop_nulls("inner"))
+
+
+def _near_failures(calls: pl.DataFrame) -> pl.DataFrame:
+    has_failed = pl.col("outcome") != "ok"
+    is_within = pl.col("parent").is_in(pl.col("sequence").filter(has_failed).implode())
+    return calls.filter(has_failed | is_within)
+
+
+def _in_whole_run(recording: Recording, events: pl.Series) -> tuple[Recording, pl.Series]:
+    """Return the run of which a recording is a period or an excerpt, and some events' numbers in it."""
+    while recording._parts and (whole := getattr(recording._parts[0], "_whole", None)) is not None:
+        recording, events = whole, sequences_in_whole(recording).gather(events)
+    return recording, events
+
+
+def _with_calls_of_sessions(
+    recording: Recording, calls: pl.DataFrame, links: pl.DataFrame, fatal: pl.DataFrame
+) -> tuple[pl.DataFrame, pl.DataFrame]:
+    """Add the calls that were made in some sessions, and the links to those that made them fail."""
+    sessions = sessions_of(recording).ended.join(fatal, on="sequence", how="semi")
+    own_ids = sessions.filter("has_coordinator")["correlation_id"]  # those of their calls, too
+    inside = calls_with_ids(recording, own_ids).select(calls.columns) if len(own_ids) else calls
+    added = inside.join(calls, on="sequence", how="anti")
+    calls = pl.concat([calls, added])
+    known = [links, inner_failures(added, are_simulated=True)]
+    return calls, pl.concat(
+        [*known, handovers.of_sessions(recording, calls, sessions)], how="diagonal"
     )
+
+
+def _without_relays(calls: pl.DataFrame, links: pl.DataFrame) -> pl.DataFrame:
+    """Return the failed calls. If one ends a trace but is no origin, its `service` is replaced."""
+    failed = calls.filter(pl.col("outcome").is_in(FAILED))
+    relays = failed.filter("is_relayed").join(links, on="sequence", how="anti")["sequence"]
+    is_unknown = pl.col("sequence").is_in(
+        links.filter(pl.col("inner").is_null())["sequence"].implode()
+    )
+    is_relay = pl.col("sequence").is_in(relays.implode())
+    was_cut_short = pl.col("error") == DeadlinePassed.__name__
+    callers = responsible_callers(calls, relays)
+    return failed.join(callers, on="sequence", how="left", suffix="_of_caller").select(
+        "sequence",
+        service=pl.when(is_relay).then("service_of_caller").when(~is_unknown).then("service"),
+        error=pl.coalesce(pl.when(is_relay, was_cut_short).then("error_of_caller"), "error"),
+    )
+
+
+def _followed(failed: pl.DataFrame, calls: pl.DataFrame, links: pl.DataFrame) -> pl.DataFrame:
+    """Return the `service` and `error` of the call to which `links` lead from each failed call."""
+    steps = links.select("inner", reached="sequence")
+    found = calls.select("service", "error", reached="sequence")
     pending = failed.select("sequence", reached="sequence", root_error="error")
     levels = [pl.DataFrame(schema={"sequence": pl.Int64, **ROOT_COLUMNS})]
-    while len(deeper := pending.join(steps, on="reached")):
+    while len(pending := pending.join(found, on="reached")):
         # A backend does not name its error, so the name is the one that its caller saw.
-        pending = deeper.select(
-            "sequence",
-            reached="inner",
-            root_error=pl.coalesce("error", "root_error"),
-            root_service="service",
+        pending = pending.with_columns(root_error=pl.coalesce("error", "root_error"))
+        levels.append(pending.select("sequence", "root_error", root_service="service"))
+        pending = pending.join(steps, on="reached").select(
+            "sequence", "root_error", reached="inner"
         )
-        levels.append(pending.drop("reached"))
     return pl.concat(levels).unique("sequence", keep="last")

@@ -12,6 +12,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.recording.call_roles import call_parts, has_role
+from foundation_lab.recording.calls import calls_of
 from foundation_lab.recording.excerpt import of_events, sequences_in_whole
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents
 from foundation_lab.recording.work.journeys import parts
@@ -54,7 +55,7 @@ def calls_in(recording: Recording, origins: Numbers) -> pl.DataFrame:
         calls = calls.filter(pl.col("sequence").is_in(pl.Series(events).implode()))
     else:
         part = of_events(recording, events)
-        calls, numbers = part.calls, sequences_in_whole(part)
+        calls, numbers = calls_of(part), sequences_in_whole(part)
         calls = calls.with_columns(
             numbers.gather(calls[name]).alias(name) for name in ("sequence", "parent")
         )
