@@ -4,6 +4,7 @@ Start with `recorder`, which writes events, and `recording`, which reads them.
 
 - `storage`: the in-memory and on-disk formats.
 - `calls`, `traces`: derive calls and requests from the events.
+- `relays`: services that pass on a failure or a result from elsewhere.
 - `work`: everything that users wait for, such as requests and messages.
 - `sessions`, `entities`: agent sessions, and the entities of SimPy models.
 - `aggregates`, `metrics`: summarise events during a run.

@@ -6,6 +6,9 @@ Start with `api`.
 - `stages`: averages the critical paths of typical and of slow journeys.
 - `steps`: follows the critical path of one journey. For SimPy models, see
   `recording.entities.steps` instead.
-- `tree`: arranges the calls, sessions and waits of a journey as a tree.
-- `waits`: finds the intervals that work spent waiting.
+- `tree`: arranges the `nodes` of a journey, such as calls and messages, as a tree.
+- `scopes`: finds the call or handler whose code emitted an event.
+- `waits`: finds the intervals that calls spent waiting.
+- `exchanges`: finds the messages between agents that were waited for.
+- `doubts`: names the stages whose waiting and service cannot be separated.
 """

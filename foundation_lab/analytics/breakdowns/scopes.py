@@ -113,11 +113,17 @@ class Scopes:
             for sequence, attempt in recording.frame(name, ["sequence", "attempt"]).iter_rows()
         }
         inside: dict[int, _Scope] = {}
+        outermost: dict[int, _Scope] = {}
         for sequence, event in self.events.items():
-            scope = scopes.get(event.cause)
+            scope = scopes.get(event.cause) or outermost.get(self._origins[sequence])
             if event.event not in _OF_THE_NETWORK:
                 self.next_events.setdefault(event.cause, event)
-            if (node := opening.get(sequence)) is not None:
+            if (node := opening.get(sequence)) is not None and not node.get(
+                "has_coordinator", True
+            ):
+                if scope is None:  # no call contains this session, so it stands in for one
+                    outermost[node["origin"]] = _Scope(SESSION, None, node)
+            elif node is not None:
                 scope = inside[node["sequence"]] = _Scope(node["kind"], scope, node)
                 self._around[node["sequence"]] = scope.outer
             elif (part := parts.get(event.event)) is not None:
@@ -163,12 +169,12 @@ def _node_of(scope: _Scope | None) -> Node | None:
 
 
 def _by_opening_event(nodes: Iterable[Node]) -> dict[int, Node]:
-    """Return the handlers and the sessions of coordinators, by the event that opens their scope."""
+    """Return the handlers and the sessions, by the event that opens them."""
     found = {}
     for node in nodes:
         if node["kind"] == MESSAGE and node["taken_after"] is None:
             found[node["received"]] = node
-        elif node["kind"] == SESSION and node["has_coordinator"]:
+        elif node["kind"] == SESSION:
             found[node["opened"]] = node
     return found
 

@@ -81,14 +81,17 @@ class _Paths:
         """
         now = span["time"]
         for node in chain:
-            if node["kind"] == "consumer" and node["outcome"] != "ok":
-                if node["time"] < now - ROUNDING:
-                    continue  # its message had returned to the queue
+            has_ended = node["time"] < now - ROUNDING
+            if has_ended and node["kind"] == "consumer" and node["outcome"] != "ok":
+                continue  # its message had returned to the queue
             start = min(max(node["start"], span["start"]), now)
-            if node["kind"] == MESSAGE and start <= node["time"] < now - ROUNDING:
+            if has_ended and node["kind"] == MESSAGE and start <= node["time"]:
                 yield _after_handling(node, now)
                 now = node["time"]
-            if start < now:
+            is_among_peers = node["kind"] == SESSION and not node["has_coordinator"]
+            if start < now and is_among_peers and session is None:
+                yield from self._of_session(node | {"start": start, "time": now})
+            elif start < now:
                 found = self._descend(node, start, now, session)
                 yield from _in_session(node, found) if node["kind"] == SESSION else found
             now = start

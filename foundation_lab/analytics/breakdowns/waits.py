@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 IN_CALL: Final = "call"
 IN_FAILED_CALL: Final = "failed call"
-"""The values of `only_in`, for waits that count only in a call to the service that is their stage."""
+"""The values of `only_in`, for waits that count only in a call to their own stage."""
 
 _SCHEMA: Final = {
     "event": pl.Int64,

@@ -79,7 +79,7 @@ def handovers(recording: Recording, calls: pl.DataFrame, links: pl.DataFrame) ->
 
 
 def of_sessions(recording: Recording, calls: pl.DataFrame, sessions: pl.DataFrame) -> pl.DataFrame:
-    """Return the sessions that failed after a call did, as when a handler could not reach a backend.
+    """Return the sessions that failed after a call did, such as that of a handler to a backend.
 
     That call is the nearest one among the causes of the session's last event.
     """

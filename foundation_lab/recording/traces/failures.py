@@ -179,7 +179,7 @@ def _roots(recording: Recording, failed: pl.DataFrame, calls: pl.DataFrame | Non
         is_complete = ids.has_nulls() and not recording.facts.files
         calls = calls_of(recording) if is_complete else calls_with_ids(recording, ids.drop_nulls())
     if recording.facts.files:
-        calls = _near_failures(calls)
+        calls = _near_failures(calls).with_columns(is_replaced=False)
         return _followed(failed, calls, inner_failures(calls, are_simulated=False))
 
     whole, numbers = _in_whole_run(recording, failed["sequence"])
@@ -215,7 +215,7 @@ def _near_failures(calls: pl.DataFrame) -> pl.DataFrame:
 
 
 def _in_whole_run(recording: Recording, events: pl.Series) -> tuple[Recording, pl.Series]:
-    """Return the run of which a recording is a period or an excerpt, and some events' numbers in it."""
+    """Return the run that a period or an excerpt was taken from, and the numbers of its events."""
     while recording._parts and (whole := getattr(recording._parts[0], "_whole", None)) is not None:
         recording, events = whole, sequences_in_whole(recording).gather(events)
     return recording, events
@@ -250,20 +250,25 @@ def _without_relays(calls: pl.DataFrame, links: pl.DataFrame) -> pl.DataFrame:
         "sequence",
         service=pl.when(is_relay).then("service_of_caller").when(~is_unknown).then("service"),
         error=pl.coalesce(pl.when(is_relay, was_cut_short).then("error_of_caller"), "error"),
+        is_replaced=is_relay | is_unknown,
     )
 
 
 def _followed(failed: pl.DataFrame, calls: pl.DataFrame, links: pl.DataFrame) -> pl.DataFrame:
-    """Return the `service` and `error` of the call to which `links` lead from each failed call."""
-    steps = links.select("inner", reached="sequence")
-    found = calls.select("service", "error", reached="sequence")
+    """Return the roots of the failed calls that are not their own, by following `links`."""
+    own = calls.filter("is_replaced").select("sequence", root_error="error", root_service="service")
+    steps = links.join(calls.select("service", "error", inner="sequence"), on="inner").select(
+        "inner", "service", "error", reached="sequence"
+    )
     pending = failed.select("sequence", reached="sequence", root_error="error")
-    levels = [pl.DataFrame(schema={"sequence": pl.Int64, **ROOT_COLUMNS})]
-    while len(pending := pending.join(found, on="reached")):
+    levels = [pl.DataFrame(schema={"sequence": pl.Int64, **ROOT_COLUMNS}), own]
+    while len(deeper := pending.join(steps, on="reached")):
         # A backend does not name its error, so the name is the one that its caller saw.
-        pending = pending.with_columns(root_error=pl.coalesce("error", "root_error"))
-        levels.append(pending.select("sequence", "root_error", root_service="service"))
-        pending = pending.join(steps, on="reached").select(
-            "sequence", "root_error", reached="inner"
+        pending = deeper.select(
+            "sequence",
+            reached="inner",
+            root_error=pl.coalesce("error", "root_error"),
+            root_service="service",
         )
+        levels.append(pending.drop("reached"))
     return pl.concat(levels).unique("sequence", keep="last")

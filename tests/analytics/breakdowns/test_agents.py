@@ -391,6 +391,34 @@ def test_a_quorum_ignores_the_slowest_replica():
     assert split(office.run(write)) == ({"b": 2}, {"write": 4, "web": 20})
 
 
+def test_a_journey_may_end_with_a_session_that_nobody_awaits():
+    office = Office()
+    office.hire("a", backlog=3, then=lambda agent, message: message.session.complete())
+
+    def submit(_):
+        office.desk.send("a", session=PeerSession(office.desk, "review"))
+        yield 0.5
+
+    assert split(office.run(submit)) == ({"a": 3}, {"review": 3})
+
+
+def test_a_session_may_be_a_journey_of_its_own():
+    office = Office()
+    office.hire("a", backlog=3)
+
+    def submit():
+        with office.sim.telemetry.context(correlation_id="own"):
+            session = PeerSession(office.desk, "web")
+            yield from ask(office, "a")(session)
+            yield 0.5
+            session.complete()
+
+    office.occupy(submit, at=10.5)
+    office.sim.run(until=100)
+    assert split(office.sim.recording) == ({"a": 2.5}, {"web": 4.5})
+    assert not unseparated(office.sim.recording)
+
+
 def test_replies_after_the_end_of_a_session_are_not_awaited():
     office = Office()
     office.hire("a", backlog=1)

@@ -5,7 +5,7 @@ request by stage. Requests start at 10 s.
 """
 
 import inspect
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 
 import pytest
 import simpy
@@ -440,7 +440,7 @@ def prefetch(sim):
 
 
 def team(sim, handle=None, *, names="ab", **options):
-    """Return a leader and its registry. A message to `b` at 10 s waits for 3 s after 1 s in transit."""
+    """Return a leader and its registry. The agent `b` is busy from 11 s to 14 s."""
     registry = agents.AgentRegistry(sim, network=agents.Network(sim, latency=1))
 
     def behave(agent, message):
@@ -572,7 +572,7 @@ IN_NO_JOURNEY = {agents.Election, agents.FailureDetector}
 @pytest.mark.parametrize("name", MODELS)
 def test_the_split_equals_the_known_times(name):
     build, requests = MODELS[name]
-    with lab.record() if name == "simpy_resource" else suppress():
+    with lab.record() if name == "simpy_resource" else nullcontext():
         sim = fl.Simulation()
         call, *expected = build(sim)
         requesting(sim, call, at=[10] * requests)
