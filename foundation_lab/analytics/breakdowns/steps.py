@@ -22,6 +22,7 @@ from foundation_lab.analytics.calls.call_trees import end_order, path_steps
 from foundation_lab.analytics.calls.groups import balancers
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.recording.entities.steps import STEP_SCHEMA
+from foundation_lab.recording.work.custom_services import undeclared_services
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -37,9 +38,15 @@ def steps(recording: Recording, journeys: pl.DataFrame) -> pl.DataFrame:
     count as one stage, as in the service map.
     """
     tree = Tree(recording, journeys["origin"])
-    paths = _Paths(tree)
+    paths, undeclared = _Paths(tree), undeclared_services(recording)
+
+    def stage(step: Node) -> object:
+        """Return the name to list a step under. Only known service may get that of its caller."""
+        is_own = step["is_waiting"] or step["stage"] in undeclared
+        return step["stage"] if is_own else step.get("shown_as", step["stage"])
+
     found = [
-        (number, _stage(step), step["is_waiting"], step["start"], step["time"], step.get("doubt"))
+        (number, stage(step), step["is_waiting"], step["start"], step["time"], step.get("doubt"))
         for number, journey in enumerate(journeys.iter_rows(named=True))
         for step in paths.of_journey(journey)
     ]
@@ -162,10 +169,6 @@ def _after_handling(message: Node, now: float) -> Node:
         "is_after_handling": True,
         "doubt": doubt,
     }
-
-
-def _stage(step: Node) -> str:
-    return step["stage"] if step["is_waiting"] else step.get("shown_as", step["stage"])  # type: ignore[no-any-return]
 
 
 def _precedes(node: Node, now: float, session: Node | None) -> bool:

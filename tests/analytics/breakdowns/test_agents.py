@@ -586,6 +586,22 @@ def test_the_timer_of_a_user_s_protocol_is_unseparated():
     assert unseparated(run) == {"auction": doubts.TIMER_OR_WORK}
 
 
+@pytest.mark.parametrize("in_session", [False, True])
+def test_a_custom_service_that_may_queue_is_not_hidden_in_a_handler(in_session):
+    class Printer(fl.CustomService):
+        def main(self):
+            while True:
+                job, *_ = yield from self.wait_for_jobs()
+                yield from self.work(5)
+                job.finish()
+
+    office = Office()
+    office.hire("a", work=Printer(office.sim, "printer").request)
+    run = office.run(ask(office, "a"), in_session=in_session)
+    assert split(run)[1]["printer"] == 5
+    assert lab.breakdown(run).cautions
+
+
 def test_a_handler_that_never_ends_is_unseparated():
     def behave(agent, message):
         agent.reply(message)
