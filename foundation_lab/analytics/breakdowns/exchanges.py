@@ -87,21 +87,12 @@ class Exchanges:
             if is_handler and message["duration"] and not (session and session["has_coordinator"]):
                 ending[message["origin"], round(message["time"], 9)].append(message)
         explained = {(each["parent"], round(each["time"], 9)) for each in known}
-        found = []
-        for key, children in self._children.items():
-            if (node := self._nodes.get(key)) is None or not node["runs_code"]:  # type: ignore[arg-type]
+        found: list[Node] = []
+        for key in dict.fromkeys(message["parent"] for message in self._messages):
+            node = self._nodes.get(key)
+            if node is None or not node["runs_code"] or node["time"] == node.get("began"):
                 continue
-            instants = {node["time"], *(child["start"] for child in children)}
-            for child in children:
-                if (
-                    child["kind"] == SESSION
-                    and not child["has_coordinator"]
-                    and "causes" not in child
-                ):
-                    instants.add(child["time"])
-                elif child["kind"] != MESSAGE and child["duration"]:
-                    explained.add((key, round(child["time"], 9)))
-            for instant in sorted({round(each, 9) for each in instants}):
+            for instant in _continuations(node, self._children[key]):
                 if (key, instant) not in explained:
                     found += self._ending_with(node, ending.get((node["origin"], instant), []))
         return found
@@ -143,7 +134,11 @@ class Exchanges:
         requests = set()
         for message in sorted(self._by_sending.values(), key=lambda each: -each["opened"]):
             sender = self._nodes.get(message["parent"])
-            if sender is None or sender["kind"] == SESSION or message["taken_after"] is not None:
+            if (
+                sender is None
+                or message["taken_after"] is not None
+                or sender.get("has_coordinator")
+            ):
                 continue
             following = self._scopes.next_events.get(message["opened"])
             if following is None:
@@ -154,7 +149,9 @@ class Exchanges:
             retry = self._by_sending.get(following.sequence, {})
             if ended.get("taken_after") is not None:
                 requests.add(message["opened"])
-            elif not _outlives_session(message, following.time):
+            elif following.time > message["start"] and not _outlives_session(
+                message, following.time
+            ):
                 is_retried = following.sequence in requests and retry["type"] == message["type"]
                 is_certain = is_retried or ended.get("outcome") == "timeout"
                 if is_certain or self._is_unanswered(message, following.time):
@@ -190,6 +187,18 @@ class Exchanges:
                 if pending.get(key) == content and previous is not None:
                     yield _wait(message, previous.time, message["start"])
                 pending[key] = content
+
+
+def _continuations(node: Node, children: list[Node]) -> list[float]:
+    """Return the instants at which the code of a node ran, although none of its calls ended."""
+    instants, explained = {node["time"]}, set()
+    for child in children:
+        instants.add(child["start"])
+        if child["kind"] == SESSION and not child["has_coordinator"] and "causes" not in child:
+            instants.add(child["time"])  # the node itself ended it
+        elif child["kind"] != MESSAGE and child["duration"]:
+            explained.add(round(child["time"], 9))
+    return sorted({round(each, 9) for each in instants} - explained)
 
 
 def _position_for_coordinator(message: Node) -> int:

@@ -81,7 +81,7 @@ class Scopes:
         self._at_ends: dict[int, _Scope | None] = {}
         self._attempts: dict[tuple[int, str, int], list[_Scope]] = defaultdict(list)
         self.events: dict[int | None, Event] = {
-            row[0]: Event(*row) for row in _rows(recording, origins)
+            event.sequence: event for event in map(Event._make, _rows(recording, origins))
         }
         self.next_events: dict[int | None, Event] = {}
         self._follow(recording)

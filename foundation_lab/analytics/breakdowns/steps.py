@@ -64,13 +64,10 @@ class _Paths:
     def __init__(self, tree: Tree) -> None:
         self._tree = tree
         self._awaited: dict[int | None, list[Node]] = {}
-        self._of_sessions: dict[int | None, list[Node]] = {}
         for caller, nodes in tree.children.items():
-            self._awaited[caller] = _awaited(node for node in nodes if not tree.is_detached(node))
+            self._awaited[caller] = _awaited([node for node in nodes if not tree.is_detached(node)])
         # To `path_steps`, a session is a leaf, so that its steps can be told from those around it.
-        for nodes in tree.children.values():
-            for key in (node["sequence"] for node in nodes if node["kind"] == SESSION):
-                self._of_sessions[key] = self._awaited.pop(key, [])
+        self._of_sessions = {key: self._awaited.pop(key, []) for key in tree.sessions}
 
     def of_journey(self, journey: Node) -> Iterator[Node]:
         """Yield the steps of a row of journeys."""
@@ -114,7 +111,7 @@ class _Paths:
         usual = awaited.get(key, [])
         if session is not None or abs(now - node["time"]) > ROUNDING:
             children = self._tree.children.get(key, [])
-            awaited[key] = _awaited(each for each in children if _precedes(each, now, session))
+            awaited[key] = _awaited([each for each in children if _precedes(each, now, session)])
         elif key in self._of_sessions:
             awaited[key] = self._of_sessions[key]
         found = list(path_steps(node | {"start": start, "time": now}, awaited))
@@ -180,7 +177,7 @@ def _precedes(node: Node, now: float, session: Node | None) -> bool:
     return True
 
 
-def _awaited(children: Iterable[Node]) -> list[Node]:
+def _awaited(children: list[Node]) -> list[Node]:
     """Return the children of a node without the exchanges that it went on without."""
     nodes = [_ranked(node) for node in children]
     if len(nodes) == 1 or not any(node["kind"] == EXCHANGE for node in nodes):

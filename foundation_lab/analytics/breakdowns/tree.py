@@ -35,6 +35,7 @@ class Tree:
         calls: The journeys' rows in `Recording.calls`.
         children: What each node may have waited for, keyed by its `sequence`. That is never a
             message, but may be an exchange of messages.
+        sessions: The `sequence` of each session.
     """
 
     def __init__(self, recording: Recording, origins: pl.Series) -> None:
@@ -43,6 +44,7 @@ class Tree:
         self._nodes: dict[int, Node] = {}
         self._by_anchor: dict[int, list[Node]] = defaultdict(list)
         self._by_origin: dict[int, list[Node]] = defaultdict(list)
+        self.sessions: list[int] = []
         self._add(nodes.call_nodes(recording, self.calls))
         of_agents = self._add_agents(recording, origins)
 
@@ -51,7 +53,8 @@ class Tree:
             if node["kind"] != MESSAGE:
                 self.children[node["parent"]].append(node)
         for number, node in enumerate([*self._waits(recording, origins), *of_agents]):
-            self.children[node["parent"]].append({"sequence": -1 - number} | node)
+            node.setdefault("sequence", -1 - number)
+            self.children[node["parent"]].append(node)
 
     def node(self, sequence: int) -> Node:
         """Return the call, session or message that an event ended."""
@@ -113,6 +116,7 @@ class Tree:
         if not any(event.event_name in recording.counts for event in _OF_AGENTS):
             return []
         sessions = self._add(nodes.session_nodes(recording, origins))
+        self.sessions = [session["sequence"] for session in sessions]
         messages = self._add(nodes.message_nodes(recording, origins))
         with_agents = list({node["origin"] for node in (*sessions, *messages)})
         if not with_agents:
