@@ -214,6 +214,12 @@ def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
 
 def _unknown_metric(name: str, outcomes: Sequence[Outcome]) -> UnknownName:
     """Return the error for a name that is no metric, with the way to make it one."""
+    entities = dict.fromkeys(entity for each in outcomes for entity in each.declared)
+    if entities and journeys.is_of_work(name) and "." not in name:
+        choices = " or ".join(repr(f"{entity}.{name}") for entity in entities)
+        return UnknownName(
+            f"Unknown metric {name!r}. Name one of the declared entities: {choices}."
+        )
     if remedy := _remedy_for_journeys(name, outcomes):
         return UnknownName(f"unknown metric {name!r}: {remedy}")
     known = _numeric_names(outcomes)
@@ -287,6 +293,8 @@ def usual_metrics(outcomes: Sequence[Outcome]) -> list[str]:
         return list(dict.fromkeys(["success", *of_queues, *measured]))
     if any(each.clients or each.work for each in outcomes):
         return list(dict.fromkeys(["success", "mean", "p99", *measured]))
+    entities = dict.fromkeys(name for each in outcomes for name in each.declared)
+    measured = [f"{name}.{figure}" for name in entities for figure in journeys.SHOWN] + measured
     events = {name.removeprefix("foundation.") for each in outcomes for name in each.events}
     return measured or sorted(events)
 
@@ -316,8 +324,8 @@ def metrics_of_other_kinds(outcomes: Sequence[Outcome]) -> list[str]:
     shown: dict[str, set[str]] = {}
     has_main_queues = bool(queues_behind_publishers(outcomes))
     for outcome in outcomes:
-        if outcome.work is None and is_simpy_model(outcome.events):
-            continue  # no span leads, so its resources have the default metrics
+        if is_simpy_model(outcome.events):
+            continue  # its resources and its declared entities have the default metrics
         for kind, work in outcome.other_kinds:
             has_queues = kind == MESSAGES and bool(outcome.consumers)  # each has its own p99
             figures = shown.setdefault(work.name, set())

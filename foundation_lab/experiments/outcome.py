@@ -40,9 +40,9 @@ from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Defect, Estimate
-from foundation_lab.recording.work.custom_events import own_work_of
 from foundation_lab.recording.work.declared.doubts import doubts_of
 from foundation_lab.recording.work.declared.entities import leading_work
+from foundation_lab.recording.work.declared.span_outcomes import doubtful_successes
 from foundation_lab.recording.work.from_aggregates import counted_work, successful_requests
 from foundation_lab.recording.work.kinds import (
     AGENT_MESSAGES,
@@ -56,7 +56,6 @@ from foundation_lab.recording.work.kinds import (
     Work,
     has_clients,
     has_entities,
-    kind_named,
     main_work,
     only_publish,
     work_of,
@@ -160,8 +159,9 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         journeys: If they were measured, all journeys and then those of each client. Their names
             are the prefixes of their metrics, as in ``journeys.web``.
         stored_backlog: The `backlog` of an outcome that version 0.4.0 stored without a `total`.
-        doubts: For the `journeys` of a SimPy model that may be misread, the statement and the
-            advice of a caveat, by the prefix of their metrics.
+        doubts: For the journeys and spans of a SimPy model that may be misread, the statement and
+            the advice of a caveat, by the prefix of their metrics.
+        declared: The names of the `kinds` that are the declared entities of a plain SimPy model.
     """
 
     error: str | None = None
@@ -191,6 +191,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     estimates: tuple[Estimate, ...] = ()
     journeys: tuple[requests.Client, ...] = ()
     doubts: dict[str, tuple[str, str]] = {}
+    declared: tuple[str, ...] = ()
 
     @property
     def backlog(self) -> Backlog | None:
@@ -339,6 +340,8 @@ def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None)
         _add(outcome, measure(result))
     for each in (*kinds, *further_kinds):
         _add_kind(outcome, each)
+    if isinstance(result, Recording) and is_simpy_model(result.counts):
+        _add_declarations(outcome, result)
     if outcome.clients and outcome.total and _is_free(REQUESTS.name, outcome):
         _add_named(outcome, REQUESTS.name, outcome.total, outcome.samples[LATENCY])
     return outcome
@@ -500,16 +503,25 @@ def _kinds(run: Recording) -> list[_KindOfWork]:
 
 
 def _kinds_of_simpy_model(run: Recording) -> tuple[list[_KindOfWork], list[_KindOfWork]]:
-    """Return the spans and timed events that lead the results, and then the other ones.
+    """Return the main work, if any, and the other spans and timed events.
 
-    The work at resources and stores is left out, because each of them has its own metrics.
+    Plain `p99` and `success` need exactly one declared entity, or they would be ambiguous. The work
+    at resources and stores is left out, because each of them has its own metrics.
     """
     leading = leading_work(run)
-    own = [_measured(Work(kind_named(name), run)) for name in own_work_of(run)]
-    return (
-        [work for work in own if work.kind.name in leading],
-        [work for work in own if work.kind.name not in leading],
-    )
+    own = [_measured(work) for work in work_of(run) if work.kind not in OF_SIMPY_MODELS]
+    mains = int(len(leading) == 1)  # `work_of` has the leading work first
+    return own[:mains], own[mains:]
+
+
+def _add_declarations(outcome: Outcome, run: Recording) -> None:
+    prefixes = {kind.name: work.name for kind, work in outcome.kinds}
+    outcome.declared = tuple(prefixes[name] for name in leading_work(run) if name in prefixes)
+    outcome.doubts = {
+        prefixes[name]: (doubt.statement, doubt.advice)
+        for name, doubt in doubtful_successes(run).items()
+        if name in prefixes
+    }
 
 
 def _measured(work: Work) -> _KindOfWork:
@@ -565,7 +577,7 @@ def _add_journeys(outcome: Outcome, result: Any) -> None:
         outcome.journeys += (msgspec.structs.replace(work, name=name),)
         _add_named(outcome, name, work, Sample.of(account.successful(client).to_numpy()))
     if has_entities(result):
-        outcome.doubts = {
+        outcome.doubts |= {
             f"{prefix}.{client}": (doubt.statement, doubt.advice)
             for client, doubt in doubts_of(result).items()
         }

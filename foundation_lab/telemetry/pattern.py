@@ -49,6 +49,14 @@ def as_own_name(name: EventName) -> EventName:
     return name if is_reserved else _own_name(text) or name
 
 
+def valid_own_name(name: EventName) -> EventName:
+    """Return `as_own_name`, and raise `ValueError` for a string that cannot name an event."""
+    own = as_own_name(name)
+    if own.__class__ is str and not is_own_name(own):
+        raise ValueError(f"{own!r} is not a name like 'shop.order.paid'; put such text in a field")
+    return own
+
+
 @lru_cache(maxsize=1024)
 def _own_name(text: str) -> OwnName | None:
     return OwnName(text) if is_own_name(text.replace("*", "a")) else None

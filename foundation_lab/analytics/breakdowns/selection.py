@@ -46,7 +46,8 @@ def chosen_streams(run: Recording, names: Sequence[str]) -> list[Stream]:
     if without_steps := [name for name in wanted if name in custom and name not in known]:
         raise ValueError(
             f"The stages of {without_steps[0]!r} are unknown. A breakdown needs journeys, or a "
-            "span that one process of a recorded SimPy model runs from start to end."
+            "span that one process of a recorded SimPy model runs from start to end. An event "
+            "with a duration does not say where the time was spent."
         )
     if not default and not known:
         remedy = f". In a SimPy model, {HOW_TO_DECLARE}" if has_entities(run) else ""

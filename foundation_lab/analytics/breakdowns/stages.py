@@ -23,7 +23,7 @@ from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.custom_services import undeclared_services
 from foundation_lab.recording.work.declared import span_steps
-from foundation_lab.recording.work.kinds import JOURNEYS, REQUESTS, has_entities, work_of
+from foundation_lab.recording.work.kinds import DERIVED, JOURNEYS, REQUESTS, has_entities, work_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -80,10 +80,13 @@ def examine(source: Source, names: Sequence[str]) -> dict[Label, Stages]:
     if not isinstance(run, Recording):
         raise TypeError("a breakdown needs a run, a dict of runs or a sweep, not a dataframe")
     streams = chosen_streams(run, names)
-    return {
-        subjects.of_stream(stream).label._replace(key=(stream.group,)): _stages(stream, source)
-        for stream in streams
-    }
+    found = {}
+    for stream in streams:
+        # A span may be named after the process that runs it, whose journeys then need a suffix.
+        needs_full_name = stream.kind.is_own or stream.group in source.scope.leading
+        key = (stream.name if needs_full_name else stream.group,)
+        found[subjects.of_stream(stream).label._replace(key=key)] = _stages(stream, source)
+    return found
 
 
 def conclude(study: Study[dict[Label, Stages]]) -> Analysis:
@@ -161,7 +164,7 @@ def _steps(stream: Stream, journeys: pl.DataFrame) -> tuple[pl.DataFrame, dict[s
         caveats = {name: wording.on_undeclared_jobs(name) for name in undeclared_services(run)}
         is_mixed = pl.col("stage").is_in(list(caveats)) & ~pl.col("is_waiting")
         return steps.with_columns(is_mixed=is_mixed), caveats
-    steps = (span_steps if stream.kind.is_own else of_entities).steps(run, journeys)
+    steps = (of_entities if stream.kind in DERIVED.values() else span_steps).steps(run, journeys)
     if any(work.kind == REQUESTS for work in work_of(run)):  # its processes call services
         steps = steps.with_columns(is_mixed=~pl.col("is_waiting"))
         return steps, dict.fromkeys(steps["stage"].unique(), wording.ON_CALLS_OF_PROCESSES)

@@ -10,6 +10,7 @@ from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.declared.doubts import doubts_of
+from foundation_lab.recording.work.declared.span_outcomes import doubtful_successes
 from foundation_lab.recording.work.journeys.rows import untraced_workers
 from foundation_lab.telemetry.events import queue, simpy
 from foundation_lab.telemetry.store_facts import QUEUE
@@ -40,14 +41,18 @@ def cautions_on_journeys(run: Recording, streams: Sequence[Stream]) -> Iterator[
 
 
 def doubts_about(run: Recording, streams: Sequence[Stream]) -> dict[str, str]:
-    """Return the caveat for each inferred SimPy entity among the streams that may be misread."""
+    """Return the caveat for each SimPy entity among the streams that may be misread."""
     if not kinds.has_entities(run) or kinds.obstacle_to_derived_work(run):
         return {}
+    whole, custom = whole_run(run), {one.kind.name for one in streams if one.kind.is_own}
+    on_spans = {
+        f"span {name}": doubt for name, doubt in doubtful_successes(whole).items() if name in custom
+    }
     # Below a declared entity, a process or a store is just a stage, and its row is right as such.
     if leading_streams(run):
         streams = [stream for stream in streams if stream.kind == kinds.JOURNEYS]
     shown = {stream.group for stream in streams if not stream.kind.is_own}
-    return {name: doubt for name, doubt in doubts_of(whole_run(run)).items() if name in shown}
+    return {**on_spans, **{name: text for name, text in doubts_of(whole).items() if name in shown}}
 
 
 def _unfollowed_stores(run: Recording) -> list[str]:

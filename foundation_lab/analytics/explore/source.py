@@ -84,7 +84,7 @@ class Scope:
         cautions: Caveats that apply to every analysis of this data.
         omits_stuck_work: Whether the run has stuck work that cannot be assigned to a subject.
         leading: The streams that a SimPy model declares as its entities.
-        doubts: Pairs of an inferred SimPy entity that may be misread, and the caveat on it.
+        doubts: Pairs of a SimPy entity that may be misread, and the caveat on it.
     """
 
     keys: tuple[str, ...]

@@ -6,6 +6,7 @@ detail.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
 import numpy as np
@@ -13,7 +14,14 @@ import numpy as np
 from foundation_lab.analytics.usage.actors import Actors, Requesters
 from foundation_lab.analytics.usage.history import WITHOUT_SLOTS, Array, History
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.kinds import JOURNEYS, REQUESTS, Work, obstacle_to_derived_work
+from foundation_lab.recording.work.declared.entities import leading_work
+from foundation_lab.recording.work.kinds import (
+    JOURNEYS,
+    REQUESTS,
+    Work,
+    kind_named,
+    obstacle_to_derived_work,
+)
 
 
 class TimeInSystem(NamedTuple):
@@ -33,12 +41,13 @@ def time_in_system(history: History, period: tuple[float, float], actors: Actors
 
     A process that waits for a stock or a container but is not a job counts as an idle worker.
     """
-    spans = history.spans
+    spans, run = history.spans, actors.recording
     lengths = spans.lengths(*period)
     if not actors.is_simpy_model:
-        total = _of_clients(actors.recording, period)
+        total = _of_clients(run, period)
     elif requesters := actors.requesters(spans):
-        total = _of_model(history, period, actors, requesters)
+        declared = (Work(kind_named(name), run) for name in leading_work(run))
+        total = max(_of_model(history, period, actors, requesters), _longest(declared, period))
         lengths *= actors.are_jobs(requesters.of_spans)
     else:
         return TimeInSystem()
@@ -47,9 +56,14 @@ def time_in_system(history: History, period: tuple[float, float], actors: Actors
 
 def _of_clients(run: Recording, period: tuple[float, float]) -> float:
     """Return the time of the journeys, or of the requests if calls are made outside of journeys."""
-    totals = [0.0]
     kinds = [] if obstacle_to_derived_work(run) else [JOURNEYS]
-    for work in (Work(kind, run) for kind in [*kinds, REQUESTS]):
+    return _longest((Work(kind, run) for kind in [*kinds, REQUESTS]), period)
+
+
+def _longest(kinds: Iterable[Work], period: tuple[float, float]) -> float:
+    """Return the largest total time of any one kind of work, since the kinds may overlap."""
+    totals = [0.0]
+    for work in kinds:
         end, duration = work.timings.select("time", "duration").to_numpy().T
         of_open = _within(period, work.unfinished["start"].to_numpy(), np.inf)
         totals.append(np.nansum(_within(period, end - duration, end)) + np.nansum(of_open))

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from foundation_lab.analytics.explore.study import Row
+    from foundation_lab.analytics.explore.subjects import Label
     from foundation_lab.presentation.values import Formatter
 
 
@@ -25,7 +26,7 @@ def headline(rows: Sequence[Row], tail: str, typical: str) -> str:
     name = code(label.name)
     numbers = listed({key: values[key] for key in (tail, typical)}, unit, variant.scope.write)
     if values["error_rate"] == 1:
-        clause = f"no {name} {label.noun} succeeded"
+        clause = f"no {name} {_noun(label)} succeeded"
     elif math.isnan(values[tail]):
         clause = f"{name} has no {label.quantity} values"
     elif len(rows) > 1 and label.quantity and not variant.scope.leads(label):
@@ -63,7 +64,10 @@ def on_late_work(rows: Sequence[Row]) -> str:
 def _counted(rows: Sequence[Row], field: str) -> str:
     counts = []
     for variant, label, values, _ in rows:
-        noun = label.noun.removeprefix(f"{label.name} ")  # a custom event's noun includes its name
-        counted = count_text(values[field], f"{code(label.name)} {noun}")
+        counted = count_text(values[field], f"{code(label.name)} {_noun(label)}")
         counts.append(f"{counted} {variant.phrase}".rstrip())
     return first_few(counts, 3)
+
+
+def _noun(label: Label) -> str:
+    return label.noun.removeprefix(f"{label.name} ")  # a custom event's noun includes its name

@@ -11,7 +11,7 @@ from typing import Any, Final, Literal, NamedTuple
 
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.experiments.cautions.failed_runs import on_doubtful_journeys, on_unjudged_work
+from foundation_lab.experiments.cautions.failed_runs import on_doubtful_entities, on_unjudged_work
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.journeys import wanted_for
@@ -84,8 +84,8 @@ def gate(
         A `Verdicts` object, which is truthy if every run completed and met every objective.
 
     Warns:
-        UserWarning: If a limit applies to the inferred journeys of a SimPy model, and they may not
-            be its time in the system. The verdict stands, even if warnings are errors.
+        UserWarning: If a limit applies to the journeys or spans of a SimPy model, and they may be
+            misread. The verdict stands, even if warnings are errors.
 
     Raises:
         ValueError: If there are no objectives or limits, a scenario has a limit above 1 for a
@@ -131,17 +131,23 @@ def gate(
         until=until,
         **options,
     )
-    _warn_of_doubtful_journeys(results)
+    _warn_of_doubtful_entities(results)
     return Verdicts(results)
 
 
-def _warn_of_doubtful_journeys(results: Results) -> None:
-    """Warn if a limit applies to inferred journeys that may be misread."""
-    limited = {limit.metric.rpartition(".")[0] for limit in results.limits}
+def _warn_of_doubtful_entities(results: Results) -> None:
+    """Warn if a limit applies to SimPy entities that may be misread."""
     (runs,) = results.runs
-    for prefix, doubt in on_doubtful_journeys(runs.finished).items():
-        if any(f"{prefix}.".startswith(f"{whose}.") for whose in limited):
-            warn_without_failing(f"The gate on {results.name} may be unreliable: {doubt}")
+    limited = {limit.metric.rpartition(".")[0] for limit in results.limits}
+    if "" in limited:  # as in ``p99``
+        limited.update(name for run in runs.finished for name in run.declared)
+    doubts = [
+        doubt
+        for prefix, doubt in on_doubtful_entities(runs.finished).items()
+        if any(f"{prefix}.".startswith(f"{whose}.") for whose in limited)
+    ]
+    for doubt in dict.fromkeys(doubts):
+        warn_without_failing(f"The gate on {results.name} may be unreliable: {doubt}")
 
 
 class Observation(NamedTuple):

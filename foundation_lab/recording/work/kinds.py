@@ -2,8 +2,9 @@
 
 Analyses, sweeps and reports ask this module, so that they all describe the same work. The main kind
 is the first that a recording has, in the order of `KINDS`; own events come before the work at
-SimPy's stores, and before the messages of agents. There is one exception: requests that do nothing
-but publish a message take no time, and then the messages are the main work.
+SimPy's stores, and before the messages of agents. There are two exceptions. Requests that only
+publish a message take no time, and then the messages are the main work. And in a plain SimPy model,
+the entities that it declares come first, and its other events last.
 
 The `DERIVED` kinds, such as journeys, regroup that work. They are found only by name.
 """
@@ -40,6 +41,7 @@ from foundation_lab.recording.work import (
     traced_messages,
     visits,
 )
+from foundation_lab.recording.work.declared.entities import leading_work
 from foundation_lab.recording.work.journeys import rows as journey_rows, verdicts
 from foundation_lab.recording.work.overdue import Ended, OpenWork, judge, together
 from foundation_lab.telemetry.event import NAMESPACE
@@ -558,8 +560,14 @@ def _kinds_in(recording: Recording) -> Iterator[Kind]:
         yield MESSAGES
     of_model = [kind for kind in OF_SIMPY_MODELS if is_of_model and has_rows(kind)]
     first = [kind for kind in of_model if not _is_only_at_stores(kind, recording)]
+    own = list(custom_events.own_work_of(recording))
+    if relations_of(whole_run(recording)).is_plain:  # only its entities precede the model's work
+        leading = leading_work(recording)
+        yield from (kind_named(name) for name in own if name in leading)
+        first += [kind for kind in of_model if kind not in first]
+        own = [name for name in own if name not in leading]
     yield from first
-    yield from map(kind_named, custom_events.own_work_of(recording))
+    yield from map(kind_named, own)
     yield from (kind for kind in of_model if kind not in first)
     if coordination.MessageHandled.event_name in counts:
         yield AGENT_MESSAGES

@@ -78,7 +78,10 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     elif not _is_about_a_model(summary):
         card = _without_faults(evidence)
     elif evidence.has_entities:
-        card = evidence.analysis(api.percentiles)._card.without_advice()
+        # Its cautions keep their advice, which is the line that declares the entity.
+        whole = evidence.analysis(api.percentiles)._card
+        card = replace(whole.without_advice(), cautions=whole.cautions)
+        remarks = [card.headline, *remarks] if leading_streams(run) else remarks
     else:
         card = Card("", cautions=list(cautions_on_journeys(run, ()))).without_advice()
     if faults.harms:

@@ -16,7 +16,7 @@ from foundation_lab.simulation.asyncio_loop.finalizers import is_closing_garbage
 from foundation_lab.telemetry.bus import DISABLED, Telemetry
 from foundation_lab.telemetry.context import Main
 from foundation_lab.telemetry.event import Event
-from foundation_lab.telemetry.pattern import as_own_name
+from foundation_lab.telemetry.pattern import valid_own_name
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -111,7 +111,7 @@ class ModelBus(Telemetry):
             return DISABLED
         self._run.catch_up()
         try:
-            own = name if isinstance(name, Event) else as_own_name(name)
+            own = name if isinstance(name, Event) else valid_own_name(name)
             return self._recording_bus.emit_as(emitter, own, measurements, metadata, cause)
         except (TypeError, ValueError) as error:
             self._note(f"an invalid event was not recorded: {error}")

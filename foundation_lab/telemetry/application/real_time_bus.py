@@ -12,7 +12,7 @@ from foundation_lab.telemetry.application.listeners import EMITTING
 from foundation_lab.telemetry.bus import DISABLED, Telemetry
 from foundation_lab.telemetry.context import NO_CAUSE, UNRECORDED, Context, StandIn
 from foundation_lab.telemetry.event import Event
-from foundation_lab.telemetry.pattern import as_own_name, is_own_name
+from foundation_lab.telemetry.pattern import valid_own_name
 from foundation_lab.telemetry.sink import slow_emitter
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ class RealTimeBus(Telemetry):
     ) -> int:
         """Emit an application event. Invalid ones are counted, so that no request fails."""
         try:
-            own = name if isinstance(name, Event) else _own_name(name)
+            own = name if isinstance(name, Event) else valid_own_name(name)
             emitter, event = self._prepared(emitter, own, measurements, metadata, cause)
         except (TypeError, ValueError) as error:
             with EMITTING:
@@ -119,13 +119,6 @@ class RealTimeBus(Telemetry):
 
     def _changed(self) -> None:
         """Keep the fast path disabled, because it takes no lock."""
-
-
-def _own_name(name: EventName) -> EventName:
-    own = as_own_name(name)
-    if own.__class__ is str and not is_own_name(own):
-        raise ValueError(f"{own!r} is not a name like 'shop.order.paid'; put such text in a field")
-    return own
 
 
 class _Clock:

@@ -1,10 +1,12 @@
-"""Two checks for inferred journeys that may not be an entity's time in the system.
+"""Flags the inferred journeys that may not be an entity's time in the system.
 
-They change no journey. They only tell the user to declare the entity; see `entities`.
+A journey may be only a step of an entity, or it may end early. The checks change no journey. They
+only tell the user to declare the entity; see `entities`.
 """
 
 from __future__ import annotations
 
+from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
@@ -15,7 +17,7 @@ from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.entities.arrays import Array, marked, pairs, spread
 from foundation_lab.recording.entities.frames import OK
 from foundation_lab.recording.entities.items import ends_of_items
-from foundation_lab.recording.entities.journeys import roots_of
+from foundation_lab.recording.entities.journeys import journeys, roots_of
 from foundation_lab.recording.entities.links import links_of
 from foundation_lab.recording.entities.tables import (
     PUT,
@@ -26,7 +28,8 @@ from foundation_lab.recording.entities.tables import (
     requests_of,
 )
 from foundation_lab.recording.entities.waits import waits_of
-from foundation_lab.recording.work.declared.entities import declared_work
+from foundation_lab.recording.work.custom_events import own_rows, own_work_of
+from foundation_lab.recording.work.declared.entities import declared_work, leading_work
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -43,6 +46,9 @@ _HOW_TO_DECLARE_ITEMS: Final = (
     f'call {_EVENT} wherever an item leaves, with `outcome="error"` if it is lost'
 )
 
+_SAME_MEAN: Final = 0.01
+"""Equal journeys can still differ a little in their means, as the run cuts off different ones."""
+
 _MOST_NAMED: Final = 3
 _NO_STORE: Final = -1
 
@@ -52,15 +58,52 @@ def doubts_of(run: Recording) -> dict[str, Note]:
     """Return a caveat for each process kind or store whose journeys are in doubt."""
     if run.facts.entities is None:
         return {}
-    declared = first_few(map(code, declared_work(run)), _MOST_NAMED)
-    return {
-        name: Note(doubt.statement, f"see the declared stream {declared}") if declared else doubt
-        for name, doubt in (*_mere_steps(run), *_early_ends(run))
-    }
+    doubts = dict(chain(_contradicted(run), _mere_steps(run), _early_ends(run)))
+    if not (declared := first_few(map(code, declared_work(run)), _MOST_NAMED)):
+        return doubts
+    advice = f"see the declared stream {declared}"
+    return {name: Note(doubt.statement, advice) for name, doubt in doubts.items()}
+
+
+def _contradicted(run: Recording) -> Iterator[tuple[str, Note]]:
+    """Yield the journeys whose mean differs from that of every entity declared with an event.
+
+    Such an event has no breakdown, so the inferred journeys would otherwise stand in for it.
+    """
+    kinds = [own_work_of(run)[name] for name in leading_work(run)]
+    if not kinds or any(work.start is not None for work in kinds):
+        return
+    is_counted = (pl.col("outcome") == "ok") & (pl.col("start") >= (run.facts.warm_up or -np.inf))
+    mean = pl.col("duration").filter(is_counted).mean()
+    declared = np.array([own_rows(run, work).select(mean).item() for work in kinds], float)
+    inferred = journeys(run).group_by("client", maintain_order=True).agg(mean).drop_nulls()
+    for name, value in inferred.iter_rows():
+        if not np.isclose(value, declared, rtol=_SAME_MEAN, atol=0).any():
+            statement = f"the inferred {code(name)} journeys do not match the declared durations"
+            yield name, Note(statement)
 
 
 def _mere_steps(run: Recording) -> Iterator[tuple[str, Note]]:
-    """Yield the process kinds whose journeys may begin after the entity has already waited.
+    """Yield the process kinds whose journeys may be only a step in the life of an entity."""
+    processes, roots = processes_of(run), roots_of(run)
+    roots = roots[roots < len(processes.kind)]
+    reasons = {
+        "runs as a step of a longer process": _steps_of_loops(run, roots),
+        "sometimes starts just as its predecessor ends": _successors(run, roots),
+        "requests no resource": _bare_delays(run, roots),
+    }
+    explained: set[str] = set()
+    for reason, doubted in reasons.items():
+        kinds = (processes.names[kind] for kind in np.unique(processes.kind[doubted]))
+        if names := [name for name in kinds if name not in explained]:
+            explained.update(names)
+            listed = "each of " * (len(names) > 1) + first_few(map(code, names), _MOST_NAMED)
+            statement = f"{listed} {reason}, so it may be only part of the time in the system"
+            yield from dict.fromkeys(names, Note(statement, HOW_TO_DECLARE)).items()
+
+
+def _steps_of_loops(run: Recording, roots: Array) -> Array:
+    """Return the roots whose caller, which is in no journey, also waits elsewhere.
 
     In the loop below, only `repair` ever ends, so it becomes the journey and the wait is lost::
 
@@ -69,38 +112,68 @@ def _mere_steps(run: Recording) -> Iterator[tuple[str, Note]]:
                 yield turn
                 yield env.process(repair(env))
 
-    The same happens, without any recorded wait, if entities queue in a Python list.
+    The caller may also leave its requests to several sub-processes, such as `load` and `dump`.
+    These legs never repeat back to back, unlike the independent jobs of a closed-loop user.
     """
-    processes, links, roots = processes_of(run), links_of(run), roots_of(run)
-    roots = roots[roots < len(processes.kind)]
-    requests = requests_of(run)
-    is_put = requests.action == PUT
-    is_claim = (requests.action >= 0) & ~is_put
+    processes, requests = processes_of(run), requests_of(run)
+    called = roots[processes.is_awaited[roots]]
+    claims = np.flatnonzero(_is_claim(run))[::-1]
+    first_resource = np.full(len(processes.kind), -1)
+    first_resource[requests.process[claims]] = requests.resource[claims]
+
+    legs = called[first_resource[called] >= 0]
+    legs = legs[np.argsort(processes.starter[legs], kind="stable")]
+    earlier, later = legs[:-1], legs[1:]
+    is_pair = processes.starter[earlier] == processes.starter[later]
+    is_repeat = is_pair & (first_resource[earlier] == first_resource[later])
+    has_pairs, has_repeats = (
+        processes.count_by_kind(processes.starter[later[mask]]) > 0 for mask in (is_pair, is_repeat)
+    )
+    is_longer = _requesting_kinds(run) | (has_pairs & ~has_repeats)
+    return np.asarray(called[is_longer[processes.kind[processes.starter[called]]]])
+
+
+def _successors(run: Recording, roots: Array) -> Array:
+    """Return the roots that seem to be called from a waiting list, whose time is in no journey.
+
+    Such a process is started by the source if a server is free. Otherwise, another process of its
+    kind starts it on leaving, with ``env.process(serve(waiting.pop(0)))``.
+    """
+    processes = processes_of(run)
+    kind, starter = processes.kind, processes.starter
+    is_of_source = (kind != kind[starter]) & (starter > 0)
+    has_source = processes.count_by_kind(np.flatnonzero(is_of_source)) > 0
+    is_successor = (kind == kind[starter]) & (processes.start == processes.end[starter])
+    return np.asarray(roots[(is_successor & has_source[kind])[roots]])
+
+
+def _bare_delays(run: Recording, roots: Array) -> Array:
+    """Return the roots whose kind requests nothing and leads to nothing; any queue is unseen."""
+    processes, requests, links = processes_of(run), requests_of(run), links_of(run)
 
     def kinds_of(some: Array) -> Array:
         return np.asarray(processes.count_by_kind(some) > 0)
 
-    # The starter of a root is in no journey, and neither are its waits.
-    claimants = requests.process[is_claim & (requests.process > 0)]
-    follows_request = kinds_of(claimants)[processes.kind[processes.starter[roots]]]
-    is_called_by_customer = kinds_of(roots[follows_request & processes.is_awaited[roots]])
-
     leads_on = kinds_of(roots[links.reach[roots] > links.end[roots]])
     # A lorry that refills a tank has nothing to wait for, unless its starter did that for it.
-    is_read = marked(len(requests.names), requests.resource[is_claim])
-    is_supplier = kinds_of(requests.process[is_put & is_read[requests.resource]])
+    is_read = marked(len(requests.names), requests.resource[_is_claim(run)])
+    is_supplier = kinds_of(requests.process[(requests.action == PUT) & is_read[requests.resource]])
+    follows_request = _requesting_kinds(run)[processes.kind[processes.starter[roots]]]
     is_supplier &= ~kinds_of(roots[follows_request])
-    requests_nothing = kinds_of(roots) & ~(waits_of(run).is_customer | leads_on | is_supplier)
+    is_bare = ~(waits_of(run).is_customer | leads_on | is_supplier)
+    return np.asarray(roots[is_bare[processes.kind[roots]]])
 
-    for kind in np.flatnonzero(is_called_by_customer | requests_nothing):
-        name = processes.names[kind]
-        reason = (
-            "is called by a process whose waits are in no journey"
-            if is_called_by_customer[kind]
-            else "requests no resource"
-        )
-        statement = f"{code(name)} {reason}, so it may be only part of the time in the system"
-        yield name, Note(statement, HOW_TO_DECLARE)
+
+def _requesting_kinds(run: Recording) -> Array:
+    """Return the kinds that make requests themselves, rather than through sub-processes."""
+    claimants = requests_of(run).process[_is_claim(run)]
+    return np.asarray(processes_of(run).count_by_kind(claimants[claimants > 0]) > 0)
+
+
+def _is_claim(run: Recording) -> Array:
+    """Return which requests ask for a slot, an item or an amount."""
+    action = requests_of(run).action
+    return np.asarray((action >= 0) & (action != PUT))
 
 
 def _early_ends(run: Recording) -> Iterator[tuple[str, Note]]:

@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 import simpy
 
-from foundation_lab import lab
+from foundation_lab import lab, telemetry
 from foundation_lab.recording.work.declared.doubts import doubts_of
 from tests.recording.entities.models import Job, arrive, feed, model, use, worker
 from tests.recording.work.declared.models import line, workshop
@@ -96,6 +96,51 @@ def closed_loop_that_requests_in_its_step(env):
     loop_around(env, step)
 
 
+def laps(env, choose):
+    shovel, crusher = simpy.Resource(env), simpy.Resource(env)
+
+    def step(resource):
+        yield from use(env, resource, 1)
+
+    def lorry():
+        for number in range(1000):
+            yield env.process(step([shovel, crusher][choose(number)]))
+            yield env.timeout(2)
+
+    for _ in range(3):
+        env.process(lorry())
+
+
+def laps_whose_legs_are_sub_processes(env):
+    laps(env, lambda number: number % 2)
+
+
+def users_whose_jobs_go_to_either_server(env):
+    laps(env, lambda number: number % 3 == 0)
+
+
+def ships_that_call_the_next_from_a_list(env):
+    berth, waiting = simpy.Resource(env), []
+
+    def step():
+        yield from use(env, berth, 3)
+        if waiting:
+            env.process(waiting.pop(0))
+
+    arrive(env, range(0, 40, 2), lambda: waiting.append(step()) if berth.count else step())
+
+
+def users_that_start_their_own_next_job(env):
+    server = simpy.Resource(env)
+
+    def step():
+        yield from use(env, server, 3)
+        env.process(step())
+
+    env.process(step())
+    env.process(step())
+
+
 def trips_from_a_list(env):
     def step():
         yield env.timeout(2)
@@ -174,6 +219,10 @@ def passengers_of_a_bus_that_needs_a_bay(env):
     ("build", "is_doubted"),
     [
         (step_that_needs_a_tool, True),
+        (laps_whose_legs_are_sub_processes, True),
+        (ships_that_call_the_next_from_a_list, True),
+        (users_whose_jobs_go_to_either_server, False),
+        (users_that_start_their_own_next_job, False),
         (trips_from_a_list, True),
         (trips_that_log_their_end, True),
         (trips_that_return_the_dispatcher_s_fuel, True),
@@ -188,6 +237,34 @@ def test_a_process_is_doubted_only_if_its_wait_may_lie_elsewhere(build, is_doubt
         build(env)
     assert "step" in env.result.work("journeys")["client"]
     assert list(doubts_of(env.result)) == ["step"] * is_doubted
+
+
+def test_steps_with_the_same_doubt_share_one_caveat():
+    def mine():
+        yield env.timeout(5)
+
+    def travel():
+        yield env.timeout(2)
+
+    with model() as env:
+        loop_around(env, mine)
+        loop_around(env, travel)
+    assert list(doubts_of(env.result)) == ["mine", "travel"]
+    assert len([each for each in lab.percentiles(env.result).cautions if "`mine`" in each]) == 1
+    assert len(lab.percentiles(env.result).cautions) == 1
+
+
+@pytest.mark.parametrize("hidden_wait", [0, 0.1])
+def test_journeys_that_differ_from_a_declared_event_are_doubted(hidden_wait):
+    def ship():
+        yield from use(env, berth, 1)
+        telemetry.emit("call", duration=1 + hidden_wait)
+
+    with model() as env:
+        berth = simpy.Resource(env)
+        arrive(env, range(0, 40, 2), ship)
+    assert len(lab.breakdown(env.result).cautions) == bool(hidden_wait)
+    assert not lab.percentiles(env.result).cautions
 
 
 # -- Items -----------------------------------------------------------------------------------------

@@ -134,6 +134,72 @@ def test_a_sweep_measures_the_declared_entity_by_name_and_by_default():
     assert shown[:4] == ["success", "mean", "p99", "mechanic.utilisation"]
 
 
+def two_wards(seed, names=("walk_in", "urgent")):
+    env = simpy.Environment()
+    desk = simpy.Resource(env, 99)
+
+    def patient(name, time):
+        with telemetry.span(name, ward="ab"[int(env.now) % 2]):
+            yield from use(env, desk, time)
+
+    for name, time in zip(names, (1, 9), strict=False):
+        arrive(env, range(0, 1000, time), partial(patient, name, time))
+    return env
+
+
+def test_a_gate_does_not_choose_between_two_declared_entities():
+    with pytest.raises(ValueError, match=r"'walk_in\.p99' or 'urgent\.p99'"):
+        lab.gate(two_wards, at_most={"p99": 5}, **IN_PROCESS)
+    summary = lab.sweep(two_wards, [{}], **IN_PROCESS).summary()
+    means = summary.filter(summary["metric"].str.ends_with(".mean"))
+    assert means["metric", "estimate"].rows() == [("walk_in.mean", 1), ("urgent.mean", 9)]
+
+
+@pytest.mark.parametrize("name", ["patient", "desk", "journeys"])
+def test_a_span_may_be_named_like_something_else(name):
+    run = lab.run(two_wards, until=100, overrides={"names": [name]})
+    assert lab.percentiles(run).frame["p50"][0] == 1
+    stages = lab.breakdown(run).frame
+    assert stages.filter(stream=stages["stream"][0])["slowest"].sum() == 1
+    assert lab.gate(two_wards, overrides={"names": [name]}, at_most={"p99": 1}, **IN_PROCESS)
+
+
+def test_the_declared_entity_is_the_main_work(incident):
+    assert incident.work().equals(incident.work("visit"))
+    before = lab.run(two_wards, until=500, overrides={"names": ["visit"]})
+    assert analytics.what_changed(before, before, by="ward").columns == ("ward",)
+
+
+def test_a_span_that_takes_no_time_leaves_the_main_work_as_it_is():
+    def clerk():
+        while True:
+            yield inbox.get()
+            with telemetry.span("library.call"):
+                pass
+            yield env.timeout(1)
+
+    with model() as env:
+        inbox = simpy.Store(env)
+        env.process(clerk())
+        arrive(env, range(20), lambda: inbox.put(object()))
+    assert env.result.work().equals(env.result.work("queued_items"))
+
+
+@pytest.mark.parametrize(("driving", "is_bottleneck"), [(100, False), (1, True)])
+def test_a_wait_is_a_bottleneck_only_if_it_matters_to_the_declared_entity(driving, is_bottleneck):
+    def lorry(draw):
+        while True:
+            with telemetry.span("trip"):
+                yield env.timeout(draw.uniform(driving, 3 * driving))
+                yield from use(env, station, 5)
+
+    with model(until=3000) as env:
+        station = simpy.Resource(env)
+        for seed in range(25):
+            env.process(lorry(np.random.default_rng(seed)))
+    assert analytics.resource_usage(env.result)["is_bottleneck"].item() == is_bottleneck
+
+
 def test_a_span_on_a_simulation_is_a_metric_but_not_a_default():
     def simulated(seed):
         with lab.record(seed=seed) as runs:
