@@ -183,7 +183,7 @@ class Exchanges:
                     (message["parent"], message["stage"]),
                     (message["type"], message["body"]),
                 )
-                previous = self._scopes.events.get(self._scopes.events[message["opened"]].cause)  # type: ignore[arg-type]
+                previous = self._scopes.events.get(self._scopes.events[message["opened"]].cause)
                 if pending.get(key) == content and previous is not None:
                     yield _wait(message, previous.time, message["start"])
                 pending[key] = content

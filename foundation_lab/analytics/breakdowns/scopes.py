@@ -1,7 +1,7 @@
 """Finds the node whose code emitted each event, in journeys that involve agents.
 
 `Recording.calls` knows nothing of agents, so it takes a call in a message handler for a call of the
-sender. Here, the *scope* of an event is inherited from its cause, and changes at four points:
+sender. Here, the *scope* of an event is inherited from its cause, and changes at these points:
 
     request.started     web            a call opens a scope, and its end closes it
     message_sent        web
@@ -11,7 +11,7 @@ sender. Here, the *scope* of an event is inherited from its cause, and changes a
     message_received    web            but a reply returns to the scope that takes it
     request.finished
 
-The fourth is the session of a coordinator, which opens and closes a scope as a call does.
+The session of a coordinator opens and closes a scope as a call does.
 """
 
 from __future__ import annotations
@@ -79,6 +79,7 @@ class Scopes:
         self._scopes: dict[int | None, _Scope | None] = {}
         self._around: dict[int, _Scope | None] = {}
         self._at_ends: dict[int, _Scope | None] = {}
+        self._outermost: dict[int, _Scope] = {}
         self._attempts: dict[tuple[int, str, int], list[_Scope]] = defaultdict(list)
         self.events: dict[int | None, Event] = {
             event.sequence: event for event in map(Event._make, _rows(recording, origins))
@@ -112,31 +113,32 @@ class Scopes:
             if part.kind.overlapping and part.place == "start"
             for sequence, attempt in recording.frame(name, ["sequence", "attempt"]).iter_rows()
         }
-        inside: dict[int, _Scope] = {}
-        outermost: dict[int, _Scope] = {}
-        for sequence, event in self.events.items():
-            scope = scopes.get(event.cause) or outermost.get(self._origins[sequence])
+        for event in self.events.values():
+            sequence, part = event.sequence, parts.get(event.event)
+            scope = scopes.get(event.cause) or self._outermost.get(int(self._origins[sequence]))
             if event.event not in _OF_THE_NETWORK:
                 self.next_events.setdefault(event.cause, event)
-            if (node := opening.get(sequence)) is not None and not node.get(
-                "has_coordinator", True
-            ):
-                if scope is None:  # no call contains this session, so it stands in for one
-                    outermost[node["origin"]] = _Scope(SESSION, None, node)
-            elif node is not None:
-                scope = inside[node["sequence"]] = _Scope(node["kind"], scope, node)
-                self._around[node["sequence"]] = scope.outer
-            elif (part := parts.get(event.event)) is not None:
-                if part.place == "start":
-                    scope = self._opened(sequence, part.kind, scope, attempts.get(sequence))
-                elif part.place == "end" and sequence in self._nodes:
-                    scope = self._closed(self._nodes[sequence], part.kind, scope)
+            if sequence in opening:
+                scope = self._entered(opening[sequence], scope)
+            elif part is not None and part.place == "start":
+                scope = self._opened(sequence, part.kind, scope, attempts.get(sequence))
             elif (node := self._nodes.get(sequence)) is not None:
-                if node.get("taken_after") is not None:
+                if part is not None and part.place == "end":
+                    scope = self._closed(node, part.kind, scope)
+                elif node.get("taken_after") is not None:
                     scopes[node["received"]] = scope
-                elif node["kind"] == SESSION and sequence in inside:
-                    self._at_ends[sequence], scope = scope, inside[sequence].outer
+                elif node.get("has_coordinator"):
+                    scope = self._around.get(sequence)
             scopes[sequence] = scope
+
+    def _entered(self, node: Node, outer: _Scope | None) -> _Scope | None:
+        """Return the scope that continues from the start of a handler or a session."""
+        self._around[node["sequence"]] = outer
+        if node["kind"] == MESSAGE or node["has_coordinator"]:
+            return _Scope(node["kind"], outer, node)
+        if outer is None:  # no call contains this session, so it stands in for one
+            self._outermost[node["origin"]] = _Scope(SESSION, None, node)
+        return outer
 
     def _opened(
         self, event: int, kind: CallKind, outer: _Scope | None, attempt: int | None

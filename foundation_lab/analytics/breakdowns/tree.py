@@ -76,7 +76,7 @@ class Tree:
             passed.add(node["sequence"])
             earlier = (
                 other
-                for other in self._ended_by(node.get("opened", node["sequence"]))
+                for other in self._ended_by(node.get("opened") or node["sequence"])
                 if other["time"] <= node["start"] + ROUNDING
                 if self._outermost(other)["sequence"] not in passed
             )

@@ -15,14 +15,16 @@ import polars as pl
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.usage.history import Capacities, History, Integral, Steps
 from foundation_lab.analytics.usage.reading import Usage
-from foundation_lab.faults import Hang, LostRequest, LostResponse, Partition, Pause
 from foundation_lab.recording.relays.cache_loads import has_shared_loads, joined_loads
 from foundation_lab.recording.work.journeys.parts import with_origins
 from foundation_lab.telemetry import events as e
 from foundation_lab.telemetry.resource_facts import HOLDING
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.telemetry.event import Event
 
 IN_CALL: Final = "call"
 IN_FAILED_CALL: Final = "failed call"
@@ -36,6 +38,8 @@ _SCHEMA: Final = {
     "only_in": pl.String,
 }
 
+_STOPPING_FAULTS: Final = ("hang", "pause", "lost_request", "lost_response", "partition")
+
 _TIME, _DURATION = pl.col("time"), pl.col("duration")
 
 
@@ -46,7 +50,7 @@ def waits_of(recording: Recording) -> pl.DataFrame:
     A wait that lasts as long as its call has an infinite `time`.
     """
     history = Usage.of(recording).history
-    sources = {
+    sources: dict[type[Event], Callable[[Recording], pl.DataFrame]] = {
         e.rate_limiter.Started: _for_permits,
         e.retry.Backoff: _in_backoffs,
         e.coordination.Waited: _for_agents,
@@ -247,14 +251,13 @@ def _in_faults(recording: Recording) -> pl.DataFrame:
     resuming = [
         fault_id
         for fault_id, kind, parameters in injected.iter_rows()
-        if kind == Pause.kind or (kind == Hang.kind and json.loads(parameters).get("release", True))
+        if kind == "pause" or (kind == "hang" and json.loads(parameters).get("release", True))
     ]
-    kinds = [fault.kind for fault in (Hang, Pause, LostRequest, LostResponse, Partition)]
     resumes = pl.col("fault_id").is_in(resuming)
     cleared = recording.frame(e.fault.Cleared, ["fault_id", "time"]).filter(resumes)
     return (
         recording.frame(e.fault.Struck, ["sequence", "service", "time", "fault_id", "kind"])
-        .filter(pl.col("kind").is_in(kinds))
+        .filter(pl.col("kind").is_in(_STOPPING_FAULTS))
         .rename({"time": "start"})
         .join(cleared, on="fault_id", how="left", maintain_order="left")
         .select(
