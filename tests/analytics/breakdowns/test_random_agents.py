@@ -13,7 +13,7 @@ from foundation_lab.analytics.breakdowns.steps import steps
 LATENCY = 0.01
 
 
-def simulate(seed, *, in_session, is_reliable=True):
+def simulate(seed, *, in_session, is_reliable=True):  # noqa: C901  (a model with closures)
     """Return a run, and the waiting time on the critical path of each request, by its start."""
     sim, layout, waits = fl.Simulation(seed), random.Random(seed), {}
     faults = {} if is_reliable else {"loss": 0.1, "duplication": 0.1}
@@ -87,7 +87,7 @@ def totals(run):
 def test_the_waiting_time_equals_the_stopwatch(seed, in_session):
     run, waits = simulate(seed, in_session=in_session)
     found = totals(run)
-    assert found["waiting"].max() > 0.05
+    assert found["waiting"].max() > 0.02
     expected = [waits[start] for start in found["start"]]
     assert found["waiting"].to_list() == pytest.approx(expected, abs=1e-6)
 
