@@ -51,14 +51,14 @@ class Office:
         self.sim.call_at(9, lambda: self.network.partition([["desk"], [name]]))
         self.sim.call_at(until, self.network.heal)
 
-    def run(self, exchange, *, in_session=False):
+    def run(self, exchange, *, in_session=False, host=lambda sim, submit: submit):
         def submit():
             session = PeerSession(self.desk, "review") if in_session else None
             yield from exchange(session)
             if session:
                 session.complete()
 
-        requesting(self.sim, submit, at=[10])
+        requesting(self.sim, host(self.sim, submit), at=[10])
         self.sim.run(until=100)
         return self.sim.recording
 
@@ -342,6 +342,37 @@ def test_a_session_does_not_change_the_split(model, in_session):
     assert (waiting if isinstance(true_waits, dict) else sum(waiting.values())) == true_waits
     assert sum(service.values()) == true_service
     assert not unseparated(run)
+
+
+def in_a_server(sim, submit):
+    return fl.Server(sim, "api").endpoint(lambda _: submit(), "get")
+
+
+def in_a_consumer(sim, submit):
+    jobs = consumed(sim, "jobs", lambda _: submit(), visibility_timeout=99)
+    return lambda: jobs.publish(1)
+
+
+def in_a_coroutine(sim, submit):
+    async def call():
+        await asyncio.gather(sim.do(submit()))
+
+    return call
+
+
+def in_another_process(sim, submit):
+    limit = fl.Timeout(sim, "limit", 99, "ghost")
+    return lambda: limit.call(submit)
+
+
+@pytest.mark.parametrize("in_session", [False, True])
+@pytest.mark.parametrize("host", [in_a_server, in_a_consumer, in_a_coroutine, in_another_process])
+@pytest.mark.parametrize("model", [nested_requests, fan_out_to_all, two_lost_tries])
+def test_the_sender_may_run_anywhere(model, host, in_session):
+    office = Office()
+    exchange, _, true_service = model(office)
+    _, service = split(office.run(exchange, in_session=in_session, host=host))
+    assert sum(service.values()) == true_service
 
 
 @pytest.mark.parametrize(
