@@ -465,14 +465,17 @@ def test_replies_after_the_end_of_a_session_are_not_awaited():
 
 
 def test_a_handler_may_end_the_session_before_it_replies():
-    def finish(agent, message):
+    def behave(agent, message):
         message.session.complete()
+        yield from db.request()
         agent.reply(message)
 
     office = Office()
-    office.hire("a", backlog=3, then=finish)
+    db = fl.Backend(office.sim, "db", service_time=4)
+    office.occupy(db.request)
+    office.agents.register("a", behaviour=behave)
     run = office.run(ask(office, "a"), in_session=True)
-    assert split(run) == ({"a": 3}, {"review": 3, "web": 1})
+    assert split(run) == ({"db": 3}, {"review": 5, "web": 1})
 
 
 @pytest.mark.parametrize("in_session", [False, True])

@@ -98,6 +98,16 @@ def test_a_limit_is_the_origin_of_its_own_failures(make):
     assert {service for service, _ in roots(run)} == {"own"}
 
 
+def test_a_wait_that_a_timeout_cuts_short_is_not_the_origin():
+    sim = fl.Simulation()
+    stages = fl.pipeline(
+        fl.Timeout(sim, "limit", 1),
+        fl.Bulkhead(sim, "bulkhead", max_concurrent=1),
+        fl.ConnectionManager(sim, "pool", size=1, min_idle=0, connect_time=5),
+    )
+    assert roots(run_of(sim, lambda: stages.call(lambda: 1))) == [("limit", "TimedOut")]
+
+
 def test_a_balancer_and_an_operation_pass_on_the_failure_of_a_host():
     sim = fl.Simulation()
     balancer = fl.LoadBalancer(sim, "lb", [broken(sim)])
