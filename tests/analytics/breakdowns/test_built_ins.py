@@ -388,6 +388,19 @@ def hang_of_a_custom_service(sim):
     return call, {"printer": 5}, {"printer": 2}
 
 
+class Spooler(fl.CustomService):
+    def main(self):
+        while True:
+            job, *_ = yield from self.wait_for_jobs()
+            yield from self.work(2, jobs=[job])
+            job.finish()
+
+
+@model()
+def declared_jobs_in_a_fan_out(sim):
+    return three_at_once(sim, Spooler(sim, "spooler").request), {"spooler": 4}, {"spooler": 2}
+
+
 # -- Queues ----------------------------------------------------------------------------------------
 
 
