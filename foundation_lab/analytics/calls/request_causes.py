@@ -79,6 +79,7 @@ def explain_call(recording: Recording, sequence: int) -> Account:
     children = by_parent(calls.with_columns(pl.col("duration").fill_null(0)))
 
     chain = _failure_chain(calls, are_simulated=not recording.facts.files)
+    chain = _without_relays(recording, chain)
     origin = chain[-1]
     failed = [call for call in calls[1:].to_dicts() if call["outcome"] in FAILED]
     context = (
@@ -136,6 +137,17 @@ def _failure_chain(calls: pl.DataFrame, *, are_simulated: bool) -> list[Row]:
     return chain
 
 
+def _without_relays(recording: Recording, chain: list[Row]) -> list[Row]:
+    """End a chain at its origin. If that is outside it, the last call gets its `root`."""
+    if recording.facts.files or len(chain) == 1:
+        return chain
+    last = recording.calls.filter(sequence=chain[-1]["sequence"]).row(0, named=True)
+    services = [call["service"] for call in reversed(chain)]
+    if last["root_service"] in services:
+        return chain[: len(chain) - services.index(last["root_service"])]
+    return [*chain[:-1], chain[-1] | {"root": (last["root_service"], last["root_error"])}]
+
+
 def _awaited(call: Row, children: Children) -> Row | None:
     """Return the innermost call that was in progress when a call gave up."""
     found = call
@@ -168,6 +180,10 @@ def _main_sentence(recording: Recording, chain: list[Row], children: Children) -
     text += f" at {recording.clock.text(request['time'])}"
     if request["duration"]:
         text += f", {duration_text(request['duration'])} after it began"
+    if "root" in origin:
+        service, error = origin["root"]
+        source = "whose origin is not recorded" if service is None else f"from '{service}'"
+        return f"{text}, after {_name(origin)} passed on {error or 'a failure'} {source}."
     if origin is not request:
         link = "because" if all(call["passes_on"] for call in chain[:-1]) else "after"
         text += f", {link} {_ending_text(origin, known_error=request['error'])}"

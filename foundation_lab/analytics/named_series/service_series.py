@@ -124,7 +124,9 @@ def _simulated_calls(recording: Recording, history: History) -> pl.DataFrame:
     failed_by_agents = pl.col("sequence").is_in(
         fatal_sessions(recording, calls)["parent"].implode()
     )
-    rows = _with_outcomes(calls, parents).with_columns(pl.col("is_excused") | failed_by_agents)
+    rows = _with_outcomes(calls, parents).with_columns(
+        pl.col("is_excused") | failed_by_agents | _passed_on(recording)
+    )
     rows = rows.select(
         *_OF_CALLS,
         "time",
@@ -140,6 +142,15 @@ def _simulated_calls(recording: Recording, history: History) -> pl.DataFrame:
         "time", service="service_id", works=False, is_refusal=True
     )
     return pl.concat([rows, denials], how="diagonal")
+
+
+def _passed_on(recording: Recording) -> pl.Expr:
+    """Return whether a call failed because of another service, as a job of a main loop may."""
+    if custom_service.Finished.event_name not in recording.counts:
+        return pl.lit(value=False)
+    calls = recording.calls.filter(kind=custom_service.CALLS.name)
+    is_foreign = (pl.col("outcome") != "ok") & pl.col("root_service").ne_missing(pl.col("service"))
+    return pl.col("sequence").is_in(calls.filter(is_foreign)["sequence"].implode())
 
 
 def _never_started(recording: Recording) -> pl.Expr:

@@ -6,7 +6,7 @@ import polars as pl
 import pytest
 
 import foundation_lab as fl
-from foundation_lab import agents, lab, services
+from foundation_lab import agents, analytics, lab, services
 from tests.recording.work.journeys.models import consumed, fail_after, requesting
 
 FROM_DB = ("db", "BackendError")
@@ -335,3 +335,29 @@ def test_a_vote_that_loses_its_voter_to_a_backend():
     assert roots(run_of(sim, lambda: chair.coordinate(["voter"], vote, timeout=50).wait())) == [
         FROM_DB
     ]
+
+
+# -- Readers ---------------------------------------------------------------------------------------
+
+
+def explanation(run):
+    return analytics.causes(run, run.requests["correlation_id"][-1])["detail"][-1]
+
+
+def test_an_explanation_names_the_origin_of_a_shared_load():
+    assert "'db'" in explanation(shared_load(at=[0, 1]))
+
+
+def test_an_explanation_does_not_blame_a_wrapper():
+    sim = fl.Simulation()
+    relay = fl.Bulkhead(sim, "relay", max_concurrent=1)
+    text = explanation(run_of(sim, lambda: relay.call(lambda: fail_after(sim, 1))))
+    assert "relay" not in text.split(". ")[0]
+
+
+def test_a_main_loop_has_no_own_errors_if_its_backend_fails():
+    sim = fl.Simulation()
+    run = run_of(sim, Batcher(sim, broken(sim).request, pass_on).request, at=[0, 1])
+    series = analytics.time_series(run, window=10).filter(subject="batcher")
+    assert series.filter(measure="errors")["value"].max() == 1
+    assert series.filter(measure="own errors")["value"].max() == 0
