@@ -7,6 +7,19 @@ from typing import Final
 import polars as pl
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING
+from foundation_lab.presentation.prose import Note, code
+
+UNDECLARED_JOBS: Final = "undeclared jobs"
+"""A custom service does not say which jobs it is working on."""
+
+PLAIN_EVENT: Final = "plain event"
+"""A SimPy process waited for an event, which may end a queue as well as another's work."""
+
+CALL_OF_PROCESS: Final = "call of process"
+"""A SimPy process called a service outside any request, so the call cannot be followed."""
+
+UNSEEN_SIGNAL: Final = "unseen signal"
+"""A message was handled during its sender's self time, which may have been a wait for it."""
 
 HELD_REQUEST: Final = "held request"
 """An agent kept a request, and replied later from other work, such as its main loop."""
@@ -24,17 +37,63 @@ BATCH: Final = "batch"
 """A worker acknowledged several messages at once, and may have waited for its batch to fill."""
 
 
+_CAUSES_AND_REMEDIES: Final = {
+    UNDECLARED_JOBS: (
+        "it does not record when it starts a job",
+        "use `self.work(seconds, jobs=[job])` to separate them",
+    ),
+    PLAIN_EVENT: (
+        "a process waits for a plain event there",
+        (
+            'mark the entity with `with telemetry.span("entity"):`, and each wait inside it with '
+            '`with telemetry.span("entity.wait"):`'
+        ),
+    ),
+    CALL_OF_PROCESS: (
+        "SimPy processes call services outside any request",
+        'start each entity with `sim.process(request(sim, "entity", function))`',
+    ),
+    UNSEEN_SIGNAL: (
+        "it may have waited for a message that it sent to an agent",
+        "if it does, use `agent.request` and reply from the handler",
+    ),
+    HELD_REQUEST: (
+        "an agent keeps a request and replies later",
+        "reply from the handler to separate them",
+    ),
+    UNKNOWN_TIMEOUT: (
+        "it is unknown when a request to an agent timed out",
+        "wrap the request in a `Timeout` to separate them",
+    ),
+    UNFINISHED_HANDLER: ("a handler crashed or never ended", ""),
+    TIMER_OR_WORK: (
+        "a timer or another process ends the session",
+        "for a deadline, use `PeerSession(..., timeout=)`",
+    ),
+    BATCH: (
+        "a worker may hold messages until its batch is full",
+        "batch in a `CustomService`, with `self.work(seconds, jobs=batch)`",
+    ),
+}
+
+
+def caveat_on(stage: str, reason: str) -> Note:
+    """Return the caveat for one of the `unseparated_stages`."""
+    cause, remedy = _CAUSES_AND_REMEDIES[reason]
+    return Note(
+        f"waiting and service at {code(stage)} cannot be separated, because {cause}", remedy
+    )
+
+
 def unseparated_stages(steps: pl.DataFrame) -> dict[str, str]:
     """Return the stages whose time may be in the wrong phase, each with its main reason.
 
     Args:
-        steps: The steps of some journeys. Those of SimPy entities have no doubts.
+        steps: The steps of some journeys, with the column `doubt`.
 
     Returns:
         One of this module's constants for each such stage, the longest doubtful time first.
     """
-    if "doubt" not in steps.columns:
-        return {}
     length = pl.col("time") - pl.col("start")
     totals = (
         steps.filter(pl.col("doubt").is_not_null(), length > 2 * ROUNDING)

@@ -189,6 +189,12 @@ class Exchanges:
                 pending[key] = content
 
 
+def is_queued_one_way(message: Node) -> bool:
+    """Return whether a message waited in a mailbox, and is no request, reply or session message."""
+    is_one_way = message["type"] != _REQUEST and message["taken_after"] is None
+    return is_one_way and message["session"] is None and _has_waited(message)
+
+
 def _continuations(node: Node, children: list[Node]) -> list[float]:
     """Return the instants at which the code of a node ran, although none of its calls ended."""
     instants, explained = {node["time"]}, set()

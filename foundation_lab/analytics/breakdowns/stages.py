@@ -10,6 +10,12 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.breakdowns import steps as of_services
+from foundation_lab.analytics.breakdowns.doubts import (
+    CALL_OF_PROCESS,
+    PLAIN_EVENT,
+    caveat_on,
+    unseparated_stages,
+)
 from foundation_lab.analytics.breakdowns.selection import chosen_streams
 from foundation_lab.analytics.explore import subjects
 from foundation_lab.analytics.explore.journey_cautions import doubts_about
@@ -21,7 +27,6 @@ from foundation_lab.presentation.values import SECONDS, SHARE, TEXT
 from foundation_lab.recording.entities import steps as of_entities
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.custom_services import undeclared_services
 from foundation_lab.recording.work.declared import span_steps
 from foundation_lab.recording.work.kinds import DERIVED, JOURNEYS, REQUESTS, has_entities, work_of
 
@@ -61,7 +66,7 @@ class Stages(NamedTuple):
         unfinished: The number of journeys in flight.
         older: How many of those are already old enough to fall in the slowest band.
         successes: The number of successful journeys.
-        mixed_stages: The caveat for each stage that has such time.
+        mixed_stages: The main reason for each stage that has such time.
         doubts: The caveat, by entity, if the inferred journeys may be misread.
     """
 
@@ -124,11 +129,11 @@ def _with_doubts(study: Study[Any], every: Sequence[Stages]) -> Study[Any]:
 
 
 def _on_mixed_time(rows: Sequence[Row], every: Sequence[Stages]) -> Iterator[str]:
-    """Yield a caveat for each stage whose service time may include a notable wait."""
-    caveats = {stage: text for stages in every for stage, text in stages.mixed_stages.items()}
+    """Yield a caveat for each stage that has a notable time in an uncertain phase."""
+    reasons = {stage: why for stages in every for stage, why in stages.mixed_stages.items()}
     for row in rows:
         if max(row.values[f"{band}_mixed_share"] for band in BANDS) >= NEGLIGIBLE:
-            yield caveats[row.values["stage"]]
+            yield caveat_on(row.values["stage"], reasons[row.values["stage"]])
 
 
 def _on_unfinished(variant: Variant[Any], label: Label, seeds: Sequence[Stages]) -> Iterator[str]:
@@ -150,26 +155,24 @@ def _stages(stream: Stream, source: Source) -> Stages:
     slow = chosen.filter(band="slowest")["duration"].to_numpy()
     ages = subject.work.wait[subject.work.is_open]
     older = int(np.sum(ages > slow.min())) if len(slow) else len(ages)
-    steps, mixed_stages = _steps(stream, chosen)
+    steps = _steps(stream, chosen)
+    mixed_stages = unseparated_stages(steps)
     doubts = doubts_about(stream.recording, [stream])
     times = _means(steps, chosen)
     return Stages(times, is_sampled, len(ages), older, len(journeys), mixed_stages, doubts)
 
 
-def _steps(stream: Stream, journeys: pl.DataFrame) -> tuple[pl.DataFrame, dict[str, str]]:
-    """Return the steps with the column `is_mixed`, and the caveat for each stage that has any."""
+def _steps(stream: Stream, journeys: pl.DataFrame) -> pl.DataFrame:
+    """Return the steps of some journeys, with a `doubt` wherever their phase is uncertain."""
     run = whole_run(stream.recording)
     if stream.kind == JOURNEYS and not has_entities(run):
-        steps = of_services.steps(run, journeys)
-        caveats = {name: wording.on_undeclared_jobs(name) for name in undeclared_services(run)}
-        is_mixed = pl.col("stage").is_in(list(caveats)) & ~pl.col("is_waiting")
-        return steps.with_columns(is_mixed=is_mixed), caveats
+        return of_services.steps(run, journeys)
     steps = (of_entities if stream.kind in DERIVED.values() else span_steps).steps(run, journeys)
     if any(work.kind == REQUESTS for work in work_of(run)):  # its processes call services
-        steps = steps.with_columns(is_mixed=~pl.col("is_waiting"))
-        return steps, dict.fromkeys(steps["stage"].unique(), wording.ON_CALLS_OF_PROCESSES)
-    stages = steps.filter("is_mixed")["stage"].unique()
-    return steps, {stage: wording.on_plain_events(stage) for stage in stages}
+        return steps.with_columns(
+            doubt=pl.when(~pl.col("is_waiting")).then(pl.lit(CALL_OF_PROCESS))
+        )
+    return steps.with_columns(doubt=pl.when("is_mixed").then(pl.lit(PLAIN_EVENT)))
 
 
 def _ranks(count: int, low: float, high: float) -> np.ndarray:
@@ -192,6 +195,7 @@ def _sample(band: pl.DataFrame) -> pl.DataFrame:
 def _means(steps: pl.DataFrame, journeys: pl.DataFrame) -> pl.DataFrame:
     length = pl.col("time") - pl.col("start")
     phase = pl.when("is_waiting").then(pl.lit("waiting")).otherwise(pl.lit("service"))
+    is_mixed = pl.col("doubt").is_not_null()
     visit, weighted = pl.col("first_visit").rank("dense"), length * pl.col("weight")
     return (
         steps.hstack(journeys["band", "weight"][steps["journey"]])
@@ -201,10 +205,7 @@ def _means(steps: pl.DataFrame, journeys: pl.DataFrame) -> pl.DataFrame:
         .group_by("stage", phase=phase, maintain_order=True)
         .agg(
             *(weighted.filter(band=band).sum().alias(band) for band in BANDS),
-            *(
-                weighted.filter("is_mixed", band=band).sum().alias(f"{band}_mixed")
-                for band in BANDS
-            ),
+            *(weighted.filter(is_mixed, band=band).sum().alias(f"{band}_mixed") for band in BANDS),
             pl.mean("position"),
         )
     )

@@ -45,8 +45,12 @@ def steps(recording: Recording, journeys: pl.DataFrame) -> pl.DataFrame:
         is_own = step["is_waiting"] or step["stage"] in undeclared
         return step["stage"] if is_own else step.get("shown_as", step["stage"])
 
+    def doubt(step: Node) -> object:
+        is_undeclared = step["stage"] in undeclared and not step["is_waiting"]
+        return doubts.UNDECLARED_JOBS if is_undeclared else step.get("doubt")
+
     found = [
-        (number, stage(step), step["is_waiting"], step["start"], step["time"], step.get("doubt"))
+        (number, stage(step), step["is_waiting"], step["start"], step["time"], doubt(step))
         for number, journey in enumerate(journeys.iter_rows(named=True))
         for step in paths.of_journey(journey)
     ]
@@ -122,7 +126,9 @@ class _Paths:
             elif step["kind"] == SESSION and step["sequence"] != key:
                 yield from self._of_session(step)
             else:
-                yield step
+                yield from _around_messages(
+                    step, self._tree.queued_messages.get(step["sequence"], [])
+                )
 
     def _of_exchange(self, exchange: Node, waiter: Node) -> Iterator[Node]:
         span = waiter | {"start": exchange["start"], "time": exchange["time"]}
@@ -155,6 +161,23 @@ def _in_session(session: Node, found: Iterable[Node]) -> Iterator[Node]:
             yield step | {"shown_as": session["stage"], "doubt": doubts.TIMER_OR_WORK}
         else:
             yield step | {"shown_as": session["stage"]}
+
+
+def _around_messages(step: Node, messages: list[Node]) -> Iterator[Node]:
+    """Yield a step, doubting the part in which a message that it had sent was in a mailbox.
+
+    The sender may have waited on a plain event that the handler set, and then worked for a while.
+    Or it may have been working all along. The events are the same in both cases.
+    """
+    now = step["time"]
+    for message in sorted(messages, key=lambda each: -each["began"]):
+        is_within = step["start"] <= message["arrived"] and message["time"] <= step["time"]
+        if is_within and message["arrived"] < now and not step["is_waiting"]:
+            began = min(message["began"], now)
+            yield step | {"start": began, "time": now}
+            yield step | {"start": message["arrived"], "time": began, "doubt": doubts.UNSEEN_SIGNAL}
+            now = message["arrived"]
+    yield step | {"time": now}
 
 
 def _after_handling(message: Node, now: float) -> Node:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import polars as pl
 
 from foundation_lab.analytics.breakdowns import doubts, nodes
-from foundation_lab.analytics.breakdowns.exchanges import Exchanges
+from foundation_lab.analytics.breakdowns.exchanges import Exchanges, is_queued_one_way
 from foundation_lab.analytics.breakdowns.nodes import MESSAGE, SESSION, Node, as_wait
 from foundation_lab.analytics.breakdowns.scopes import Scopes
 from foundation_lab.analytics.breakdowns.waits import IN_FAILED_CALL, waits_of
@@ -36,6 +36,7 @@ class Tree:
         children: What each node may have waited for, keyed by its `sequence`. That is never a
             message, but may be an exchange of messages.
         sessions: The `sequence` of each session.
+        queued_messages: The one-way messages of each node that had to wait in a mailbox.
     """
 
     def __init__(self, recording: Recording, origins: pl.Series) -> None:
@@ -45,6 +46,7 @@ class Tree:
         self._by_anchor: dict[int, list[Node]] = defaultdict(list)
         self._by_origin: dict[int, list[Node]] = defaultdict(list)
         self.sessions: list[int] = []
+        self.queued_messages: dict[int | None, list[Node]] = defaultdict(list)
         self._add(nodes.call_nodes(recording, self.calls))
         of_agents = self._add_agents(recording, origins)
 
@@ -130,6 +132,8 @@ class Tree:
         by_number = {session["number"]: session for session in sessions}
         for message in messages:
             _join_session(message, by_number.get(message["number"]))
+            if is_queued_one_way(message):
+                self.queued_messages[message["parent"]].append(message)
         # Callers end last, so a call in a handler gets the name that the handler has by then.
         for call in sorted(own, key=lambda node: -node["sequence"]):
             self._inherit_name(call)

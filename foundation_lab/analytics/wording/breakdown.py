@@ -1,23 +1,18 @@
-"""The headline, footer and caveats for `lab.breakdown`."""
+"""The headline, footer and caveat for `lab.breakdown`."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from foundation_lab.analytics.wording.phrases import with_variant
 from foundation_lab.formatting import count_text, share_text
-from foundation_lab.presentation.prose import Note, code
+from foundation_lab.presentation.prose import code
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.explore.study import Row, Variant
     from foundation_lab.analytics.explore.subjects import Label
-
-ON_CALLS_OF_PROCESSES: Final = Note(
-    "calls from SimPy processes to services are shown as service, including any waits within them",
-    'start each entity with `sim.process(request(sim, "entity", function))` to separate them',
-)
 
 
 def headline(rows: Sequence[Row]) -> str:
@@ -39,25 +34,6 @@ def footer(sample_size: int | None) -> list[str]:
     """Explain the typical and slowest bands."""
     bands = "means of successful journeys: typical is p40 to p60, slowest is the top 5 %"
     return [bands if sample_size is None else f"{bands}; up to {sample_size} are sampled from each"]
-
-
-def on_undeclared_jobs(service: str) -> str:
-    """Return the caveat for a custom service that does not say which jobs it is working on."""
-    return Note(
-        f"{code(service)} does not record when it starts a job, so its waiting and service cannot "
-        "be separated, and both are shown as service",
-        "use `self.work(seconds, jobs=[job])` to separate them",
-    )
-
-
-def on_plain_events(stage: str) -> str:
-    """Return the caveat for a stage in which a SimPy process waits for a plain event."""
-    return Note(
-        f"the service time at {code(stage)} includes waits for plain events, in which waiting and "
-        "service cannot be separated",
-        'mark the entity with `with telemetry.span("entity"):`, and each wait inside it with '
-        '`with telemetry.span("entity.wait"):`',
-    )
 
 
 def on_unfinished(variant: Variant[Any], label: Label, unfinished: int, count: int) -> str:

@@ -341,7 +341,8 @@ def test_a_session_does_not_change_the_split(model, in_session):
     waiting, service = split(run)
     assert (waiting if isinstance(true_waits, dict) else sum(waiting.values())) == true_waits
     assert sum(service.values()) == true_service
-    assert not unseparated(run)
+    # Its events are those of a sender that waits for the handler on a plain event.
+    assert bool(unseparated(run)) == (model is fire_and_forget and not in_session)
 
 
 def in_a_server(sim, submit):
@@ -653,3 +654,19 @@ def test_the_split_is_the_same_after_loading_and_in_a_period(tmp_path):
     run = office.run(exchange, in_session=True)
     run.save(tmp_path / "run")
     assert split(lab.load(tmp_path / "run")) == split(run.between(5, 11)) == split(run)
+
+
+@pytest.mark.parametrize(("backlog", "delay"), [(4, 9), (0, 9), (4, 3)])
+def test_a_queued_message_within_a_delay_is_unseparated(backlog, delay):
+    office = Office()
+    office.hire("clerk", backlog=backlog, then=lambda agent, message: None)
+
+    def exchange(_session):
+        office.desk.send("clerk", "notice")
+        yield delay
+
+    run = office.run(exchange)
+    is_doubted = (backlog, delay) == (4, 9)
+    assert unseparated(run) == ({"web": doubts.UNSEEN_SIGNAL} if is_doubted else {})
+    assert len(lab.breakdown(run).cautions) == is_doubted
+    assert sum(time for phase in split(run) for time in phase.values()) == max(delay, 3 + backlog)

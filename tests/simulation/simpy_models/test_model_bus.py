@@ -108,6 +108,18 @@ def test_each_environment_gets_its_own_events_even_if_one_runs_inside_another():
     assert simulated.counts["inner"] == 1
 
 
+def test_a_model_inside_a_running_simulation_gets_its_own_events():
+    def record():
+        with lab.record() as runs:
+            haulage(simpy.Environment()).run()
+        found.extend(trips(runs[0]))
+
+    outer, found = Simulation(), []
+    outer.call_in(1, record)
+    outer.run()
+    assert found == TRIPS
+
+
 def test_a_callback_can_emit():
     with lab.record() as runs:
         env = simpy.Environment(initial_time=10)

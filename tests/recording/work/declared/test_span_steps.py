@@ -43,6 +43,22 @@ def test_each_lap_of_a_looping_process_has_its_own_waits(make):
     ]
 
 
+def test_consecutive_steps_in_one_stage_are_merged():
+    def polish():
+        yield env.timeout(2)
+
+    def car():
+        with telemetry.span("wash"), bay.request() as turn:
+            yield turn
+            yield env.timeout(1)
+            yield env.process(polish())
+
+    with model() as env:
+        bay = simpy.Resource(env)
+        arrive(env, [5], car)
+    assert paths(env.result, "wash") == [["bay 5-8"]]
+
+
 def test_what_began_before_the_span_counts_within_it():
     def prepare():
         yield from use(env, oven, 3)
@@ -166,7 +182,7 @@ def test_a_process_that_calls_a_service_is_declined():
     with model(make=Simulation) as sim:
         door, db = simpy.Resource(sim, 9), Backend(sim, "db", service_time=2)
         arrive(sim, range(10), customer)
-    assert len(lab.breakdown(sim.result).cautions) == 1
+    assert any("`customer`" in caution for caution in lab.breakdown(sim.result).cautions)
 
 
 def test_the_breakdown_of_a_span_adds_up_to_the_waits_at_its_resource():
