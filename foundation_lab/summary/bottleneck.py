@@ -26,11 +26,13 @@ if TYPE_CHECKING:
 
 _ROLES: Final = {POOL: "a pool", QUEUE: "a queue of jobs", STOCK: "a stock of goods"}
 
+_NO_STAFF: Final[Mapping[str, Staff]] = {}
+
 _MOST_STORES: Final = 4
 """The stores whose roles a sentence gives; a model may have one for each customer."""
 
 
-def finding(summary: Summary, staff: Mapping[str, Staff]) -> tuple[str, bool]:
+def finding(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> tuple[str, bool]:
     """Return the opening sentence for a SimPy model, and whether it reports trouble."""
     run, resources = summary.run, summary.model_resources
     if run.warm_up is not None and run.warm_up >= run.end:
@@ -60,7 +62,7 @@ def finding(summary: Summary, staff: Mapping[str, Staff]) -> tuple[str, bool]:
     return "; ".join(parts + _other_backlogs(summary) + reservation), is_trouble
 
 
-def evidence(summary: Summary, staff: Mapping[str, Staff]) -> list[tuple[str, str]]:
+def evidence(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> list[tuple[str, str]]:
     """Return what the opening sentence rests on, as headings and sentences."""
     lines = []
     served = _served(summary)
@@ -86,7 +88,7 @@ def evidence(summary: Summary, staff: Mapping[str, Staff]) -> list[tuple[str, st
     return lines + [("Note", f"{note}.") for note in summary.imported]
 
 
-def among_services(summary: Summary, staff: Mapping[str, Staff]) -> str | None:
+def among_services(summary: Summary, staff: Mapping[str, Staff] = _NO_STAFF) -> str | None:
     """Return the bottleneck of a run in seconds with its figures, or why it is unknown."""
     found = summary.bottleneck
     resources: list[ServiceUsage | ModelResource] = [*summary.usage, *summary.model_resources]

@@ -197,9 +197,9 @@ def test_waits_for_plain_events_count_from_the_warm_up():
         (
             stores.overloaded,
             (
-                "The bottleneck is it (a queue): taken items waited 24.5 time units on average "
-                "(p95 46.5), 50 still waiting at the end; the waits that it causes make up 96.2 % "
-                "of the time in the system."
+                "The bottleneck is the worker that takes from it (worker, 100 % busy): taken items "
+                "waited 24.5 time units on average (p95 46.5), 50 still waiting at the end; the "
+                "waits that it causes make up 96.2 % of the time in the system."
             ),
             "it is a queue of jobs",
             "100 items, 50 still waiting",

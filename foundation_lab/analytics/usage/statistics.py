@@ -121,7 +121,7 @@ def with_figures_of_roles(
         has_role = history.in_role(role)[resource]
         for name, name_of_slots in names.items():
             if name_of_slots in of_slots:
-                known = figures.get(name, np.nan)
+                known = combined.get(name, np.nan)
                 combined[name] = np.where(has_role, of_slots[name_of_slots], known)
     return combined
 

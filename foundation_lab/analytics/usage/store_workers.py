@@ -206,16 +206,20 @@ def _polls(recording: Recording, gets: Array, busy: _Periods) -> Array:
     in_vain = gets[~requests.is_granted[gets]]
     process = np.append(items.taker[item], requests.principal[in_vain])
     time = np.append(looked, requests.answered[in_vain])
-    last = Timeline(items.taker[taken], items.left[taken], taken)
-    held = last.before(process, np.nextafter(time, np.inf))
+    takes = Timeline(items.taker[taken], items.left[taken], taken)
+    held = takes.before(process, np.nextafter(time, np.inf))
     has_items = (held >= 0) & (handling_of(recording).done[held] > time)
     sleeps_empty_handed = marked(size, process[busy.contain(process, time) & ~has_items])
 
-    # A worker that has never waited in a get is either always busy, or checks before it asks. If it
-    # was always busy, it asked as soon as it started, and had no reason to look at the store.
+    # A worker that has never waited in a get is either always busy, or checks before it asks. The
+    # latter is likely if it did not ask as soon as it started, or if it has emptied the store by
+    # taking several items at once, as a collector does before it sleeps until its next round.
     has_waited = marked(size, requests.principal[gets[(requests.answered > requests.asked)[gets]]])
     first_take = smallest(size, items.taker[taken], items.left[taken])
-    may_check = marked(size, items.taker[item]) | (first_take > processes.start)
+    taker = items.taker[item]
+    has_drained = takes.at(taker, looked) != takes.before(taker, np.nextafter(looked, np.inf))
+    may_check = marked(size, taker[has_drained & (looked == items.left[item])])
+    may_check |= first_take > processes.start
     found: Array = sleeps_empty_handed | (may_check & ~has_waited)
     return found
 

@@ -190,6 +190,17 @@ def test_worker_of_two_queues_has_one_utilisation():
     assert utilisation(run) + utilisation(run, "belt") == pytest.approx([shop.busy()] * 2)
 
 
+def test_worker_that_ends_with_its_list_of_jobs_was_always_busy():
+    def clerk(shop):
+        for _ in range(30):
+            shop.rack.put(object())
+        while shop.rack.items:
+            yield shop.rack.get()
+            yield shop.work()
+
+    assert utilisation(recorded(clerk, 1, gap=1e9)[1]) == [1]
+
+
 def poller(shop):
     while True:
         if shop.rack.items:
@@ -221,6 +232,14 @@ def collector(shop):
             yield shop.rack.get()
 
 
+def early_collector(shop):
+    while True:
+        shop.rack.put(object())
+        while shop.rack.items:
+            yield shop.rack.get()
+        yield shop.env.timeout(20)
+
+
 def dispatcher(shop):
     def job():
         yield shop.work()
@@ -248,7 +267,7 @@ def gated(shop):
 
 
 @pytest.mark.parametrize(
-    "worker", [poller, popper, napper, collector, dispatcher, prefetcher, gated]
+    "worker", [poller, popper, napper, collector, early_collector, dispatcher, prefetcher, gated]
 )
 def test_utilisation_is_null_if_idle_time_may_look_like_work(worker):
     _, run = recorded(worker)

@@ -5,6 +5,8 @@ import pytest
 
 import foundation_lab as fl
 from foundation_lab import analytics, lab
+from foundation_lab.analytics.named_series.grid import Grid
+from foundation_lab.analytics.named_series.service_series import series_of_services
 from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.custom_services import undeclared_services
@@ -462,3 +464,19 @@ def test_saved_run_period_summary_and_sweep_agree(tmp_path):
     sweep = lab.sweep(model, seeds=1, until=100, workers=0, progress=False)
     for name in ("utilisation", "mean_wait", "p95_wait"):
         assert sweep.summary(f"it.{name}")["estimate"].item() == pytest.approx(row[name])
+
+
+def test_self_time_leaves_out_the_wait():
+    run = lab.run(lambda seed: built(round_robin, fl.poisson(0.9)), until=300)
+    series = series_of_services(run, Grid(np.array([0.0, 300.0])), 10).series
+    found = {one.measure: one.values.item() for one in series if one.subject == "it"}
+    row = analytics.resource_usage(run).row(0, named=True)
+    check(found, **{"own time": 1, "utilisation": row["utilisation"], "queue": row["mean_queue"]})
+
+
+def test_process_per_job_needs_constant_memory_without_events():
+    sim = built(dispatcher(3), fl.poisson(2), keep="aggregates")
+    sim.run(until=1000)
+    log = sim.components["own", "it"]._CustomService__log
+    assert len(log.latest) < 200
+    assert rows_of_totals(sim.aggregates)[0]["utilisation"] == pytest.approx(2 / 3, rel=0.1)

@@ -28,14 +28,14 @@ def test_roles_waits_backlogs_and_utilisations_equal_the_log(seed):
         served = [visit for visit in visits if visit.served is not None]
         wait, left = fmean(each.served - each.asked for each in served), len(visits) - len(served)
         assert row["role"] == ROLES[station.kind]
+        busy = sum((END if each.left is None else each.left) - each.served for each in served)
+        assert row["utilisation"] == pytest.approx(busy / station.size / END)
         if station.kind == "queue":
             assert (row["items"], row["items_left"]) == (len(visits), left)
             assert row["mean_item_wait"] == pytest.approx(wait)
         else:
-            busy = sum((END if each.left is None else each.left) - each.served for each in served)
             assert (row["requests"], row["still_waiting"]) == (len(visits), left)
             assert row["mean_wait"] == pytest.approx(wait)
-            assert row["utilisation"] == pytest.approx(busy / station.size / END)
 
 
 def test_rows_of_work_equal_the_log(seed):

@@ -108,7 +108,8 @@ QUEUES = [
 )
 def test_other_stores_are_queues_or_stocks(build, role):
     row = usage(build)
-    assert (row["role"], row["utilisation"], row["items"] is None) == (role, None, role == "stock")
+    assert (row["role"], row["items"] is None) == (role, role == "stock")
+    assert (row["utilisation"] is None) == (role == "stock" or build is dispatcher_of_jobs)
 
 
 @pytest.mark.parametrize(
