@@ -150,7 +150,7 @@ class CustomService(Service):
                 f"{type(self).__name__} cannot serve a request; give it a method request(self), "
                 "or a loop main(self) that finishes the jobs of self.wait_for_jobs()"
             )
-        if type(size) is not float or not 0 <= size < math.inf:
+        if type(size) is not float or not 0.0 <= size < math.inf:
             size = positive("size", size, zero=True)
         job = self.__jobs.add(size, body)
         try:
@@ -214,18 +214,18 @@ class CustomService(Service):
             TypeError: `jobs` contains something other than a job.
             ValueError: It contains a job of another service.
         """
-        if type(seconds) is not float or not 0 <= seconds < math.inf:
+        if type(seconds) is not float or not 0.0 <= seconds < math.inf:
             seconds = length("seconds", seconds, zero=True)
         impairments, log, turn = self._call_guard.impairments, self.__log, None
         slowdown = impairments.strike_slowdowns() if impairments.active else impairments.slowdown
         if jobs is not None:
             if type(jobs) is not list:
-                jobs = [jobs] if type(jobs) is Job else self.__jobs.checked(jobs)
-            for job in jobs:
-                if type(job) is not Job or job._jobs is not self.__jobs:
-                    self.__jobs.checked(jobs)  # raises an error
+                jobs = [jobs] if type(jobs) is Job or not isinstance(jobs, Iterable) else list(jobs)
             if not log.is_undeclared:
-                turn = log.begin(jobs)
+                turn = log.begin(jobs, self.__jobs)
+            else:
+                for job in jobs:
+                    self.__jobs.checked(job)
         elif not log.is_undeclared:
             process = self.sim._active_proc
             if process is self.__main or process not in self._call_guard.open:
@@ -272,7 +272,7 @@ class CustomService(Service):
             callers = (call.process for call in self._call_guard.open.values())
             if any(may_wait_for(each, worker) for each in callers if each is not self.__main):
                 self.__log.is_undeclared = True
-        return self.__log.begin(())
+        return self.__log.begin((), self.__jobs)
 
     def _follow_availability(self) -> None:
         """Start `main` if the service is up and the loop is not running; forget it if down."""

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import math
 from array import array
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -36,7 +36,7 @@ from foundation_lab.telemetry.resource_facts import (
 )
 
 if TYPE_CHECKING:
-    from foundation_lab.services.custom.jobs import Job
+    from foundation_lab.services.custom.jobs import Job, Jobs
     from foundation_lab.simulation.engine import Simulation
 
 _FEW_PROCESSES: Final = 64
@@ -55,7 +55,7 @@ class JobLog:
         unstarted: The turn of the jobs that have had none. It also marks them as this service's.
         latest: What each process did last with the service: its turn, the time at which
             `wait_for_jobs` returned, or ``None`` while it waits there.
-        add_served: Writes the spans of a job without pauses; see `UsageLog.adding_served`.
+        served: The values of such jobs for `UsageLog.add_served`, until the next `flush`.
     """
 
     def __init__(self, service: object, sim: Simulation, name: str) -> None:
@@ -73,7 +73,7 @@ class JobLog:
         self.is_undeclared = False
         self.unstarted = Turn(self._retired, math.nan)
         self.latest: dict[Any, Turn | float | None] = {}
-        self.add_served = self._usage.adding_served()
+        self.served: list[float] = []
 
     # -- what the service does -----------------------------------------------------------------
 
@@ -87,28 +87,38 @@ class JobLog:
             self._shifts.append((self._crew.since, self._sim.now, self._crew.size(self.latest)))
         self._main = None
 
-    def begin(self, jobs: Iterable[Job]) -> Turn:
+    def begin(self, jobs: Sequence[Job], owner: Jobs) -> Turn:
         """Begin a turn of the running process. The caller must set its `end`.
 
         Args:
-            jobs: Jobs of this service. They may have left.
+            jobs: The jobs that it names. They may have left.
+            owner: Checks them, unless their turn shows that they are this service's.
         """
         now, process = self._sim._now, self._sim._active_proc
-        worker = self._workers.get(process) or self._new_worker(process)
-        turn, previous = Turn(worker, math.inf), worker.turn
-        follows_at_once = previous.end == now
-        if not follows_at_once:
+        try:
+            worker = self._workers[process]
+        except KeyError:
+            worker = self._new_worker(process)
+        turn, continued = Turn(worker), worker.turn
+        if continued.end != now:
             worker.begin_period(now)
+            continued = turn
         for job in jobs:
-            if job._turn is self.unstarted:
+            last = getattr(job, "_turn", None)
+            if last is self.unstarted:
                 job._began = now
-            elif not (follows_at_once and job._turn is previous):
-                self._resume(job, turn)
+            elif last is not continued:
+                self._resume(owner.checked(job), turn)
             job._turn = turn
         worker.turn = self.latest[process] = turn
         if worker.crew is not self._crew and jobs:
             self._count(turn, jobs)
         return turn
+
+    def flush(self) -> None:
+        """Move the spans in `served` to the log."""
+        self._usage.add_served(self.served)
+        self.served.clear()
 
     def job_left(self, job: Job, *, is_answered: bool, is_finished: bool) -> None:
         """Write the spans of a job that got its result or an error, or whose caller is gone."""
@@ -146,6 +156,7 @@ class JobLog:
         if self.is_undeclared or not self._has_declared:
             is_in_doubt = self.is_undeclared or has_jobs
             return ResourceFacts(UNDECLARED if is_in_doubt else WITHOUT_JOBS, self._name)
+        self.flush()
         jobs, total = list(open_jobs), Worker(self._sim, None)
         held = {turn for turn in map(_last_turn, jobs) if self._has_stayed(turn)}
         total.include(self._retired)
@@ -240,6 +251,7 @@ class JobLog:
         now, earlier = self._sim._now, _last_turn(job)
         if earlier is turn or job not in job._jobs.open:
             return
+        job._is_interrupted = True
         job._parallel = [each for each in (job._turn, *job._parallel) if each.end == math.inf]
         if earlier.worker is not turn.worker:
             self._has_stages |= earlier.worker.function is not turn.worker.function
@@ -257,7 +269,8 @@ class JobLog:
         if not is_finished:
             self._usage.add(WITHDRAWN, job.arrived, now, job._event)
         elif job.arrived == now or is_at_first_sight:
-            self.add_served(job.arrived, now, now, job._event, job._event)
+            self._usage.add(GRANTED, job.arrived, now, job._event)
+            self._usage.add(HOLDING, now, now, job._event)
         else:
             self.is_undeclared = True
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Callable, Generator
 from functools import partial
 from operator import attrgetter
 from sys import getrefcount
@@ -21,6 +21,9 @@ from foundation_lab.telemetry.resource_facts import NO_EVENT
 _FEW_JOBS: Final = 200
 """Copying a list of this many jobs takes about as long as applying one change to it."""
 
+_MOST_UNFLUSHED: Final = 2048
+"""The length of `JobLog.served` at which it is written to the log."""
+
 
 class Job:
     """A request that waits until the main loop of its service finishes it or fails it.
@@ -35,6 +38,7 @@ class Job:
     _event: int  # an event of the caller
     _turn: Turn  # the last call to `work` that named the job
     _began: float  # the start of the first such call
+    _is_interrupted: bool  # whether it may have one of the following
     _parallel: list[Turn] = []  # noqa: RUF012  (turns that were in progress when the last began)
     _pauses: list[tuple[float, float]] = []  # noqa: RUF012  (the waits between its turns)
 
@@ -59,9 +63,11 @@ class Job:
             jobs._announce(self)
         if not log.is_undeclared:
             turn = self._turn
-            if turn.end == jobs.sim._now and not (self._pauses or self._parallel):
+            if turn.end == jobs.sim._now and not self._is_interrupted:
                 cause = turn.worker.emitter.cause
-                log.add_served(self.arrived, self._began, turn.end, self._event, cause)
+                log.served += self.arrived, self._began, turn.end, self._event, cause
+                if len(log.served) > _MOST_UNFLUSHED:
+                    log.flush()
             else:
                 log.job_left(self, is_answered=True, is_finished=True)
         self._answer.succeed(result)
@@ -105,6 +111,7 @@ class Jobs:
         self.open[job] = None
         if not self.log.is_undeclared:
             job._event = getattr(self.sim._active_proc, "cause", NO_EVENT)
+            job._is_interrupted = False
         if self._watchers or self._backlogs:
             self._announce(job)
         return job
@@ -123,20 +130,18 @@ class Jobs:
         if self.remove(job):
             self.log.job_left(job, is_answered=False, is_finished=False)
 
-    def checked(self, jobs: Any) -> list[Job]:
-        """Return the ``jobs=`` argument of `CustomService.work` as a list, if it is valid."""
-        listed = list(jobs) if isinstance(jobs, Iterable) else [jobs]
-        for job in listed:
-            if not isinstance(job, Job):
-                raise TypeError(
-                    f"jobs= takes a job or a list of jobs from wait_for_jobs(), but got {job!r}"
-                )
-            if job._jobs is not self:
-                raise ValueError(
-                    f"{self._subject} cannot work on a job of {job._jobs._subject}. "
-                    "Pass only jobs from its own wait_for_jobs()."
-                )
-        return listed
+    def checked(self, job: object) -> Job:
+        """Return an element of the ``jobs=`` argument of `CustomService.work`, if it is valid."""
+        if not isinstance(job, Job):
+            raise TypeError(
+                f"jobs= takes a job or a list of jobs from wait_for_jobs(), but got {job!r}"
+            )
+        if job._jobs is not self:
+            raise ValueError(
+                f"{self._subject} cannot work on a job of {job._jobs._subject}. "
+                "Pass only jobs from its own wait_for_jobs()."
+            )
+        return job
 
     def listed(self) -> list[Job]:
         """Return the open jobs, in a list that belongs to the caller.

@@ -33,7 +33,7 @@ class Turn(msgspec.Struct, eq=False):
     """
 
     worker: Worker
-    end: float
+    end: float = math.inf
     ceiling: Ceiling | None = None
 
 
@@ -163,7 +163,9 @@ class Ceiling:
         turn.ceiling = self
         self._change(now, 1)
         if self._at_work > self._peak:
-            self._peak, self._spare_until = self._at_work, now
+            if self._peak:  # what happened before the first turn that it is told of is unknown
+                self._spare_until = now
+            self._peak = self._at_work
             self._is_refuted |= self._has_held_back
 
     def end(self, now: float) -> None:

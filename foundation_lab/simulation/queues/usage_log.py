@@ -30,7 +30,6 @@ _UNLIMITED: Final = math.isqrt(sys.maxsize)
 """Services without a limit have `sys.maxsize` slots, of which a fault may take a share."""
 
 _pack_span: Final = struct.Struct("4d").pack
-_pack_two_spans: Final = struct.Struct("8d").pack
 
 
 class UsageLog:
@@ -91,23 +90,24 @@ class UsageLog:
 
         return add
 
-    def adding_served(self) -> Callable[[float, float, float, int, int], None]:
-        """Return a faster `add` for a granted wait together with its hold.
+    def add_served(self, values: list[float]) -> None:
+        """Note the waits and holds of many requests, which is much faster than adding each.
 
-        It takes the arrival, the grant, the end, and the events of the wait and of the hold.
+        Args:
+            values: For one request after the other, the times of its arrival, grant and release,
+                and the events of its wait and its hold.
         """
-        counts, seconds, keeps_spans = self._counts, self._seconds, self._keeps_spans
-        keep, wait, hold = self._spans.frombytes, GRANTED, HOLDING
-
-        def add(arrived: float, granted: float, end: float, of_wait: int, of_hold: int) -> None:
-            counts[wait] += 1
-            counts[hold] += 1
-            seconds[wait] += granted - arrived
-            seconds[hold] += end - granted
-            if keeps_spans:
-                keep(_pack_two_spans(wait, arrived, granted, of_wait, hold, granted, end, of_hold))
-
-        return add
+        arrived, granted, released = (sum(values[place::5]) for place in range(3))
+        count = len(values) // 5
+        for phase, seconds in ((GRANTED, granted - arrived), (HOLDING, released - granted)):
+            self._counts[phase] += count
+            self._seconds[phase] += seconds
+        if self._keeps_spans:
+            packed = array("d", struct.pack(f"{len(values)}d", *values))
+            spans = array("d", (GRANTED, 0, 0, 0, HOLDING, 0, 0, 0)) * count
+            for field, place in ((1, 0), (2, 1), (3, 3), (5, 1), (6, 2), (7, 4)):
+                spans[field::8] = packed[place::5]
+            self._spans += spans
 
     def count(self, phase: int) -> int:
         """Return the number of spans of a phase so far."""

@@ -468,7 +468,7 @@ def test_saved_run_period_summary_and_sweep_agree(tmp_path):
 
 def test_self_time_leaves_out_the_wait():
     run = lab.run(lambda seed: built(round_robin, fl.poisson(0.9)), until=300)
-    series = series_of_services(run, Grid(np.array([0.0, 300.0])), 10).series
+    series = series_of_services(run, Grid.over(0, 300, 300), 10).series
     found = {one.measure: one.values.item() for one in series if one.subject == "it"}
     row = analytics.resource_usage(run).row(0, named=True)
     check(found, **{"own time": 1, "utilisation": row["utilisation"], "queue": row["mean_queue"]})
