@@ -42,7 +42,11 @@ REASONS = {
         "The SimPy model needs only one event and one tuple for a request. In a profile of ours, "
         "tracking each request and its call takes about half of the time, the main loop a fifth, "
         "the workload 15 % and packing the recorded events 7 %."
-    )
+    ),
+    "own service with jobs=": (
+        "This loop serves one job at a time and does nothing else, which is the worst case. Noting "
+        "each turn and storing each job's wait and hold add 11 % to its bytecode instructions."
+    ),
 }
 
 RECORDED = {

@@ -108,7 +108,8 @@ def staff_of(recording: Recording) -> dict[str, Staff]:
 
 @once_per_recording
 def _store_workers(recording: Recording) -> StoreWorkers:
-    processes, requests, items = (of(recording) for of in (processes_of, requests_of, items_of))
+    processes, requests = processes_of(recording), requests_of(recording)
+    items = items_of(recording)
     gets, taken = requests.at_queues(GET), np.flatnonzero(items.is_queued & items.is_taken)
     # A worker that never gets an item still shows by its get.
     size = len(processes.kind)
@@ -129,7 +130,8 @@ def _store_workers(recording: Recording) -> StoreWorkers:
     is_unclear |= _prefetches(recording, gets, overtaken) | _polls(recording, gets, busy)
     is_unclear |= _waits_for_events(recording, busy)
 
-    staff, resources, spans, capacities = {}, [], [], []
+    resources: list[Resource] = []
+    staff, spans, capacities = {}, [], []
     for number in np.unique(store[~has_no_number[store]]):
         name, own = requests.names[number], worker[store == number]
         times, counts = _head_counts(processes.start[own], processes.end[own])
@@ -195,7 +197,8 @@ def _prefetches(recording: Recording, gets: Array, overtaken: Array) -> Array:
 
 def _polls(recording: Recording, gets: Array, busy: _Periods) -> Array:
     """Return whether each process may have slept in a timeout for lack of items."""
-    processes, requests, items = (of(recording) for of in (processes_of, requests_of, items_of))
+    processes, requests = processes_of(recording), requests_of(recording)
+    items = items_of(recording)
     size, taken = len(processes.kind), np.flatnonzero(items.is_queued & items.is_taken)
     numbers, looked = np.frombuffer(relations_of(recording).looks).reshape(-1, 2).T
     item = items.positions(numbers.astype(int))

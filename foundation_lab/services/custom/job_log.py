@@ -104,7 +104,10 @@ class JobLog:
             worker.begin_period(now)
             continued = turn
         for job in jobs:
-            last = getattr(job, "_turn", None)
+            try:
+                last = job._turn
+            except AttributeError:
+                last = None
             if last is self.unstarted:
                 job._began = now
             elif last is not continued:

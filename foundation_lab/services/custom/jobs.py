@@ -110,7 +110,10 @@ class Jobs:
         self.arrivals += 1
         self.open[job] = None
         if not self.log.is_undeclared:
-            job._event = getattr(self.sim._active_proc, "cause", NO_EVENT)
+            try:
+                job._event = self.sim._active_proc.cause
+            except AttributeError:  # the caller is not a process of this package
+                job._event = NO_EVENT
             job._is_interrupted = False
         if self._watchers or self._backlogs:
             self._announce(job)
