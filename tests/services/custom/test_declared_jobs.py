@@ -11,6 +11,9 @@ from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.custom_services import undeclared_services
 from foundation_lab.reporting import summarise
+from foundation_lab.reporting.views.activity import activity
+from foundation_lab.reporting.views.drawing import Windows
+from foundation_lab.summary.bottleneck import among_services
 
 
 def service_with(loop):
@@ -407,7 +410,7 @@ def test_declaring_jobs_keeps_the_digest():
     assert len({sim.run(until=20) or sim.recording.digest for sim in sims}) == 1
 
 
-@pytest.mark.parametrize("loop", [DECLARED, round_robin, dispatcher(2)], ids=range(3))
+@pytest.mark.parametrize("loop", [DECLARED, round_robin, newest_first, dispatcher(2)], ids=range(4))
 def test_service_is_the_bottleneck_behind_a_waiting_server(loop):
     assert verdicts(behind_a_gateway(loop)) == {"it": True, "gateway": False}
 
@@ -480,3 +483,18 @@ def test_process_per_job_needs_constant_memory_without_events():
     log = sim.components["own", "it"]._CustomService__log
     assert len(log.latest) < 200
     assert rows_of_totals(sim.aggregates)[0]["utilisation"] == pytest.approx(2 / 3, rel=0.1)
+
+
+def test_report_shows_the_line_to_add():
+    sim = behind_a_gateway(UNDECLARED)
+    sim.run(until=60)
+    assert "jobs=[job]" in among_services(summarise(sim.recording))
+
+
+def test_playback_shows_workers_and_waiting_jobs():
+    sim = built(batches, [0, 1, 1, 1])
+    sim.run(until=10)
+    run = sim.recording
+    services = activity(run, run.calls, Windows(run.horizon, run.clock)).services
+    (own,) = (each for each in services if each.name == "it")
+    assert (own.busy.max(), own.waiting.max(), own.capacity.max()) == pytest.approx((1, 3, 1))
