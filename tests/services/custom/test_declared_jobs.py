@@ -389,6 +389,16 @@ def renderer(declared):
     return main
 
 
+def admits_at_once(self):
+    """All waits of these jobs come after their first turn."""
+    while True:
+        jobs = yield from self.wait_for_jobs()
+        yield from self.work(0, jobs=jobs)
+        jobs[0].size = yield from self.work(jobs[0].size, jobs=jobs[0], preemptible=True)
+        if not jobs[0].size:
+            jobs[0].finish()
+
+
 DECLARED, UNDECLARED = renderer(lambda _: True), renderer(lambda _: False)
 
 
@@ -410,7 +420,9 @@ def test_declaring_jobs_keeps_the_digest():
     assert len({sim.run(until=20) or sim.recording.digest for sim in sims}) == 1
 
 
-@pytest.mark.parametrize("loop", [DECLARED, round_robin, newest_first, dispatcher(2)], ids=range(4))
+@pytest.mark.parametrize(
+    "loop", [DECLARED, round_robin, admits_at_once, dispatcher(2)], ids=range(4)
+)
 def test_service_is_the_bottleneck_behind_a_waiting_server(loop):
     assert verdicts(behind_a_gateway(loop)) == {"it": True, "gateway": False}
 
