@@ -113,9 +113,13 @@ def usage_of(run: Recording | Aggregates) -> Rows:
 
 
 def service_figures(usage: Rows) -> dict[str, float | int | None]:
-    """Return the figures of services with slots, by metric."""
+    """Return the figures that are shown only on request, by metric.
+
+    These are the figures of services with slots, and the utilisation of a SimPy queue's workers.
+    """
     rows = [row for row in usage if row["kind"] not in OF_SIMPY][:MOST_RESOURCES]
-    return {
+    queues = [row for row in usage if row.get("role") == QUEUE][:MOST_RESOURCES]
+    return {f"{row['resource']}.utilisation": row["utilisation"] for row in queues} | {
         f"{row['resource']}.{name}": row[name]
         for row in rows
         for name in OF_SERVICES

@@ -21,7 +21,7 @@ from foundation_lab.telemetry.store_facts import POOL, QUEUE, STOCK
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.analytics.usage.store_workers import Staff
+    from foundation_lab.analytics.usage.simpy_models.store_workers import Staff
     from foundation_lab.summary.summary import Summary
 
 _ROLES: Final = {POOL: "a pool", QUEUE: "a queue of jobs", STOCK: "a stock of goods"}

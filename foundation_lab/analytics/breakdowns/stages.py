@@ -22,6 +22,7 @@ from foundation_lab.analytics.explore.journey_cautions import doubts_about
 from foundation_lab.analytics.explore.study import Row
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.usage.bottleneck import NEGLIGIBLE
+from foundation_lab.analytics.usage.simpy_models.store_workers import staff_of
 from foundation_lab.analytics.wording import breakdown as wording
 from foundation_lab.presentation.values import SECONDS, SHARE, TEXT
 from foundation_lab.recording.entities import steps as of_entities
@@ -68,6 +69,7 @@ class Stages(NamedTuple):
         successes: The number of successful journeys.
         mixed_stages: The main reason for each stage that has such time.
         doubts: The caveat, by entity, if the inferred journeys may be misread.
+        workers: For each stage that is a SimPy queue, the processes that take from it.
     """
 
     times: pl.DataFrame
@@ -77,6 +79,7 @@ class Stages(NamedTuple):
     successes: int
     mixed_stages: dict[str, str]
     doubts: dict[str, str]
+    workers: dict[str, tuple[str, ...]]
 
 
 def examine(source: Source, names: Sequence[str]) -> dict[Label, Stages]:
@@ -101,13 +104,14 @@ def conclude(study: Study[dict[Label, Stages]]) -> Analysis:
     tables = sorted(filter(None, tables), key=_rank)
     rows = [row for rows in tables for row in rows]
     every = [stages for _, _, seeds in streams for stages in seeds]
+    workers = {store: names for stages in every for store, names in stages.workers.items()}
     cautions = [
         *_on_mixed_time(rows, every),
         *(text for stream in streams for text in _on_unfinished(*stream)),
     ]
     return _with_doubts(study, every).result(
         "breakdown",
-        wording.headline(tables[0] if tables else []),
+        wording.headline(tables[0] if tables else [], workers),
         _COLUMNS,
         rows,
         footer=wording.footer(_MOST_PER_BAND if any(one.is_sampled for one in every) else None),
@@ -159,7 +163,8 @@ def _stages(stream: Stream, source: Source) -> Stages:
     mixed_stages = unseparated_stages(steps)
     doubts = doubts_about(stream.recording, [stream])
     times = _means(steps, chosen)
-    return Stages(times, is_sampled, len(ages), older, len(journeys), mixed_stages, doubts)
+    workers = {store: staff.functions for store, staff in staff_of(stream.recording).items()}
+    return Stages(times, is_sampled, len(ages), older, len(journeys), mixed_stages, doubts, workers)
 
 
 def _steps(stream: Stream, journeys: pl.DataFrame) -> pl.DataFrame:

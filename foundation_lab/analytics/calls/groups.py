@@ -14,6 +14,7 @@ from foundation_lab.formatting import count_text
 from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.calls import SCHEMA
 from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of, with_ids_of_requests
+from foundation_lab.recording.traces.balancers import balanced_hosts
 from foundation_lab.telemetry.events import coordination, load_balancer
 
 if TYPE_CHECKING:
@@ -60,21 +61,16 @@ class Group(NamedTuple):
 
 
 def balancers(recording: Recording, calls: pl.DataFrame) -> list[Group]:
-    """Return the balancers with those of their hosts that served some of the calls.
-
-    A host of several balancers belongs to none, because its calls do not say which one sent them.
-    """
+    """Return the balancers with those of their hosts that served some of the calls."""
     if load_balancer.Picked.event_name not in recording.counts:
         return []
-    batches = recording.batches(load_balancer.Picked.event_name, ["service_id", "host"])
-    hosts = pl.concat(batch.select("service_id", "host").unique() for batch in batches).unique()
     is_ok = pl.col("outcome") == "ok"
     served = (
         calls.filter(has_role("server", recording))
         .group_by(host="service")
         .agg(count=pl.len(), failed=1 - is_ok.mean(), p50=pl.col("duration").filter(is_ok).median())
     )
-    replicas = hosts.unique("host", keep="none").join(served, on="host").sort("service_id", "host")
+    replicas = balanced_hosts(recording).join(served, on="host").sort("service_id", "host")
     return [
         Group(str(name), BALANCER, own["host"].to_list(), _unlike(own))
         for (name,), own in replicas.group_by("service_id", maintain_order=True)

@@ -20,7 +20,7 @@ from foundation_lab.analytics.runs import Runs, for_each_run
 from foundation_lab.analytics.usage.bottleneck import Bottleneck
 from foundation_lab.analytics.usage.history import Array, Resource, ratio
 from foundation_lab.analytics.usage.reading import Usage
-from foundation_lab.analytics.usage.simpy_resources import (
+from foundation_lab.analytics.usage.simpy_models.resources import (
     COLUMNS,
     by_group,
     has_first_states,

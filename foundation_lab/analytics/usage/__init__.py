@@ -4,9 +4,7 @@ The entry point is `reading`. To understand the calculation, start with `history
 representation that services and SimPy models share. Everything is vectorised across resources, so
 the cost hardly depends on how many there are.
 
-- `service_slots`, `simpy_resources`: build a history from a recording.
-- `simpy_stores`: adds the SimPy stores that act as pools or queues.
-- `store_workers`: measures how busy the workers of those queues are.
+- `service_slots`, `simpy_models`: build a history from a recording.
 - `custom_services`: the jobs of a user's services, and the services that declare none.
 - `statistics`, `bottleneck`: compute results from a history.
 - `totals`: computes the same means from sums, for runs that keep no events.

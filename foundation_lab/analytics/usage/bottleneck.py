@@ -16,7 +16,7 @@ the waits that appear at no resource, such as those for a supply without supplie
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Mapping
 from typing import Final
 
 import msgspec
@@ -91,6 +91,7 @@ def find_bottleneck(
     period: tuple[float, float],
     requesters: Callable[[], Requesters | None],
     time_in_system: Callable[[], TimeInSystem],
+    replicas: Callable[[], Mapping[str, Collection[str]]] = dict,
 ) -> Bottleneck:
     """Return the bottleneck of a period.
 
@@ -99,6 +100,7 @@ def find_bottleneck(
         period: The start and the end.
         requesters: Returns the requesters, or ``None`` if the recording does not state them.
         time_in_system: Returns the time of all work.
+        replicas: Returns the services behind each load balancer.
     """
     names, has_slots = [each.name for each in history.resources], ~history.having(*WITHOUT_SLOTS)
     steps, is_short = history.steps, lacks_slots(history)
@@ -145,6 +147,7 @@ def find_bottleneck(
         clauses.append(clause if is_direct else f"{clause}, which {names[found]} holds up")
     if who is not None and found not in causes:
         clauses += _second_limit(history, period, who, found, links.get(found, []))
+    clauses += _larger_groups(history, charges, found, replicas())
     share = float(waited[(roots == found) & (queues > 0)].sum() / total) if of_work else None
     return Bottleneck(names[found], waits_for, tuple(clauses), share)
 
@@ -195,6 +198,23 @@ def _cause_text(outer: Resource, link: Link, names: list[str]) -> str:
         f"{name} is full because its {holders} spend {share} of their time "
         f"in the queue of {names[link.inner]}"
     )
+
+
+def _larger_groups(
+    history: History, charges: Array, found: int, replicas: Mapping[str, Collection[str]]
+) -> list[str]:
+    """Return a clause on replicas that together outrank the bottleneck."""
+    services = np.array([each.service for each in history.resources])
+    totals = {
+        balancer: charges[np.isin(services, list(members))].sum()
+        for balancer, members in replicas.items()
+        if services[found] not in members
+    }
+    return [
+        f"the replicas behind {balancer} together cause more waiting, so add capacity there first"
+        for balancer in sorted(totals, key=totals.__getitem__)[-1:]
+        if totals[balancer] > charges[found]
+    ]
 
 
 def _second_limit(

@@ -18,12 +18,13 @@ from foundation_lab.analytics.usage.custom_services import on_undeclared, with_u
 from foundation_lab.analytics.usage.history import WITHOUT_SLOTS, Array, History, Resource
 from foundation_lab.analytics.usage.other_waits import with_other_waits
 from foundation_lab.analytics.usage.service_slots import history_of_services
-from foundation_lab.analytics.usage.simpy_resources import (
+from foundation_lab.analytics.usage.simpy_models.resources import (
     COLUMNS,
     has_first_states,
     history_of_changes,
 )
-from foundation_lab.analytics.usage.simpy_stores import ByRole, by_role, with_roles
+from foundation_lab.analytics.usage.simpy_models.store_workers import Staff, staff_of, store_workers
+from foundation_lab.analytics.usage.simpy_models.stores import ByRole, by_role, with_roles
 from foundation_lab.analytics.usage.statistics import (
     Figures,
     as_rows,
@@ -31,13 +32,13 @@ from foundation_lab.analytics.usage.statistics import (
     in_windows,
     with_figures_of_roles,
 )
-from foundation_lab.analytics.usage.store_workers import Staff, staff_of, store_workers
 from foundation_lab.analytics.usage.surplus import without_surplus
 from foundation_lab.analytics.usage.time_in_system import TimeInSystem, time_in_system
 from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
+from foundation_lab.recording.traces.balancers import replicas_of
 from foundation_lab.recording.work.custom_services import undeclared_services
 from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
 from foundation_lab.telemetry.resource_facts import measured
@@ -269,4 +270,5 @@ def _bottleneck_of(
         period,
         partial(actors.requesters, history.spans),
         partial(time_in_system, history, period, actors),
+        partial(replicas_of, recording),
     )

@@ -112,7 +112,7 @@ def with_figures_of_roles(
 
     Args:
         figures: The figures of the plain history.
-        of_slots: For the same rows, the statistics of the history in `simpy_stores.ByRole`.
+        of_slots: For the same rows, the statistics of the history in `stores.ByRole`.
         history: The plain history.
         resource: The index of the resource of each row.
     """

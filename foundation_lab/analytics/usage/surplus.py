@@ -35,7 +35,7 @@ def without_surplus(
     """Return a history in which the resources without work have no slots.
 
     Args:
-        history: The history of `simpy_stores.ByRole`.
+        history: The history of `simpy_models.stores.ByRole`.
         who: The requester of each span; negative if it is unknown.
         is_of_job: Whether the requester of each span is a job.
         stores: The stays of the items.

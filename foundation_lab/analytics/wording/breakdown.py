@@ -5,18 +5,21 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.analytics.wording.phrases import with_variant
-from foundation_lab.formatting import count_text, share_text
+from foundation_lab.formatting import count_text, first_few, share_text
 from foundation_lab.presentation.prose import code
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from foundation_lab.analytics.explore.study import Row, Variant
     from foundation_lab.analytics.explore.subjects import Label
 
 
-def headline(rows: Sequence[Row]) -> str:
-    """Name the stage in which one stream's slowest journeys spend the most time."""
+def headline(rows: Sequence[Row], workers: Mapping[str, Sequence[str]]) -> str:
+    """Name the stage in which one stream's slowest journeys spend the most time.
+
+    A SimPy queue is named by its `workers`, since it is they who are slow or too few.
+    """
     if not rows:
         return "no successful journey took any time"
     variant, label, values, unit = max(rows, key=lambda row: row.values["slowest"])
@@ -26,7 +29,10 @@ def headline(rows: Sequence[Row]) -> str:
     if 2 * values["slowest_mixed"] > values["slowest"]:
         place = "waiting or in service at"
     journeys = f"the slowest {code(label.name)} journeys (mean {total})"
-    clause = f"{journeys} spend {share} of their time {place} {code(values['stage'])}"
+    stage = code(values["stage"])
+    if takers := workers.get(values["stage"]):
+        stage = f"{first_few(map(code, takers), 2)} (queue {stage})"
+    clause = f"{journeys} spend {share} of their time {place} {stage}"
     return with_variant(variant.phrase, clause)
 
 

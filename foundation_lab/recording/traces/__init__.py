@@ -16,5 +16,6 @@ The other modules are:
 - `routes`: strips ids from operation names.
 - `attributes`: exposes routes and attributes as columns.
 - `messaging`: reads the messaging attributes of a span.
+- `balancers`: lists the replicas behind each load balancer.
 - `failures`: finds the call in which a failure began.
 """

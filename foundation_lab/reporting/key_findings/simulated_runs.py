@@ -15,7 +15,7 @@ from foundation_lab.analytics.explore.journey_cautions import cautions_on_journe
 from foundation_lab.analytics.metrics.definitions import measure
 from foundation_lab.analytics.metrics.end_to_end import journey_streams, leading_streams
 from foundation_lab.analytics.metrics.ledger import pieces_of
-from foundation_lab.analytics.usage.store_workers import staff_of
+from foundation_lab.analytics.usage.simpy_models.store_workers import staff_of
 from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.presentation.card import Card
 from foundation_lab.presentation.prose import code, sentence

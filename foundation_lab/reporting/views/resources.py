@@ -16,7 +16,7 @@ from foundation_lab.summary.simpy_models import OWN_UNIT
 from foundation_lab.telemetry.store_facts import QUEUE
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.usage.store_workers import Staff
+    from foundation_lab.analytics.usage.simpy_models.store_workers import Staff
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.drawing import Numbers
     from foundation_lab.summary.simpy_models import ModelResource

@@ -298,3 +298,21 @@ def test_unknown_requesters_matter_only_with_a_second_queue(wait, doubts):
     holds = visit(-1, "a", 0, 0, 100) + visit(-1, "b", 0, 0, 100)
     found = found_in(holds, refusal(-1, "a", 0, 50), waiting(-1, "b", 0, wait))
     assert (found.resource, str(found.clauses).count("does not say")) == ("a", doubts)
+
+
+@pytest.mark.parametrize(("at_db", "has_note"), [(0.3, True), (0.9, False)])
+def test_replicas_that_together_outrank_the_bottleneck_get_a_note(at_db, has_note):
+    def page():
+        yield from farm.request()
+        yield from db.request()
+
+    sim = fl.Simulation()
+    farm = fl.LoadBalancer(
+        sim, "farm", [fl.Backend(sim, f"web{n}", service_time=1) for n in range(3)]
+    )
+    db = fl.Backend(sim, "db", service_time=at_db)
+    fl.Workload(sim, "users", fl.timestamps([0] * 6), page)
+    sim.run()
+    assert named(sim.recording) == "db"
+    caption = analytics.conclusion(analytics.resource_usage(sim.recording)).caption
+    assert ("farm" in caption) == has_note

@@ -281,3 +281,31 @@ def test_text_names_the_workers_and_the_frame_names_the_store():
     assert usage.filter(is_bottleneck=True)["resource"].item().endswith("belt")
     for text in (analytics.conclusion(usage).caption, run._repr_html_()):
         assert re.search(r"bottleneck is the worker that takes from \S*belt \(packer", text)
+
+
+def presses(seed, log=None):
+    def press():
+        while True:
+            yield shop.rack.get()
+            yield shop.work()
+
+    shop = Shop()
+    for _ in range(2):
+        shop.env.process(press())
+    if log is not None:
+        log(shop)
+    return shop.env
+
+
+def test_a_sweep_has_the_utilisation_only_on_request():
+    shops = []
+    presses(1, shops.append).run(until=END)
+    results = lab.sweep(presses, [{}], seeds=1, until=END, workers=0)
+    (name,) = {each.rpartition(".")[0] for each in results.summary()["metric"] if "rack" in each}
+    assert f"{name}.utilisation" not in results.frame.columns
+    estimate = results.summary(f"{name}.utilisation")["estimate"].item()
+    assert estimate == pytest.approx(shops[0].busy() / 2)
+
+
+def test_the_breakdown_names_a_queue_by_its_workers():
+    assert "`press`" in lab.breakdown(lab.run(presses, until=END)).headline
