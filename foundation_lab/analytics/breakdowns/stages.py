@@ -172,7 +172,8 @@ def _steps(stream: Stream, journeys: pl.DataFrame) -> pl.DataFrame:
     run = whole_run(stream.recording)
     if stream.kind == JOURNEYS and not has_entities(run):
         return of_services.steps(run, journeys)
-    steps = (of_entities if stream.kind in DERIVED.values() else span_steps).steps(run, journeys)
+    follow = of_entities.steps if stream.kind in DERIVED.values() else span_steps.steps
+    steps = follow(run, journeys)
     if any(work.kind == REQUESTS for work in work_of(run)):  # its processes call services
         return steps.with_columns(
             doubt=pl.when(~pl.col("is_waiting")).then(pl.lit(CALL_OF_PROCESS))

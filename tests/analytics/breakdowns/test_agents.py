@@ -509,7 +509,7 @@ def test_a_coroutine_receives_from_its_mailbox(delay, expected):
 
     async def submit():
         inbox.send("a")
-        await asyncio.sleep(delay)
+        await asyncio.sleep(delay)  # lab: allow-sleep it is on the virtual clock
         await inbox.receive()
 
     requesting(office.sim, submit, at=[10])
