@@ -152,6 +152,7 @@ def _from_workers(recording: Recording, calls: pl.DataFrame, jobs: pl.DataFrame)
 
     Such a call belongs to no request. A process that fails a job does so right after the call, so
     both end at one instant. Only the main loop is known by its name, and may also take its time.
+    A job with a different error may have failed for any reason, so the service remains its origin.
     """
     is_loose = pl.col("parent").is_null() & pl.col("correlation_id").is_null()
     loose = calls.filter(is_loose, ~has_role("client", recording))
@@ -178,11 +179,10 @@ def _from_workers(recording: Recording, calls: pl.DataFrame, jobs: pl.DataFrame)
         jobs.join(loose.filter(has_failed), left_on="time", right_on="ended")
         .filter(pl.col("inner") < pl.col("sequence"))
         .filter(is_own | ((pl.col("duration") > 0) & ~pl.col("process").str.ends_with(".main")))
-        # If some jobs have the error of the call, the others failed for a reason of their own.
-        .filter(is_same | ~is_same.any().over("inner"))
-        .sort(is_own, is_same, "inner")
+        .filter(is_same)
+        .sort(is_own, "inner")
         .unique("sequence", keep="last")
-        .select("sequence", inner=pl.when(is_own | is_same).then("inner"))
+        .select(*_LINKS)
     )
     ends = calls.filter(
         pl.col("outcome") != "cancelled", pl.col("error").ne_missing("DeadlinePassed")

@@ -256,8 +256,8 @@ def fail_another_job_later(jobs, error):
     [
         (pass_on, False, ["db", "db"]),
         (pass_on, True, ["db", "db"]),
-        (wrap, False, ["db", "db"]),
-        (wrap, True, [None, None]),
+        (wrap, False, ["batcher", "batcher"]),
+        (wrap, True, ["batcher", "batcher"]),
         (clean_up_first, False, ["db", "db"]),
         (reject_one, False, ["db", "batcher"]),
         (recover_and_fail_later, False, ["batcher", "batcher"]),
@@ -270,6 +270,15 @@ def test_a_main_loop_whose_backend_fails(react, in_worker, expected):
     run = run_of(sim, batcher.request, at=[0, 1])
     assert [service for service, _ in roots(run)] == expected
     assert [service for service, _ in roots(run.between(0.5, 9))] == expected[1:]
+
+
+def test_a_job_that_is_rejected_right_after_an_ignored_failure():
+    def reject_the_second(jobs, _):
+        jobs[1].fail(fl.Rejected("stale"))
+
+    sim = fl.Simulation()
+    batcher = Batcher(sim, broken(sim).request, reject_the_second)
+    assert roots(run_of(sim, batcher.request, at=[0, 1])) == [("batcher", "Rejected")]
 
 
 def test_the_trace_continues_through_the_policies_of_a_main_loop():
