@@ -11,6 +11,7 @@ waited for, or from the handler that ended a session, back to the first message.
 from __future__ import annotations
 
 import math
+from itertools import dropwhile
 from typing import TYPE_CHECKING
 
 import polars as pl
@@ -76,7 +77,7 @@ class _Paths:
     def of_journey(self, journey: Node) -> Iterator[Node]:
         """Yield the steps of a row of journeys."""
         client = {"stage": journey["client"], "is_waiting": False}
-        chain = self._tree.chain_to(journey["sequence"])
+        chain = dropwhile(self._tree.is_left_over, self._tree.chain_to(journey["sequence"]))
         return self._climb(chain, client | {"start": journey["start"], "time": journey["time"]})
 
     def _climb(

@@ -89,6 +89,12 @@ class Tree:
         caller = self._nodes.get(node.get("parent", NO_EVENT))
         return bool(caller and caller["outcome"] == "ok" and node["sequence"] > caller["sequence"])
 
+    def is_left_over(self, node: Node) -> bool:
+        """Return whether a node was cancelled as its caller ended, like the rest of a quorum."""
+        caller = self._nodes.get(node.get("parent", NO_EVENT))
+        is_cancelled = node["outcome"] == "cancelled"
+        return bool(caller and is_cancelled and abs(node["time"] - caller["time"]) <= ROUNDING)
+
     def _ended_by(self, event: int) -> Iterator[Node]:
         """Yield the nodes ended by an event or by its causes within the same journey."""
         origin = self._origins.of_events[event]
@@ -178,7 +184,7 @@ class Tree:
         return (
             [node for node in covering if node["sequence"] == wait["event"]]
             or [node for node in covering if wait["stage"] is None and node["kind"] == SESSION]
-            or [node for node in covering if node["stage"] == wait["stage"]]
+            or [node for node in covering if node["stage"] == (wait["held_by"] or wait["stage"])]
             or [
                 node
                 for node in covering

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.breakdowns.worker_waits import passed_to_jobs
 from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.analytics.usage.history import Capacities, History, Integral, Steps
 from foundation_lab.analytics.usage.reading import Usage
@@ -36,6 +37,7 @@ _SCHEMA: Final = {
     "start": pl.Float64,
     "time": pl.Float64,
     "only_in": pl.String,
+    "held_by": pl.String,
 }
 
 _STOPPING_FAULTS: Final = ("hang", "pause", "lost_request", "lost_response", "partition")
@@ -47,7 +49,7 @@ def waits_of(recording: Recording) -> pl.DataFrame:
     """Return each wait's `stage`, `start`, end `time`, associated `event`, `origin` and `only_in`.
 
     When a session waits for its agents, `stage` is null and the wait is attributed to the session.
-    A wait that lasts as long as its call has an infinite `time`.
+    A wait that lasts as long as its call has an infinite `time`. For `held_by`, see `worker_waits`.
     """
     history = Usage.of(recording).history
     sources: dict[type[Event], Callable[[Recording], pl.DataFrame]] = {
@@ -74,6 +76,7 @@ def waits_of(recording: Recording) -> pl.DataFrame:
         ),
     ]
     rows = pl.concat(waits, how="diagonal_relaxed").filter(pl.col("start") < _TIME)
+    rows = pl.concat([rows, passed_to_jobs(recording, history, rows)], how="vertical_relaxed")
     return with_origins(recording, rows, "event")
 
 

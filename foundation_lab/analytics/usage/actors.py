@@ -66,7 +66,7 @@ class Actors:
         """Return on whose behalf each wait and hold took place, if the recording says so."""
         if self.is_simpy_model:
             return _requesting_processes(spans, self.recording.facts)
-        return Requesters(self._request_of_event[spans.event.clip(-1, len(self.recording))])
+        return Requesters(self.request_of_event[spans.event.clip(-1, len(self.recording))])
 
     def are_jobs(self, who: Array) -> Array:
         """Return whether each requester is a job, as opposed to a worker or a supplier."""
@@ -82,7 +82,8 @@ class Actors:
         return Jobs(numbers - 1, *(column[numbers] for column in columns))
 
     @cached_property
-    def _request_of_event(self) -> Array:
+    def request_of_event(self) -> Array:
+        """The number of the request that each event belongs to, followed by -1 for no event."""
         return np.append(_request_numbers(self.recording), [-1])
 
 

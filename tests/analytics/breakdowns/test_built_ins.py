@@ -401,6 +401,33 @@ def declared_jobs_in_a_fan_out(sim):
     return three_at_once(sim, Spooler(sim, "spooler").request), {"spooler": 4}, {"spooler": 2}
 
 
+@model()
+def batch_whose_worker_queues_at_a_backend(sim):
+    class Writer(fl.CustomService):
+        def main(self):
+            while True:
+                batch = yield from self.wait_for_jobs(3)
+                yield from self.work(0.5, jobs=batch)
+                yield from db.request()
+                for job in batch:
+                    job.finish()
+                yield from db.request()
+
+    db, writer = database(sim, concurrency=1), Writer(sim, "writer")
+
+    def call():
+        sim.process(db.request())
+        yield three_at_once(sim, writer.request)()
+
+    return call, {"db": 1.5}, {"writer": 2.5}
+
+
+@model()
+def quorum_that_cancels_the_rest(sim):
+    replicas = [database(sim, seconds, name=f"db{seconds}").request for seconds in (1, 9, 2)]
+    return lambda: sim.quorum(2, replicas, cancel=True), {}, {"db2": 2}
+
+
 # -- Queues ----------------------------------------------------------------------------------------
 
 
