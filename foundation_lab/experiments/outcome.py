@@ -40,6 +40,7 @@ from foundation_lab.recording.aggregates.aggregates import Aggregates, merged
 from foundation_lab.recording.aggregates.sketch import Sample
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Defect, Estimate
+from foundation_lab.recording.work.custom_services import doubtful_utilisations
 from foundation_lab.recording.work.declared.doubts import doubts_of
 from foundation_lab.recording.work.declared.entities import leading_work
 from foundation_lab.recording.work.declared.span_outcomes import doubtful_successes
@@ -159,7 +160,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         journeys: If they were measured, all journeys and then those of each client. Their names
             are the prefixes of their metrics, as in ``journeys.web``.
         stored_backlog: The `backlog` of an outcome that version 0.4.0 stored without a `total`.
-        doubts: For the journeys and spans of a SimPy model that may be misread, the statement and
+        doubts: For the journeys, spans and custom services that may be misread, the statement and
             the advice of a caveat, by the prefix of their metrics.
         declared: The names of the `kinds` that are the declared entities of a plain SimPy model.
     """
@@ -334,6 +335,10 @@ def _outcome_of(result: Any, model: Model, measure: Callable[[Any], Any] | None)
         usage = usage_of(result)
         outcome.figures |= resource_figures(usage)
         outcome.usage = service_figures(usage)
+        outcome.doubts |= {
+            name: (doubt.statement, doubt.advice)
+            for name, doubt in doubtful_utilisations(result.facts).items()
+        }
         _add_consumers(outcome, result, model.layout)
         _add_load(outcome, result, load_of(result, usage, model.layout), kinds)
     if measure is not None:
@@ -517,7 +522,7 @@ def _kinds_of_simpy_model(run: Recording) -> tuple[list[_KindOfWork], list[_Kind
 def _add_declarations(outcome: Outcome, run: Recording) -> None:
     prefixes = {kind.name: work.name for kind, work in outcome.kinds}
     outcome.declared = tuple(prefixes[name] for name in leading_work(run) if name in prefixes)
-    outcome.doubts = {
+    outcome.doubts |= {
         prefixes[name]: (doubt.statement, doubt.advice)
         for name, doubt in doubtful_successes(run).items()
         if name in prefixes

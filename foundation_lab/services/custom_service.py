@@ -31,7 +31,7 @@ from foundation_lab.services.custom.methods import (
     waits,
 )
 from foundation_lab.services.custom.open_calls import Dropped, OpenCalls
-from foundation_lab.services.custom.own_events import may_wait_for
+from foundation_lab.services.custom.own_events import is_in_own_queue, may_wait_for
 from foundation_lab.services.custom.workers import Turn
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.arguments import length
@@ -183,6 +183,10 @@ class CustomService(Service):
         if type(at_least) is not int or at_least < 1:
             at_least = whole("at_least", at_least)
         end = math.inf if timeout is None else sim._now + length("timeout", timeout, zero=True)
+        if not log.is_undeclared:
+            last = log.latest.get(sim._active_proc)
+            if type(last) is Turn and last.end < sim._now and last.worker.has_served:
+                log.away_seconds += sim._now - last.end
         while len(jobs.open) < at_least and not reached(end, sim._now):
             if not log.is_undeclared:
                 log.latest[sim._active_proc] = None
@@ -256,6 +260,7 @@ class CustomService(Service):
 
     def _guard_calls(self) -> None:
         self._call_guard = OpenCalls(self, self.possible_faults, records=True)
+        self._call_guard.on_peak = self.__look_for_a_queue
         self.impairments = self._call_guard.impairments
 
     def _record_transit(
@@ -273,6 +278,10 @@ class CustomService(Service):
             if any(may_wait_for(each, worker) for each in callers if each is not self.__main):
                 self.__log.is_undeclared = True
         return self.__log.begin((), self.__jobs)
+
+    def __look_for_a_queue(self, caller: Process) -> None:
+        if caller is not self.__main and is_in_own_queue(caller, self):
+            self.__log.has_own_queue = True
 
     def _follow_availability(self) -> None:
         """Start `main` if the service is up and the loop is not running; forget it if down."""

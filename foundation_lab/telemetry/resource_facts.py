@@ -69,6 +69,7 @@ class ResourceFacts(msgspec.Struct, frozen=True, omit_defaults=True):
         busy_seconds: The total length of these periods; ``None`` for other resources.
         has_stages: Whether jobs pass from one kind of worker to another, so that they may have to
             wait although a worker is idle.
+        away_seconds: The time in which workers neither were busy nor waited for jobs, where known.
     """
 
     kind: str
@@ -86,6 +87,7 @@ class ResourceFacts(msgspec.Struct, frozen=True, omit_defaults=True):
     busy: bytes = b""
     busy_seconds: float | None = None
     has_stages: bool = False
+    away_seconds: float = 0.0
 
     def __post_init__(self) -> None:
         double = 8  # bytes

@@ -39,7 +39,7 @@ from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.traces.balancers import replicas_of
-from foundation_lab.recording.work.custom_services import undeclared_services
+from foundation_lab.recording.work.custom_services import doubtful_utilisations, undeclared_services
 from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
 from foundation_lab.telemetry.resource_facts import measured
 from foundation_lab.telemetry.store_facts import QUEUE
@@ -145,9 +145,9 @@ class Usage:
             )
         elif found is None:
             found = find_bottleneck(history, period, lambda: None, TimeInSystem)
-        return msgspec.structs.replace(
-            found, clauses=(*found.clauses, *on_undeclared(self._undeclared))
-        )
+        doubts = {} if self.recording is None else doubtful_utilisations(self.recording.facts)
+        clauses = (*found.clauses, *on_undeclared(self._undeclared), *map(str, doubts.values()))
+        return msgspec.structs.replace(found, clauses=clauses)
 
     @cached_property
     def limiting_rate(self) -> tuple[list[Resource], Figures] | None:

@@ -19,7 +19,7 @@ def cautions_of(settings: Settings) -> list[str]:
     figures = {label: [each.figures for each in runs] for label, runs in settings.items()}
     return [
         *failed_runs.bad_news(settings),
-        *dict.fromkeys(failed_runs.on_doubtful_entities(chain(*settings.values())).values()),
+        *dict.fromkeys(failed_runs.on_doubtful_metrics(chain(*settings.values())).values()),
         *failed_runs.on_open_work(settings),
         *failed_runs.on_estimates(settings),
         *overload_cautions(figures),

@@ -57,8 +57,8 @@ def on_estimates(settings: Settings) -> Iterator[str]:
         yield caution_on(first, where)
 
 
-def on_doubtful_entities(runs: Iterable[Outcome]) -> dict[str, Note]:
-    """Return the caveats on a SimPy model's entities, by the prefix of their metrics."""
+def on_doubtful_metrics(runs: Iterable[Outcome]) -> dict[str, Note]:
+    """Return the caveats on SimPy entities and custom services, by the prefix of their metrics."""
     found: dict[str, Note] = {}
     for run in runs:
         for prefix, (statement, advice) in run.doubts.items():

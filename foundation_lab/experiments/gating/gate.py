@@ -11,7 +11,7 @@ from typing import Any, Final, Literal, NamedTuple
 
 from foundation_lab._interface.suggestions import explains_options
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.experiments.cautions.failed_runs import on_doubtful_entities, on_unjudged_work
+from foundation_lab.experiments.cautions.failed_runs import on_doubtful_metrics, on_unjudged_work
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.journeys import wanted_for
@@ -131,19 +131,19 @@ def gate(
         until=until,
         **options,
     )
-    _warn_of_doubtful_entities(results)
+    _warn_of_doubtful_metrics(results)
     return Verdicts(results)
 
 
-def _warn_of_doubtful_entities(results: Results) -> None:
-    """Warn if a limit applies to SimPy entities that may be misread."""
+def _warn_of_doubtful_metrics(results: Results) -> None:
+    """Warn if a limit applies to SimPy entities or a custom service that may be misread."""
     (runs,) = results.runs
     limited = {limit.metric.rpartition(".")[0] for limit in results.limits}
     if "" in limited:  # as in ``p99``
         limited.update(name for run in runs.finished for name in run.declared)
     doubts = [
         doubt
-        for prefix, doubt in on_doubtful_entities(runs.finished).items()
+        for prefix, doubt in on_doubtful_metrics(runs.finished).items()
         if any(f"{prefix}.".startswith(f"{whose}.") for whose in limited)
     ]
     for doubt in dict.fromkeys(doubts):

@@ -1,14 +1,38 @@
-"""Which custom services leave it unknown how much of their time is waiting."""
+"""Which custom services leave it unknown how long jobs wait, or how busy the workers are."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from foundation_lab.formatting import share_text
+from foundation_lab.presentation.prose import Note, code
 from foundation_lab.telemetry.events import custom_service
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, UNDECLARED, WITHOUT_JOBS
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.schema import Facts
+
+_NEGLIGIBLE_SHARE: Final = 0.05
+
+
+def doubtful_utilisations(facts: Facts) -> dict[str, Note]:
+    """Return a caveat for each service whose workers may be busier than its utilisation says."""
+    shares = {
+        each.name: each.away_seconds / each.slot_seconds
+        for each in facts.resources
+        if each.slot_seconds
+    }
+    return {
+        name: Note(
+            f"{code(name)} may be busier than its utilisation shows, because its workers spend "
+            f"{share_text(share)} of their time outside `work` and `wait_for_jobs`",
+            "to count that time, put it between `self.work(0, jobs=job)` and a `job.finish()`, "
+            "which may be called more than once",
+        )
+        for name, share in shares.items()
+        if share > _NEGLIGIBLE_SHARE
+    }
 
 
 def undeclared_services(recording: Recording) -> frozenset[str]:

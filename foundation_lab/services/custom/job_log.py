@@ -52,6 +52,9 @@ class JobLog:
     Attributes:
         is_undeclared: Whether work for a caller has gone undeclared. Nothing is logged after that,
             so services without ``jobs=`` pay for the log only until their first answer.
+        has_own_queue: Whether a caller was seen waiting in a way that is not recorded.
+        away_seconds: The time that workers spent between `wait_for_jobs` and their turns, or the
+            other way round. They may have been busy or idle.
         unstarted: The turn of the jobs that have had none. It also marks them as this service's.
         latest: What each process did last with the service: its turn, the time at which
             `wait_for_jobs` returned, or ``None`` while it waits there.
@@ -70,7 +73,8 @@ class JobLog:
         self._crew = Crew(service, sim.now)
         # The start and the end of each earlier time in which the service was up, and its workers.
         self._shifts: list[tuple[float, float, int | None]] = []
-        self.is_undeclared = False
+        self.is_undeclared = self.has_own_queue = False
+        self.away_seconds = 0.0
         self.unstarted = Turn(self._retired, math.nan)
         self.latest: dict[Any, Turn | float | None] = {}
         self.served: list[float] = []
@@ -103,6 +107,9 @@ class JobLog:
         if continued.end != now:
             worker.begin_period(now)
             continued = turn
+            looked = self.latest.get(process)
+            if jobs and looked is not None and not isinstance(looked, Turn):
+                self.away_seconds += now - looked
         for job in jobs:
             try:
                 last = job._turn
@@ -157,7 +164,7 @@ class JobLog:
     def facts(self, open_jobs: Iterable[Job], *, has_jobs: bool) -> ResourceFacts:
         """Return the facts so far."""
         if self.is_undeclared or not self._has_declared:
-            is_in_doubt = self.is_undeclared or has_jobs
+            is_in_doubt = self.is_undeclared or has_jobs or self.has_own_queue
             return ResourceFacts(UNDECLARED if is_in_doubt else WITHOUT_JOBS, self._name)
         self.flush()
         jobs, total = list(open_jobs), Worker(self._sim, None)
@@ -172,6 +179,7 @@ class JobLog:
             busy=total.periods.tobytes(),
             busy_seconds=total.seconds if math.isfinite(total.seconds) else 0.0,
             has_stages=self._has_stages,
+            away_seconds=self.away_seconds if math.isfinite(self.away_seconds) else 0.0,
             **self._capacity_facts(),
         )
 

@@ -60,11 +60,15 @@ class OpenCalls:
 
     Attributes:
         open: The call of each process that is inside the service.
+        on_peak: Is given the process of the newest call, just before another call sets a record
+            for the number of open calls. If calls queue anywhere, that process is in the queue.
     """
 
     def __init__(self, service: Service, faults: Iterable[type[Fault]], *, records: bool) -> None:
         self.impairments = Impairments(faults)
         self.open: dict[object, OpenCall] = {}
+        self.on_peak: Callable[[Process], None] | None = None
+        self._peak = 0
         self.sim = sim = service.sim
         self._service = service
         self._subject = f"{service.kind} {service.name!r}"
@@ -115,6 +119,8 @@ class OpenCalls:
             try:
                 if self._records:
                     service.require_up()
+                if len(self.open) > self._peak:
+                    self._pass_peak()
                 call = self.open[process] = OpenCall(process)
                 try:
                     if impairments.down or not (service.up or checks_up):
@@ -181,6 +187,11 @@ class OpenCalls:
         for call in calls:
             call.faults += faults
         self._drop(calls, why)
+
+    def _pass_peak(self) -> None:
+        self._peak = len(self.open)
+        if self.on_peak is not None:
+            self.on_peak(next(reversed(self.open.values())).process)
 
     def _drop(self, calls: list[OpenCall], why: str) -> None:
         # The newest calls end first, or they would be granted the slots of the older ones.

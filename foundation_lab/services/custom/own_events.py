@@ -1,4 +1,4 @@
-"""Recognises callers that wait for a background process, without having handed it a job."""
+"""Recognises the callers of a custom service that wait where nothing records it."""
 
 from __future__ import annotations
 
@@ -9,12 +9,26 @@ from simpy.events import Condition
 from simpy.resources.container import ContainerGet
 from simpy.resources.store import StoreGet
 
+from foundation_lab.services.custom.stacks import frames_of, is_user_code, module_of, services_in
 from foundation_lab.simulation.kernel.events import Event
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import FutureEnd
+from foundation_lab.simulation.queues.slots import Slots, Waiter
 
 _PLAIN_EVENTS: Final = (Event, simpy.Event)
 """The classes of ``sim.event()``. Built-in services, delays and requests use subclasses."""
+
+
+def is_in_own_queue(caller: Process, service: object) -> bool:
+    """Return whether the code of a service makes a caller wait for a plain event or `Slots`."""
+    target = caller._target
+    awaited = target._events if isinstance(target, Condition) else [target]
+    if not any(type(each) in _PLAIN_EVENTS or isinstance(each, Waiter) for each in awaited):
+        return False
+    frames = [each for each in frames_of(caller) if module_of(each) != Slots.__module__]
+    if not frames or not is_user_code(frames[-1]):
+        return False  # it waits in a built-in service
+    return next(iter(services_in(reversed(frames))), service) is service
 
 
 def may_wait_for(caller: Process, worker: Process) -> bool:

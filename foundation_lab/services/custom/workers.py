@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from foundation_lab._user_code.own_code import PRODUCT
+from foundation_lab.services.custom.stacks import frames_of, is_user_code, services_in
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
@@ -137,7 +137,7 @@ class Crew:
         for process in self._present.difference(self.members):
             stack = _stack(process)
             if stack and (stack[0].f_code in functions or roots & {each.f_code for each in stack}):
-                owners = [self._service] if process in known else _services_in(stack)
+                owners = [self._service] if process in known else services_in(stack)
                 if not owners:
                     return None
                 size += any(owner is self._service for owner in owners)
@@ -188,17 +188,6 @@ class Ceiling:
         self._at_work += by
 
 
-def _services_in(stack: list[FrameType]) -> list[object]:
-    """Return the custom services among the variables of a process."""
-    values = (value for frame in stack for value in frame.f_locals.values())
-    return [value for value in values if hasattr(type(value), "wait_for_jobs")]
-
-
 def _stack(process: Any) -> list[FrameType]:
     """Return the frames of the user's generators that a process is in, the outermost first."""
-    frames, generator = [], getattr(process, "_generator", None)
-    while (frame := getattr(generator, "gi_frame", None)) is not None:
-        if str(frame.f_globals.get("__name__")).partition(".")[0] != PRODUCT:
-            frames.append(frame)
-        generator = getattr(generator, "gi_yieldfrom", None)
-    return frames
+    return [frame for frame in frames_of(process) if is_user_code(frame)]

@@ -9,7 +9,7 @@ from foundation_lab.analytics.named_series.grid import Grid
 from foundation_lab.analytics.named_series.service_series import series_of_services
 from foundation_lab.analytics.usage.totals import rows_of_totals
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.work.custom_services import undeclared_services
+from foundation_lab.recording.work.custom_services import doubtful_utilisations, undeclared_services
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.views.activity import activity
 from foundation_lab.reporting.views.drawing import Windows
@@ -462,6 +462,124 @@ def test_breakdown_has_only_the_work_as_service(loop):
     phases = dict(lab.breakdown(run).frame.filter(stage="it")["phase", "slowest"].rows())
     assert phases["service"] == pytest.approx(1)
     assert phases["waiting"] > 0
+
+
+def test_breakdown_has_the_waits_of_each_worker_at_a_backend():
+    def main(self):
+        def worker():
+            while True:
+                job = yield inbox.get()
+                yield from self.work(0.01, jobs=job)
+                yield from db.request()
+                job.finish()
+
+        inbox = self.sim.Store()
+        for _ in range(8):
+            self.sim.process(worker(), daemon=True)
+        while True:
+            for job in (yield from new_jobs(self)):
+                inbox.put(job)
+
+    db = fl.Backend(sim := built(main, fl.poisson(8)), "db", service_time=0.1)
+    sim.run(until=100)
+    service = lab.breakdown(sim.recording).frame.filter(phase="service")
+    assert service["typical", "slowest"].sum().row(0) == pytest.approx((0.11, 0.11))
+
+
+def away(before=0, after=0, *, is_declared=False):
+    def main(self):
+        yield from self.work(0)
+        while True:
+            job = (yield from self.wait_for_jobs())[0]
+            if is_declared:
+                yield from self.work(0, jobs=job)
+            yield before
+            yield from self.work(1, jobs=job)
+            job.finish()
+            yield after
+            if is_declared:
+                job.finish()
+
+    return main
+
+
+@pytest.mark.parametrize(("before", "after"), [(2, 0), (0, 2), (1, 1)])
+@pytest.mark.parametrize("is_declared", [False, True])
+def test_time_outside_work_is_declared_or_doubted(before, after, is_declared):
+    loop = away(before, after, is_declared=is_declared)
+    check(usage(loop, [0, 1]), utilisation=0.6 if is_declared else 0.2)
+    run = lab.run(lambda seed: built(loop, [0, 1]), until=10)
+    assert list(doubtful_utilisations(run.facts)) == ([] if is_declared else ["it"])
+    assert run.facts.resources[0].away_seconds == (0 if is_declared else 4)
+    caption = analytics.conclusion(analytics.resource_usage(run)).caption
+    assert ("job.finish()" in caption) != is_declared
+
+
+@pytest.mark.parametrize(("after", "count"), [(0.2, 0), (0.3, 1)])
+def test_gate_warns_of_a_doubtful_utilisation(after, count, recwarn):
+    def model(seed):
+        return built(away(after=after), [0, 1])
+
+    assert lab.gate(model, seeds=1, until=10, at_most={"it.utilisation": 0.5}, workers=0)
+    assert len(recwarn) == count
+
+
+def at_slots(self):
+    yield from self.slots.acquire()
+    yield 1
+    self.slots.release()
+
+
+def at_claimed_slots(self):
+    if turn := self.slots.claim():
+        yield turn | self.sim.timeout(99)
+    yield 1
+    self.slots.release()
+
+
+def at_an_event(self):
+    earlier, self.last = self.last, (done := self.sim.event())
+    if earlier is not None:
+        yield earlier
+    yield 1
+    done.succeed()
+
+
+def at_a_resource(self):
+    with self.resource.request() as turn:
+        yield turn
+        yield 1
+
+
+def at_a_backend(self):
+    yield from self.db.request()
+
+
+def at_another_service(self):
+    yield from self.other.request()
+
+
+@pytest.mark.parametrize(
+    ("request_", "expected"),
+    [
+        (at_slots, {"it"}),
+        (at_claimed_slots, {"it"}),
+        (at_an_event, {"it"}),
+        (at_a_resource, set()),
+        (at_a_backend, set()),
+        (at_another_service, {"other"}),
+    ],
+)
+def test_method_that_queues_its_callers_unrecorded_is_undeclared(request_, expected):
+    sim = fl.Simulation()
+    service = type("Own", (fl.CustomService,), {"request": request_})(sim, "it")
+    service.other = type("Other", (fl.CustomService,), {"request": at_slots})(sim, "other")
+    service.slots = service.other.slots = fl.Slots(sim, 1)
+    service.last, service.resource = None, sim.Resource(1)
+    service.db = fl.Backend(sim, "db", service_time=1)
+    fl.Workload(sim, "users", fl.timestamps([0, 0.1, 0.2]), service.request)
+    sim.run(until=9)
+    assert undeclared_services(sim.recording) == expected
 
 
 def test_saved_run_period_summary_and_sweep_agree(tmp_path):

@@ -1,0 +1,34 @@
+"""Shows in which generators a suspended process is, and which services they work for."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from types import FrameType
+from typing import Any
+
+from foundation_lab._user_code.own_code import PRODUCT
+
+
+def frames_of(process: Any) -> list[FrameType]:
+    """Return the frames of the generators that a process is in, the outermost first."""
+    frames, generator = [], getattr(process, "_generator", None)
+    while (frame := getattr(generator, "gi_frame", None)) is not None:
+        frames.append(frame)
+        generator = getattr(generator, "gi_yieldfrom", None)
+    return frames
+
+
+def module_of(frame: FrameType) -> str:
+    """Return the name of the module whose code a frame runs."""
+    return str(frame.f_globals.get("__name__"))
+
+
+def is_user_code(frame: FrameType) -> bool:
+    """Return whether a frame runs code from outside this package."""
+    return module_of(frame).partition(".")[0] != PRODUCT
+
+
+def services_in(frames: Iterable[FrameType]) -> list[object]:
+    """Return the custom services among the variables of some frames."""
+    values = (value for frame in frames for value in frame.f_locals.values())
+    return [value for value in values if hasattr(type(value), "wait_for_jobs")]
