@@ -1,0 +1,317 @@
+"""Asks the package about one twin, and judges each answer against the truth.
+
+A question yields an `Answer` for each stream or station, or none if the truth is not clear.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from functools import cached_property
+from typing import Literal, NamedTuple
+
+import polars as pl
+import pytest
+
+from foundation_lab import analytics, lab
+from tests.twins.cautions import doubts_stream, doubts_waits, mentions_backlog, mentions_slowdown
+from tests.twins.truth import BANDS, is_clearly_slower, truth_of
+from tests.twins.ways import Way
+
+EXACT = 1e-6
+"""The relative tolerance of all figures. It allows only for rounding."""
+
+GATE_MARGIN = 1e-4
+"""How far above or below the truth a gate's limits are."""
+
+EARLY = 0.1
+"""The share of the run by which an anomaly may start too early."""
+
+INCONCLUSIVE = 0.1
+"""The share of unfinished jobs above which a gate is right to give no verdict."""
+
+NEGLIGIBLE = 0.05
+"""The share of the latency below which a breakdown omits the caution about a stage."""
+
+
+class Answer(NamedTuple):
+    verdict: Literal["right", "declined", "wrong"]
+    detail: str = ""
+
+
+RIGHT = Answer("right")
+
+
+class RefusedError(Exception):
+    """An analysis raised a `ValueError`, which is how it refuses."""
+
+
+class Twin:
+    """One system written in one way, with the results that several questions share."""
+
+    def __init__(self, way: Way, seed: int) -> None:
+        self.way, self.seed = way, seed
+        self.truth, self.healthy_truth = truth_of(seed, slow=True), truth_of(seed, slow=False)
+        self.system = self.truth.system
+        self.streams = way.streams(self.system)
+
+    @cached_property
+    def run(self):
+        return self.way.record(self.seed, slow=True)
+
+    @cached_property
+    def percentiles(self):
+        return _call(lab.percentiles, self.run)
+
+    @cached_property
+    def breakdown(self):
+        return _call(lab.breakdown, self.run)
+
+    @cached_property
+    def usage(self) -> dict[str, dict]:
+        rows = _call(analytics.resource_usage, self.run).to_dicts()
+        return {row["resource"]: row for row in rows}
+
+    def rows(self, frame, stream: str) -> list[dict]:
+        """Return a stream's rows. Inferred journeys get a suffix if they outlast their request."""
+        journeys = [] if self.way.is_declared else frame.filter(stream=f"{stream} (end to end)")
+        return (journeys if len(journeys) else frame.filter(stream=stream)).to_dicts()
+
+    def ask(self, question: str) -> list[Answer]:
+        try:
+            return list(QUESTIONS[question](self))
+        except RefusedError as refusal:
+            return [Answer("declined", str(refusal))]
+
+
+def counts(twin: Twin) -> Iterator[Answer]:
+    return _percentiles(twin, "count", "error_rate")
+
+
+def latency(twin: Twin) -> Iterator[Answer]:
+    return _percentiles(twin, "p50", "p95", "p99")
+
+
+def backlog(twin: Twin) -> Iterator[Answer]:
+    """The latency of finished jobs flatters an overloaded system, so the result must say so."""
+    cautions = twin.percentiles.cautions
+    if not twin.truth.has_backlog():
+        return
+    if mentions_backlog(cautions):
+        yield RIGHT
+    elif all(doubts_stream(cautions, stream) for stream in twin.streams):
+        yield Answer("declined", str(cautions))
+    else:
+        yield Answer("wrong", f"no caution mentions the backlog: {cautions}")
+
+
+def stages(twin: Twin) -> Iterator[Answer]:
+    """The time at each station, waiting or not."""
+    for stream, clients in twin.streams.items():
+        if declined := _without_breakdown(twin, stream):
+            yield declined
+            continue
+        found, true = Counter(), Counter()
+        for band in BANDS:
+            for (station, _), time in _stage_times(twin, stream, band).items():
+                found[band, station] += time
+            for (station, _), time in twin.truth.stages(clients, band).items():
+                true[band, station] += time
+        yield _compare(stream, found, true)
+
+
+def waits(twin: Twin) -> Iterator[Answer]:
+    """The waiting time at each station, and its share of the latency."""
+    for stream, clients in twin.streams.items():
+        if declined := _without_breakdown(twin, stream):
+            yield declined
+            continue
+        truths = {band: twin.truth.stages(clients, band) for band in BANDS}
+        for station in sorted({station for times in truths.values() for station, _ in times}):
+            found, true, shares = {}, {}, []
+            for band, times in truths.items():
+                wait, share = (station, "waiting"), f"{band}_share"
+                found |= {each: _stage_times(twin, stream, each)[wait] for each in (band, share)}
+                true |= {band: times[wait], share: times[wait] / times.total()}
+                shares.append((times[wait] + times[station, "service"]) / times.total())
+            answer = _compare(f"{stream} at {station}", found, true)
+            is_omitted = answer != RIGHT and not any(found.values()) and max(shares) < NEGLIGIBLE
+            if is_omitted or doubts_waits(twin.breakdown.cautions, station):
+                answer = Answer("declined", f"{stream} at {station}: not separated")
+            yield answer
+
+
+def utilisation(twin: Twin) -> Iterator[Answer]:
+    for station in twin.system.servers:
+        row = twin.usage.get(station, {})
+        if row.get("utilisation") is None:
+            yield Answer("declined", f"{station} has no utilisation")
+        else:
+            true = twin.truth.utilisation(station)
+            yield _compare(station, {"utilisation": row["utilisation"]}, {"utilisation": true})
+
+
+def bottleneck(twin: Twin) -> Iterator[Answer]:
+    if (station := twin.truth.bottleneck()) is None:
+        return
+    named = [name for name, row in twin.usage.items() if row["is_bottleneck"]]
+    if named == [station]:
+        yield RIGHT
+    elif not named and twin.usage.get(station, {}).get("is_bottleneck") is None:
+        yield Answer("declined", f"no verdict on {station}")
+    else:
+        yield Answer("wrong", f"the bottleneck is {station}, but the result names {named}")
+
+
+def anomaly(twin: Twin) -> Iterator[Answer]:
+    """A clear slow period is located, and the rows of the entities have their true latency.
+
+    A small stream may show it only when pooled with others, or at a stage, so any row may have it.
+    Whether a few dozen slow jobs are significant is a matter of chance, so it may be undecided.
+    """
+    result = _call(lab.anomalies, twin.run)
+    slowdowns = result.frame.filter(pl.col("metric").str.contains(r"^p\d+$"))
+    for stream, clients in twin.streams.items():
+        names = [row["stream"] for row in twin.rows(twin.percentiles.frame, stream)]
+        for row in slowdowns.filter(pl.col("stream").is_in(names)).to_dicts():
+            if doubts_stream(result.cautions, stream):
+                yield Answer("declined", str(result.cautions))
+                continue
+            rank = int(row["metric"].removeprefix("p"))
+            true = twin.truth.percentile_between(clients, rank, row["start"], row["end"])
+            yield _compare(str(row), {"value": row["value"]}, {"value": true})
+
+    if not is_clearly_slower(twin.healthy_truth, twin.truth, twin.system.routes):
+        return
+    first, last = twin.truth.slow_period()
+    earliest, middle = first - EARLY * twin.system.until, (first + last) / 2
+    rows = slowdowns.filter(pl.col("start").is_between(earliest, middle), pl.col("end") > first)
+    detail = f"jobs are slow from {first} to {last}: {result.frame.rows()}"
+    is_mentioned = any(mentions_slowdown(result.cautions, stream) for stream in twin.streams)
+    yield RIGHT if len(rows) or is_mentioned else Answer("wrong", detail)
+
+
+def change(twin: Twin) -> Iterator[Answer]:
+    """The comparison with the healthy run shows true figures, and a clear regression."""
+    result = _call(analytics.what_changed, twin.way.record(twin.seed, slow=False), twin.run)
+    truths = {"before": twin.healthy_truth, "after": twin.truth}
+    for stream, clients in twin.streams.items():
+        for row in result.streams.filter(stream=stream).to_dicts():
+            if twin.way.is_declared or (row["work"] == "requests" and row["p99"]):
+                true = truths[row["run"]].figures(clients)
+                yield _compare_columns(f"{stream} {row['run']}", row, true, "success", "p50", "p99")
+    if not is_clearly_slower(twin.healthy_truth, twin.truth, twin.system.routes):
+        return
+    if any(each.measure in {"latency", "tail", "wait"} for each in result.regressions):
+        yield RIGHT
+    elif result.undecided or any("not statistically" in text for text in result.cautions):
+        yield Answer("declined", str(result))
+    else:
+        yield Answer("wrong", f"the slow period is no regression: {result}")
+
+
+def gate(twin: Twin) -> Iterator[Answer]:
+    """Limits just outside the truth are all met, and limits just inside it are all missed."""
+    above, below, prefix = {}, {}, "" if twin.way.is_declared else "journeys."
+    for stream, clients in twin.streams.items():
+        true = twin.truth.figures(clients)
+        for metric in ("mean", "p99", "success"):
+            below[f"{prefix}{stream}.{metric}"] = true[metric] * (1 - GATE_MARGIN)
+            if metric != "success" or true[metric] < 1:
+                above[f"{prefix}{stream}.{metric}"] = true[metric] * (1 + GATE_MARGIN)
+
+    options = {"seeds": [twin.seed], "until": twin.system.until, "workers": 0}
+    for expected, at_most, at_least in (("met", above, below), ("missed", below, above)):
+        with warnings.catch_warnings(record=True, action="always") as caught:
+            result = _call(
+                lab.gate, twin.way.model(), at_most=at_most, at_least=at_least, **options
+            )
+        warned = [str(each.message) for each in caught]
+        assert len(result.objectives) == len(above) + len(below), str(result)
+        if bool(result) != all(each.verdict == "met" for each in result.objectives):
+            yield Answer("wrong", f"the gate contradicts its objectives: {result}")
+        for objective in result.objectives:
+            stream = objective.name.removeprefix(prefix).partition(".")[0]
+            if doubts_stream(warned, stream):
+                yield Answer("declined", f"{objective.name}: {warned}")
+            else:
+                yield from _judge_objective(twin, stream, objective, expected, result.cautions)
+
+
+QUESTIONS = {
+    each.__name__: each
+    for each in (
+        *(counts, latency, backlog, stages, waits, utilisation, bottleneck),
+        *(anomaly, change, gate),
+    )
+}
+
+
+def _call(analysis, *arguments, **options):
+    try:
+        return analysis(*arguments, **options)
+    except ValueError as error:
+        raise RefusedError(f"{analysis.__name__}: {error}") from error
+
+
+def _compare(subject: str, found: Mapping, true: Mapping) -> Answer:
+    """Compare figures by name. One that is missing on either side is 0."""
+    differences = [
+        f"{name} should be {true.get(name, 0)}, but is {found.get(name, 0)}"
+        for name in {**true, **found}
+        if found.get(name, 0) != pytest.approx(true.get(name, 0), rel=EXACT, abs=1e-8)
+    ]
+    return Answer("wrong", f"{subject}: {'; '.join(differences)}") if differences else RIGHT
+
+
+def _compare_columns(subject: str, row: Mapping, true: Mapping, *columns: str) -> Answer:
+    return _compare(subject, *({name: each[name] for name in columns} for each in (row, true)))
+
+
+def _percentiles(twin: Twin, *columns: str) -> Iterator[Answer]:
+    result = twin.percentiles
+    for stream, clients in twin.streams.items():
+        rows = twin.rows(result.frame, stream)
+        if doubts_stream(result.cautions, stream):
+            yield Answer("declined", str(result.cautions))
+        elif len(rows) != 1:
+            yield Answer("wrong", f"{stream} has {len(rows)} rows: {result.frame}")
+        else:
+            yield _compare_columns(stream, rows[0], twin.truth.figures(clients), *columns)
+
+
+def _without_breakdown(twin: Twin, stream: str) -> Answer | None:
+    if doubts_stream(twin.breakdown.cautions, stream):
+        return Answer("declined", str(twin.breakdown.cautions))
+    if not twin.rows(twin.breakdown.frame, stream):
+        return Answer("declined", f"{stream} has no breakdown")
+    return None
+
+
+def _stage_times(twin: Twin, stream: str, column: str) -> Counter[tuple[str, str]]:
+    """Sum a breakdown column by station and phase.
+
+    The stages ``saw``, ``saw_0`` (an agent) and ``order.saw`` (a span) all belong to the saw. A
+    plain delay is always listed as service, so a span ``order.saw_wait`` names it as a wait.
+    """
+    times = Counter()
+    for row in twin.rows(twin.breakdown.frame, stream):
+        station, _, suffix = row["stage"].rpartition(".")[2].partition("_")
+        times[station, "waiting" if suffix == "wait" else row["phase"]] += row[column]
+    return times
+
+
+def _judge_objective(twin: Twin, stream: str, objective, expected, cautions) -> Iterator[Answer]:
+    clients, detail = twin.streams[stream], f"{objective.name}: {objective.observations}"
+    unfinished = twin.truth.unfinished_share(clients)
+    if objective.verdict == "no verdict":
+        yield RIGHT if unfinished > INCONCLUSIVE else Answer("declined", detail)
+    elif objective.verdict != expected:
+        yield Answer("wrong", detail)
+    elif expected == "met" and ".mean at most" in objective.name and twin.truth.has_backlog():
+        is_flattered = twin.truth.eventual_mean(clients) > 1.2 * twin.truth.figures(clients)["mean"]
+        is_silent = is_flattered and not mentions_backlog(cautions)
+        yield Answer("wrong", f"met despite a backlog: {detail} {cautions}") if is_silent else RIGHT
+    else:
+        yield RIGHT

@@ -1,0 +1,130 @@
+"""The ways of writing a system, and the questions that each of them must answer.
+
+To add a way, write a function that builds it, and list it in `WAYS`. If it is no model function,
+such as an application or a log, subclass `Way`, override `record` and `stopwatch`, and put the
+questions that make no sense for it in `skips`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from foundation_lab import lab
+from tests.twins import with_services, with_simpy
+from tests.twins.systems import Job, System, draw_system
+
+ON_ENTITIES = frozenset({"counts", "latency", "backlog", "anomaly", "change", "gate"})
+ON_STAGES = frozenset({"stages", "waits"})
+ON_STATIONS = frozenset({"utilisation", "bottleneck"})
+EVERYTHING = ON_ENTITIES | ON_STAGES | ON_STATIONS
+
+CLOSED = frozenset({"closed"})
+
+
+def _by_client(system: System) -> dict[str, set[str]]:
+    return {client: {client} for client in system.routes}
+
+
+def _by_first_store(system: System) -> dict[str, set[str]]:
+    streams: dict[str, set[str]] = {}
+    for client, route in system.routes.items():
+        # Jobs that visit only a later store of other jobs have no row of their own by default.
+        if len(route) > 1 or route[0] == system.routes["order"][0]:
+            streams.setdefault(route[0][0], set()).add(client)
+    return streams
+
+
+def _by_subprocess(system: System) -> dict[str, set[str]]:
+    return {"visit" if system.only_fans_out else "service": set(system.routes)}
+
+
+@dataclass(frozen=True)
+class Way:
+    """One way of writing a system.
+
+    Attributes:
+        build: Takes a system and a dict for the time at which each job ends; returns the model.
+        answers: The questions that it must not decline.
+        is_declared: Whether the model declares its entities, so that journeys are not inferred.
+        streams: Returns the end-to-end streams of a system, each with the clients that it covers.
+        needs: The traits without which a system cannot be written in this way.
+        blurred_by: The traits that let it decline the questions about entities and stages.
+        skips: The questions that are not asked.
+    """
+
+    build: Callable[[System, dict[Job, float]], Any]
+    answers: frozenset[str]
+    is_declared: bool = False
+    streams: Callable[[System], dict[str, set[str]]] = _by_client
+    needs: frozenset[str] = frozenset()
+    blurred_by: frozenset[str] = frozenset()
+    skips: frozenset[str] = frozenset()
+
+    def must_answer(self, system: System) -> frozenset[str]:
+        return self.answers & ON_STATIONS if self.blurred_by & system.traits else self.answers
+
+    def model(self) -> Callable[..., Any]:
+        """Return a model function. It draws its system, because a large closure slows runs."""
+        build = self.build
+
+        def twin(seed=0, *, slow=True):
+            return build(draw_system(seed, slow=slow), {})
+
+        return twin
+
+    def record(self, seed: int, *, slow: bool) -> Any:
+        """Return the data that the analyses get."""
+        until = draw_system(seed, slow=slow).until
+        return lab.run(self.model(), seed=seed, overrides={"slow": slow}, until=until)
+
+    def stopwatch(self, system: System) -> dict[Job, float]:
+        """Return the time at which each job ends, as measured by the model itself."""
+        ends: dict[Job, float] = {}
+        self.build(system, ends).run(until=system.until)
+        return ends
+
+
+WAYS = {
+    "backends": Way(with_services.backends, EVERYTHING),
+    "queues": Way(with_services.queues, EVERYTHING),
+    "custom_with_jobs": Way(partial(with_services.custom_services, declares_jobs=True), EVERYTHING),
+    "custom_without_jobs": Way(
+        partial(with_services.custom_services, declares_jobs=False), ON_ENTITIES | {"stages"}
+    ),
+    "agents": Way(partial(with_services.agents, in_sessions=False), ON_ENTITIES | ON_STAGES),
+    "agents_in_sessions": Way(
+        partial(with_services.agents, in_sessions=True),
+        ON_ENTITIES | {"waits"},
+        skips=frozenset({"stages"}),  # all service time is listed under the session's name
+    ),
+    "resources": Way(partial(with_simpy.resources, declared=False), EVERYTHING),
+    "resources_with_spans": Way(
+        partial(with_simpy.resources, declared=True), EVERYTHING, is_declared=True
+    ),
+    "stores": Way(
+        partial(with_simpy.stores, declared=False),
+        EVERYTHING,
+        streams=_by_first_store,
+        blurred_by=frozenset({"fan-out", "clients", "scrap"}),
+    ),
+    "stores_with_events": Way(
+        partial(with_simpy.stores, declared=True), ON_ENTITIES | ON_STATIONS, is_declared=True
+    ),
+    "variables_with_spans": Way(with_simpy.variables, ON_ENTITIES | ON_STAGES, is_declared=True),
+    "lists": Way(partial(with_simpy.lists, declared=False), frozenset()),
+    "lists_with_spans": Way(
+        partial(with_simpy.lists, declared=True), ON_ENTITIES | ON_STAGES, is_declared=True
+    ),
+    "loops": Way(
+        partial(with_simpy.loops, declared=False),
+        ON_STATIONS,
+        streams=_by_subprocess,
+        needs=CLOSED,
+    ),
+    "loops_with_spans": Way(
+        partial(with_simpy.loops, declared=True), EVERYTHING, is_declared=True, needs=CLOSED
+    ),
+}
