@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-_ON_JOURNEYS = ("may be only part of the time in the system", "although they may be scrap")
+_ON_JOURNEYS = (
+    "may be only part of the time in the system",
+    "may be branches of one entity",
+    "although they may be scrap",
+)
 _ON_BACKLOGS = ("still in flight", "cut off by the end", "still wait")
 
 

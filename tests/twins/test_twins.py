@@ -35,12 +35,6 @@ def questions_for(seed, name):
     return [each for each in QUESTIONS if each not in {*WAYS[name].skips, *put_off}]
 
 
-def forks_unseen(truth):
-    """Return whether some jobs fan out on arrival, and their first branch never finishes last."""
-    last = {trip.path[0].station for trip in truth.finished(truth.system.routes)}
-    return any(route[0][0] not in last for route in truth.system.routes.values())
-
-
 @pytest.mark.parametrize(("seed", "name"), TWINS)
 def test_answers_are_right_or_declined(seed, name):
     way = WAYS[name]
@@ -55,8 +49,6 @@ def test_answers_are_right_or_declined(seed, name):
         for answer in twin.ask(question)
         if answer.verdict == "wrong" or (answer.verdict == "declined" and question in required)
     ]
-    if faults and name == "stores" and forks_unseen(twin.truth):
-        pytest.xfail("a job that enters two stores becomes two journeys, without a caution")
     assert not faults, "\n".join([*faults, str(twin.system)])
 
 

@@ -1,7 +1,7 @@
 """Flags the inferred journeys that may not be an entity's time in the system.
 
-A journey may be only a step of an entity, or it may end early. The checks change no journey. They
-only tell the user to declare the entity; see `entities`.
+A journey may be only a step or a branch of an entity, or it may end early. The checks change no
+journey. They only tell the user to declare the entity; see `entities`.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ def doubts_of(run: Recording) -> dict[str, Note]:
     """Return a caveat for each process kind or store whose journeys are in doubt."""
     if run.facts.entities is None:
         return {}
-    doubts = dict(chain(_contradicted(run), _mere_steps(run), _early_ends(run)))
+    doubts = dict(chain(_contradicted(run), _mere_steps(run), _branches(run), _early_ends(run)))
     if not (declared := first_few(map(code, declared_work(run)), _MOST_NAMED)):
         return doubts
     advice = f"see the declared stream {declared}"
@@ -174,6 +174,28 @@ def _is_claim(run: Recording) -> Array:
     """Return which requests ask for a slot, an item or an amount."""
     action = requests_of(run).action
     return np.asarray((action >= 0) & (action != PUT))
+
+
+def _branches(run: Recording) -> Iterator[tuple[str, Note]]:
+    """Yield the journeys that a source starts in several stores at once, perhaps for one entity."""
+    items, links, roots = items_of(run), links_of(run), roots_of(run)
+    first_item = len(processes_of(run).kind)
+    roots = roots[roots >= first_item]
+    starts = pl.DataFrame(
+        {
+            "label": links.label[roots],
+            "putter": items.putter[roots - first_item],
+            "time": items.start[roots - first_item],
+        }
+    )
+    is_by_process = pl.col("putter") > 0  # as opposed to the code that fills stores before the run
+    together = starts.filter(is_by_process, pl.col("label").n_unique().over("putter", "time") > 1)
+    names = [links.names[label] for label in together["label"].unique().sort()]
+    statement = (
+        f"{first_few(map(code, names), _MOST_NAMED)} journeys start together, so they may be "
+        "branches of one entity"
+    )
+    yield from dict.fromkeys(names, Note(statement, _HOW_TO_DECLARE_ITEMS)).items()
 
 
 def _early_ends(run: Recording) -> Iterator[tuple[str, Note]]:

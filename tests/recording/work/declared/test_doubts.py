@@ -313,6 +313,27 @@ def test_items_are_doubted_only_if_some_end_early(at_first, at_second, transit, 
     assert all(part in found["first"].statement for part in doubt or ())
 
 
+@pytest.mark.parametrize(
+    ("stores", "gap", "expected"), [("ab", 0, ["a", "b"]), ("ab", 1, []), ("aa", 0, [])]
+)
+def test_items_that_enter_several_queues_at_once_are_doubted(stores, gap, expected):
+    def source():
+        while True:
+            yield env.timeout(5)
+            queues[stores[0]].put(Job())
+            yield env.timeout(gap)
+            queues[stores[1]].put(Job())
+
+    with model(until=90) as env:
+        a, b = simpy.Store(env), simpy.Store(env)
+        queues = {"a": a, "b": b}
+        for store in (a, b):
+            store.put(Job())
+            env.process(worker(env, store, 1))
+        env.process(source())
+    assert sorted(doubts_of(env.result)) == expected
+
+
 def test_scrap_is_traced_back_to_the_process_that_began_the_journey():
     def order():
         yield from use(env, clerk, 0.5)
