@@ -45,7 +45,7 @@ REASONS = {
     ),
     "own service with jobs=": (
         "This loop serves one job at a time and does nothing else, which is the worst case. Noting "
-        "each turn and storing each job's wait and hold add 11 % to its bytecode instructions."
+        "each turn and storing each job's wait and hold are then a large part of its work."
     ),
 }
 

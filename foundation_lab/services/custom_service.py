@@ -183,16 +183,12 @@ class CustomService(Service):
         if type(at_least) is not int or at_least < 1:
             at_least = whole("at_least", at_least)
         end = math.inf if timeout is None else sim._now + length("timeout", timeout, zero=True)
-        if not log.is_undeclared:
-            last = log.latest.get(sim._active_proc)
-            if type(last) is Turn and last.end < sim._now and last.worker.has_served:
-                log.away_seconds += sim._now - last.end
         while len(jobs.open) < at_least and not reached(end, sim._now):
             if not log.is_undeclared:
-                log.latest[sim._active_proc] = None
+                log.looked(None)
             yield from jobs.wait_for_change(end)
         if not log.is_undeclared:
-            log.latest[sim._active_proc] = sim._now
+            log.looked(sim._now)
         return jobs.listed()
 
     def work(  # noqa: C901  (not split: each further call would cost 2 % of a job)

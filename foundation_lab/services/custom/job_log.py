@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from foundation_lab._core import accelerated
 from foundation_lab.services.custom.workers import Ceiling, Crew, Turn, Worker
 from foundation_lab.simulation.queues.usage_log import Span, UsageLog
 from foundation_lab.telemetry.resource_facts import (
@@ -42,11 +43,14 @@ if TYPE_CHECKING:
 _FEW_PROCESSES: Final = 64
 """Processes that have ended are not looked for until there are more than this many."""
 
+_MOST_UNFLUSHED: Final = 2048
+"""The number of values of the usual jobs at which they are written to the log together."""
+
 
 class JobLog:
     """Collects the `ResourceFacts` of a custom service.
 
-    The usual job has one turn, and is finished at its end. `Job.finish` and `begin` have short
+    The usual job has one turn, and is finished at its end. `begin` and `job_finished` have short
     paths for that case, because declaring jobs should cost little.
 
     Attributes:
@@ -58,8 +62,11 @@ class JobLog:
         unstarted: The turn of the jobs that have had none. It also marks them as this service's.
         latest: What each process did last with the service: its turn, the time at which
             `wait_for_jobs` returned, or ``None`` while it waits there.
-        served: The values of such jobs for `UsageLog.add_served`, until the next `flush`.
     """
+
+    __slots__ = (
+        "__dict__", "_crew", "_served", "_sim", "_workers", "is_undeclared", "latest", "unstarted",
+    )  # fmt: skip
 
     def __init__(self, service: object, sim: Simulation, name: str) -> None:
         self._service, self._sim, self._name = service, sim, name
@@ -77,7 +84,7 @@ class JobLog:
         self.away_seconds = 0.0
         self.unstarted = Turn(self._retired, math.nan)
         self.latest: dict[Any, Turn | float | None] = {}
-        self.served: list[float] = []
+        self._served: list[float] = []  # for `UsageLog.add_served`, until the next `_flush`
 
     # -- what the service does -----------------------------------------------------------------
 
@@ -91,6 +98,16 @@ class JobLog:
             self._shifts.append((self._crew.since, self._sim.now, self._crew.size(self.latest)))
         self._main = None
 
+    @accelerated(Turn=Turn)
+    def looked(self, until: float | None) -> None:
+        """Note that the running process leaves `wait_for_jobs`, or, with ``None``, waits there."""
+        now, process = self._sim._now, self._sim._active_proc
+        last = self.latest.get(process)
+        if type(last) is Turn and last.end < now and last.worker.has_served:
+            self.away_seconds += now - last.end
+        self.latest[process] = until
+
+    @accelerated(Turn=Turn)
     def begin(self, jobs: Sequence[Job], owner: Jobs) -> Turn:
         """Begin a turn of the running process. The caller must set its `end`.
 
@@ -107,9 +124,9 @@ class JobLog:
         if continued.end != now:
             worker.begin_period(now)
             continued = turn
-            looked = self.latest.get(process)
-            if jobs and looked is not None and not isinstance(looked, Turn):
-                self.away_seconds += now - looked
+            seen = self.latest.get(process)
+            if jobs and seen is not None and not isinstance(seen, Turn):
+                self.away_seconds += now - seen
         for job in jobs:
             try:
                 last = job._turn
@@ -125,10 +142,16 @@ class JobLog:
             self._count(turn, jobs)
         return turn
 
-    def flush(self) -> None:
-        """Move the spans in `served` to the log."""
-        self._usage.add_served(self.served)
-        self.served.clear()
+    @accelerated(MOST_UNFLUSHED=_MOST_UNFLUSHED)
+    def job_finished(self, job: Job) -> None:
+        """Write the spans of a job that got its result."""
+        turn = job._turn
+        if turn.end != self._sim._now or job._is_interrupted:
+            self.job_left(job, is_answered=True, is_finished=True)
+            return
+        if len(self._served) >= _MOST_UNFLUSHED:
+            self._flush()
+        self._served += job.arrived, job._began, turn.end, job._event, turn.worker.emitter.cause
 
     def job_left(self, job: Job, *, is_answered: bool, is_finished: bool) -> None:
         """Write the spans of a job that got its result or an error, or whose caller is gone."""
@@ -166,7 +189,7 @@ class JobLog:
         if self.is_undeclared or not self._has_declared:
             is_in_doubt = self.is_undeclared or has_jobs or self.has_own_queue
             return ResourceFacts(UNDECLARED if is_in_doubt else WITHOUT_JOBS, self._name)
-        self.flush()
+        self._flush()
         jobs, total = list(open_jobs), Worker(self._sim, None)
         held = {turn for turn in map(_last_turn, jobs) if self._has_stayed(turn)}
         total.include(self._retired)
@@ -224,6 +247,10 @@ class JobLog:
         }
 
     # -- private -------------------------------------------------------------------------------
+
+    def _flush(self) -> None:
+        self._usage.add_served(self._served)
+        self._served.clear()
 
     def _has_stayed(self, turn: Turn) -> bool:
         """Return whether a turn is over, and its worker has not worked or looked for jobs since."""

@@ -21,9 +21,6 @@ from foundation_lab.telemetry.resource_facts import NO_EVENT
 _FEW_JOBS: Final = 200
 """Copying a list of this many jobs takes about as long as applying one change to it."""
 
-_MOST_UNFLUSHED: Final = 2048
-"""The length of `JobLog.served` at which it is written to the log."""
-
 
 class Job:
     """A request that waits until the main loop of its service finishes it or fails it.
@@ -33,6 +30,8 @@ class Job:
         body: Whatever else the caller gave.
         arrived: The virtual time of the arrival, in seconds.
     """
+
+    __slots__ = ("__dict__", "__weakref__", "_began", "_event", "_is_interrupted", "_turn")
 
     # The state that `JobLog` keeps. The two lists are replaced before they are changed.
     _event: int  # an event of the caller
@@ -62,14 +61,7 @@ class Job:
         if jobs._watchers or jobs._backlogs:
             jobs._announce(self)
         if not log.is_undeclared:
-            turn = self._turn
-            if turn.end == jobs.sim._now and not self._is_interrupted:
-                cause = turn.worker.emitter.cause
-                log.served += self.arrived, self._began, turn.end, self._event, cause
-                if len(log.served) > _MOST_UNFLUSHED:
-                    log.flush()
-            else:
-                log.job_left(self, is_answered=True, is_finished=True)
+            log.job_finished(self)
         self._answer.succeed(result)
 
     def fail(self, error: Exception) -> None:
