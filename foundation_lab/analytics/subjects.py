@@ -34,6 +34,7 @@ from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.sessions.table import are_sessions
 from foundation_lab.recording.traces.call_table import working_calls
 from foundation_lab.recording.work import kinds
+from foundation_lab.recording.work.declared.doubts import HOW_TO_DECLARE
 from foundation_lab.recording.work.rows import TIME_UNIT
 from foundation_lab.recording.work.service_calls import listed_service_calls
 from foundation_lab.telemetry.event import NAMESPACE
@@ -64,7 +65,7 @@ _LEVELS: Final = frozenset({"kind", "operation"})
 _ELSEWHERE: Final = {
     "foundation.simpy.resource": (
         "analytics.resource_usage(recording) gives the waits and the utilisation of its resources, "
-        "stores and containers"
+        f"stores and containers; to measure an entity, {HOW_TO_DECLARE}"
     ),
     "foundation.model.call": "recording.work('model_calls') has the calls of its language models",
     "foundation.mabeam.coordination.message_sent": (

@@ -28,6 +28,7 @@ from foundation_lab.analytics.usage.history import (
 from foundation_lab.formatting import first_few
 from foundation_lab.recording.entities.arrays import Timeline, covered, marked, smallest
 from foundation_lab.recording.entities.handling import handling_of
+from foundation_lab.recording.entities.polling import informed_gets
 from foundation_lab.recording.entities.roles import roles_of
 from foundation_lab.recording.entities.tables import (
     GET,
@@ -223,7 +224,8 @@ def _polls(recording: Recording, gets: Array, busy: _Periods) -> Array:
     has_drained = takes.at(taker, looked) != takes.before(taker, np.nextafter(looked, np.inf))
     may_check = marked(size, taker[has_drained & (looked == items.left[item])])
     may_check |= first_take > processes.start
-    found: Array = sleeps_empty_handed | (may_check & ~has_waited)
+    is_informed = marked(size, requests.principal[informed_gets(recording)])
+    found: Array = sleeps_empty_handed | (may_check & ~has_waited) | is_informed
     return found
 
 

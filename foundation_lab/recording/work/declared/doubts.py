@@ -14,12 +14,15 @@ import polars as pl
 
 from foundation_lab.formatting import first_few, share_text
 from foundation_lab.presentation.prose import Note, code
-from foundation_lab.recording.entities.arrays import Array, marked, pairs, spread
+from foundation_lab.recording.entities.arrays import Array, Timeline, marked, pairs, spread
 from foundation_lab.recording.entities.frames import OK
+from foundation_lab.recording.entities.handling import handling_of
 from foundation_lab.recording.entities.items import ends_of_items
 from foundation_lab.recording.entities.journeys import journeys, roots_of
 from foundation_lab.recording.entities.links import links_of
+from foundation_lab.recording.entities.polling import informed_gets
 from foundation_lab.recording.entities.tables import (
+    GET,
     PUT,
     items_of,
     once_per_recording,
@@ -58,7 +61,8 @@ def doubts_of(run: Recording) -> dict[str, Note]:
     """Return a caveat for each process kind or store whose journeys are in doubt."""
     if run.facts.entities is None:
         return {}
-    doubts = dict(chain(_contradicted(run), _mere_steps(run), _branches(run), _early_ends(run)))
+    checks = _contradicted, _unserved, _mere_steps, _polled, _branches, _early_ends
+    doubts = dict(chain.from_iterable(check(run) for check in checks))
     if not (declared := first_few(map(code, declared_work(run)), _MOST_NAMED)):
         return doubts
     advice = f"see the declared stream {declared}"
@@ -77,10 +81,31 @@ def _contradicted(run: Recording) -> Iterator[tuple[str, Note]]:
     mean = pl.col("duration").filter(is_counted).mean()
     declared = np.array([own_rows(run, work).select(mean).item() for work in kinds], float)
     inferred = journeys(run).group_by("client", maintain_order=True).agg(mean).drop_nulls()
-    for name, value in inferred.iter_rows():
-        if not np.isclose(value, declared, rtol=_SAME_MEAN, atol=0).any():
-            statement = f"the inferred {code(name)} journeys do not match the declared durations"
-            yield name, Note(statement)
+    names = [
+        name
+        for name, value in inferred.iter_rows()
+        if not np.isclose(value, declared, rtol=_SAME_MEAN, atol=0).any()
+    ]
+    listed = first_few(map(code, names), _MOST_NAMED)
+    statement = f"the inferred {listed} journeys do not match the declared durations"
+    yield from dict.fromkeys(names, Note(statement)).items()
+
+
+def _unserved(run: Recording) -> Iterator[tuple[str, Note]]:
+    """Yield the kinds that leave all requests to a successor, and sometimes start none."""
+    processes, links, roots = processes_of(run), links_of(run), roots_of(run)
+    roots = roots[roots < len(processes.kind)]
+    roots = roots[~waits_of(run).is_customer[processes.kind[roots]]]
+    leads_on = marked(len(links.label), links.parent)[roots]
+    stops = ~leads_on & np.isfinite(links.end[roots]) & ~processes.has_failed[roots]
+    going, stopping = (processes.count_by_kind(roots[mask]) for mask in (leads_on, stops))
+    for kind in np.flatnonzero((going > 0) & (stopping > 0)):
+        name, share = processes.names[kind], stopping[kind] / (going[kind] + stopping[kind])
+        statement = (
+            f"{share_text(float(share))} of {code(name)} journeys use no resource, and count as "
+            "successful although they may have been turned away"
+        )
+        yield name, Note(statement, _HOW_TO_DECLARE_ITEMS)
 
 
 def _mere_steps(run: Recording) -> Iterator[tuple[str, Note]]:
@@ -176,6 +201,25 @@ def _is_claim(run: Recording) -> Array:
     return np.asarray((action >= 0) & (action != PUT))
 
 
+def _polled(run: Recording) -> Iterator[tuple[str, Note]]:
+    """Yield the journeys with items that seem to last until a polling worker takes the next."""
+    items, requests = items_of(run), requests_of(run)
+    stays = np.flatnonzero(np.isin(items.get, informed_gets(run)))
+    if not len(stays):
+        return
+    gets = requests.at_queues(GET)
+    waiters = requests.principal[gets[(requests.answered > requests.asked)[gets]]]
+    stays = stays[~np.isin(items.taker[stays], waiters)]  # such as one that assembles two parts
+    taker, left = items.taker[stays], items.left[stays]
+    stays = stays[handling_of(run).done[stays] == Timeline(taker, left).time_after(taker, left)]
+    for name, stores in _stores_by_journey(run, stays):
+        statement = (
+            f"the workers of {_listed(run, stores)} may poll, so {code(name)} journeys may include "
+            "their idle time"
+        )
+        yield name, Note(statement, _HOW_TO_DECLARE_ITEMS)
+
+
 def _branches(run: Recording) -> Iterator[tuple[str, Note]]:
     """Yield the journeys that a source starts in several stores at once, perhaps for one entity."""
     items, links, roots = items_of(run), links_of(run), roots_of(run)
@@ -208,7 +252,7 @@ def _early_ends(run: Recording) -> Iterator[tuple[str, Note]]:
     - drill -> `finished` for most parts, but drill -> nothing or `bin` for some: likewise.
     - test -> rework -> test for some parts: all of them have the same exit, so none ends early.
     """
-    items, links, names = items_of(run), links_of(run), requests_of(run).names
+    items, links = items_of(run), links_of(run)
     first_item = len(processes_of(run).kind)
     last_stay, final_store = _exits(run)
     has_ended = items.is_queued & np.isfinite(links.reach[first_item:])
@@ -226,23 +270,31 @@ def _early_ends(run: Recording) -> Iterator[tuple[str, Note]]:
     others_continue = (pl.col("last_queue") != pl.col("store")).any().over("store")
     is_unusual = pl.col("final_store") != pl.col("final_store").mode().max().over("store")
     early = stays.filter("is_last", others_continue | is_unusual)
-    if early.is_empty():
-        return
-
-    # Pass the store of each early end up to the start of its journey.
-    ends_at = np.full(len(links.label), _NO_STORE)
-    ends_at[first_item + early["stay"].to_numpy()] = early["store"].to_numpy()
-    ends_at, roots = spread(ends_at, links.child, links.parent), roots_of(run)
-    roots = roots[np.isfinite(links.reach[roots])]
-    for label in np.unique(links.label[roots[ends_at[roots] != _NO_STORE]]):
-        own = ends_at[roots[links.label[roots] == label]]
-        stores = (code(names[store]) for store in np.unique(own[own != _NO_STORE]))
+    for name, stores in _stores_by_journey(run, early["stay"].to_numpy()):
         statement = (
-            f"{share_text(float(np.mean(own != _NO_STORE)))} of {code(links.names[label])} "
-            f"journeys end early, after {first_few(stores, _MOST_NAMED)}, and count as successful "
-            "although they may be scrap"
+            f"{share_text(float(np.mean(stores != _NO_STORE)))} of {code(name)} journeys end "
+            f"early, after {_listed(run, stores)}, and count as successful although they may be "
+            "scrap"
         )
-        yield links.names[label], Note(statement, _HOW_TO_DECLARE_ITEMS)
+        yield name, Note(statement, _HOW_TO_DECLARE_ITEMS)
+
+
+def _stores_by_journey(run: Recording, stays: Array) -> Iterator[tuple[str, Array]]:
+    """Yield each kind of journey that has some of these stays, and each journey's store, if any."""
+    if not len(stays):
+        return
+    links, roots = links_of(run), roots_of(run)
+    stores = np.full(len(links.label), _NO_STORE)
+    stores[len(processes_of(run).kind) + stays] = items_of(run).store[stays]
+    stores = spread(stores, links.child, links.parent)  # up to the start of the journey
+    roots = roots[np.isfinite(links.reach[roots])]
+    for label in np.unique(links.label[roots[stores[roots] != _NO_STORE]]):
+        yield links.names[label], stores[roots[links.label[roots] == label]]
+
+
+def _listed(run: Recording, stores: Array) -> str:
+    names = (requests_of(run).names[store] for store in np.unique(stores[stores != _NO_STORE]))
+    return first_few(map(code, names), _MOST_NAMED)
 
 
 def _exits(run: Recording) -> tuple[Array, Array]:

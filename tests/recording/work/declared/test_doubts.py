@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 import simpy
 
-from foundation_lab import lab, telemetry
+from foundation_lab import analytics, lab, telemetry
 from foundation_lab.recording.work.declared.doubts import doubts_of
 from tests.recording.entities.models import Job, arrive, feed, model, use, worker
 from tests.recording.work.declared.models import line, workshop
@@ -332,6 +332,65 @@ def test_items_that_enter_several_queues_at_once_are_doubted(stores, gap, expect
             env.process(worker(env, store, 1))
         env.process(source())
     assert sorted(doubts_of(env.result)) == expected
+
+
+@pytest.mark.parametrize(
+    ("check", "expected", "utilisation"),
+    [("counter", ["buffer"], None), ("items", [], None), ("nothing", [], 0.1)],
+)
+def test_a_worker_that_polls_its_own_counter_is_doubted(check, expected, utilisation):
+    def sender():
+        taken = 0
+        while True:
+            if buffer.items if check == "items" else (check == "nothing" or taken < env.now // 10):
+                yield buffer.get()
+                taken += 1
+                yield env.timeout(1)
+            else:
+                yield env.timeout(0.75)
+
+    with model(until=90) as env:
+        buffer = simpy.Store(env)
+        feed(env, range(10, 100, 10), buffer)
+        env.process(sender())
+    assert list(doubts_of(env.result)) == expected
+    found = analytics.resource_usage(env.result)["utilisation"].item()
+    assert found == pytest.approx(utilisation, abs=0.02)
+
+
+def test_a_poller_that_waits_at_another_store_has_no_utilisation():
+    def sender():
+        for due in range(10, 90, 10):
+            yield env.timeout(due - env.now)
+            env.process(grant())
+            yield grants.get()
+            yield buffer.get()
+            yield env.timeout(1)
+
+    def grant():
+        yield env.timeout(1)
+        grants.put(Job())
+
+    with model(until=90) as env:
+        buffer, grants = simpy.Store(env), simpy.Store(env)
+        feed(env, range(10, 90, 10), buffer)
+        env.process(sender())
+    assert analytics.resource_usage(env.result)["utilisation"].to_list() == [None, None]
+
+
+@pytest.mark.parametrize(("seconds", "expected"), [(3, ["dial"]), (1, [])])
+def test_a_process_that_sometimes_starts_no_successor_is_doubted(seconds, expected):
+    def dial():
+        yield env.timeout(0.1)
+        if not agent.count:
+            env.process(use(env, agent, seconds))
+
+    with model() as env:
+        agent = simpy.Resource(env)
+        arrive(env, range(0, 40, 2), dial)
+    found = doubts_of(env.result)
+    assert list(found) == expected
+    assert all("50 %" in doubt.statement for doubt in found.values())
 
 
 def test_scrap_is_traced_back_to_the_process_that_began_the_journey():
