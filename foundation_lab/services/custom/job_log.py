@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from foundation_lab._core import accelerated
+from foundation_lab.instants import passed
 from foundation_lab.services.custom.workers import Ceiling, Crew, Turn, Worker
 from foundation_lab.simulation.queues.usage_log import Span, UsageLog
 from foundation_lab.telemetry.resource_facts import (
@@ -103,7 +104,7 @@ class JobLog:
         """Note that the running process leaves `wait_for_jobs`, or, with ``None``, waits there."""
         now, process = self._sim._now, self._sim._active_proc
         last = self.latest.get(process)
-        if type(last) is Turn and last.end < now and last.worker.has_served:
+        if type(last) is Turn and passed(last.end, now) and last.worker.has_served:
             self.away_seconds += now - last.end
         self.latest[process] = until
 
@@ -162,7 +163,7 @@ class JobLog:
             self._left_without_work(job, is_finished=is_finished)
             return
         pauses = list(job._pauses)
-        if turn.end < now:
+        if passed(turn.end, now):
             is_answered_by_another = (
                 is_answered and turn.worker.process is not self._sim._active_proc
             )
@@ -281,7 +282,7 @@ class JobLog:
                 other.crew = None
         self._ceiling.begin(turn, now)
         for job in jobs:
-            if job.arrived < now == job._began and job in job._jobs.open:
+            if passed(job.arrived, now) and job._began == now and job in job._jobs.open:
                 self._ceiling.held_back(job.arrived)
 
     def _resume(self, job: Job, turn: Turn) -> None:
@@ -293,10 +294,10 @@ class JobLog:
         job._parallel = [each for each in (job._turn, *job._parallel) if each.end == math.inf]
         if earlier.worker is not turn.worker:
             self._has_stages |= earlier.worker.function is not turn.worker.function
-        elif earlier.end < now and self._has_stayed(earlier):
+        elif passed(earlier.end, now) and self._has_stayed(earlier):
             turn.worker.close_gap()
             return
-        if earlier.end < now:
+        if passed(earlier.end, now):
             job._pauses = job._pauses or []
             job._pauses.append((earlier.end, now))
 

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from foundation_lab.instants import passed
 from foundation_lab.services.custom.stacks import frames_of, is_user_code, services_in
 
 if TYPE_CHECKING:
@@ -175,14 +176,14 @@ class Ceiling:
     def held_back(self, since: float) -> None:
         """Note that a job has waited for its first turn until now."""
         self._has_held_back = True
-        self._is_refuted |= since < self._spare_until
+        self._is_refuted |= passed(since, self._spare_until)
 
     def size(self) -> int | None:
         """Return the limit, or ``None`` if none is established."""
         return self._peak if self._has_held_back and not self._is_refuted else None
 
     def _change(self, now: float, by: int) -> None:
-        if self._at_work < self._peak and now > self._changed:
+        if self._at_work < self._peak and passed(self._changed, now):
             self._spare_until = now
         self._changed = now
         self._at_work += by

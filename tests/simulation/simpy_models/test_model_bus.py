@@ -9,8 +9,17 @@ import simpy.rt
 
 from foundation_lab import Simulation, lab, telemetry
 from foundation_lab.simulation.simpy_models.run import NotRecorded
+from foundation_lab.telemetry.application.caller import CONTEXTS
 from foundation_lab.testing import assert_event
 from tests.recording.entities.models import model, use
+
+
+@pytest.fixture(autouse=True)
+def _own_contexts():
+    """On buses other than the model's, interleaved spans share one context and leave it set."""
+    token = CONTEXTS.set(CONTEXTS.get())
+    yield
+    CONTEXTS.reset(token)
 
 
 def lorry(env, ramp, trips=2):
