@@ -34,4 +34,5 @@ def informed_gets(recording: Recording) -> Array:
     )
     is_usual = (pl.col("has_emptied").mean() >= 1 / 2) & (pl.len() >= _FEWEST_GETS)
     is_informed = (is_usual & ~pl.col("has_waited").any()).over("worker", "store")
-    return gets[rows.select(is_informed).to_series().to_numpy()]
+    found: Array = gets[rows.select(is_informed).to_series().to_numpy()]
+    return found
