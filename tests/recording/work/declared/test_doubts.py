@@ -7,6 +7,7 @@ import pytest
 import simpy
 
 from foundation_lab import analytics, lab, telemetry
+from foundation_lab.recording.entities.polling import informed_gets
 from foundation_lab.recording.work.declared.doubts import doubts_of
 from tests.recording.entities.models import Job, arrive, feed, model, use, worker
 from tests.recording.work.declared.models import line, workshop
@@ -356,6 +357,26 @@ def test_a_worker_that_polls_its_own_counter_is_doubted(check, expected, utilisa
     assert list(doubts_of(env.result)) == expected
     found = analytics.resource_usage(env.result)["utilisation"].item()
     assert found == pytest.approx(utilisation, abs=0.02)
+
+
+@pytest.mark.parametrize(
+    ("burst", "rounds", "expected"), [(1, 4, 0), (1, 5, 5), (2, 3, 6), (3, 3, 0)]
+)
+def test_polling_needs_five_gets_of_which_half_empty_the_store(burst, rounds, expected):
+    def sender():
+        for due in times:
+            yield env.timeout(due + 1 - env.now)
+            for _ in range(burst):
+                yield buffer.get()
+                yield env.timeout(1)
+
+    times = range(10, 10 * rounds + 1, 10)
+    with model(until=90) as env:
+        buffer = simpy.Store(env)
+        buffer.role = "queue"
+        feed(env, sorted([*times] * burst), buffer)
+        env.process(sender())
+    assert len(informed_gets(env.result)) == expected
 
 
 def test_a_poller_that_waits_at_another_store_has_no_utilisation():
