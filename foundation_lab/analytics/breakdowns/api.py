@@ -9,8 +9,8 @@ from typing import Any
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.breakdowns import stages
 from foundation_lab.analytics.explore.dispatch import study_of
+from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.explore.result import Analysis
-from foundation_lab.analytics.explore.source import Query
 from foundation_lab.analytics.runs import Runs, Sweep
 from foundation_lab.clock import Moment
 from foundation_lab.recording.aggregates.aggregates import Aggregates

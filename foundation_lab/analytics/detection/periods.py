@@ -27,7 +27,7 @@ from foundation_lab.analytics.detection.sources import (
     with_service_of_items,
 )
 from foundation_lab.analytics.explore.anomalies import Summary, Verdict, judge
-from foundation_lab.analytics.explore.source import Query, Scope
+from foundation_lab.analytics.explore.query import Query, Scope
 from foundation_lab.analytics.explore.study import Study, Variant
 from foundation_lab.analytics.explore.subjects import Label
 from foundation_lab.analytics.frames import Frame, Rows, Timed

@@ -5,7 +5,9 @@ summary, and ``conclude`` combines the summaries into a result. A single run is 
 with one replication, so sweeps need no separate code path. Start with `api`.
 
 - `dispatch`: applies an analysis to a run, a dict of runs, a sweep or a dataframe.
+- `query`: the arguments of an analysis, and the scope of its data.
 - `source`: wraps one run or dataframe and applies the user's filters.
+- `frame_source`: reads a dataframe as requests or as time series.
 - `subjects`: splits a source into the streams, groups or series that get one row each.
 - `study`: collects the summaries of all runs.
 - `result`: the `Analysis` class.

@@ -13,8 +13,8 @@ from foundation_lab.analytics.explore import (
     trends as _trends,
 )
 from foundation_lab.analytics.explore.dispatch import study_of
+from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.explore.result import Analysis
-from foundation_lab.analytics.explore.source import Query
 from foundation_lab.analytics.frames import Rows
 from foundation_lab.analytics.quantiles import NumberList, as_quantiles, quantile_names
 from foundation_lab.analytics.runs import Runs, Sweep

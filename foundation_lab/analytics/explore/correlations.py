@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.explore.query import SERIES
 from foundation_lab.analytics.explore.result import Curve
-from foundation_lab.analytics.explore.source import SERIES, Source
+from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.study import Row
 from foundation_lab.analytics.metrics.definitions import measure_windows
 from foundation_lab.analytics.named_series import table

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.explore import anomalies, correlations, percentiles, trends
-from foundation_lab.analytics.explore.source import Query, Scope, Source
+from foundation_lab.analytics.explore.query import Query, Scope
+from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.study import Study, Variant
 from foundation_lab.analytics.runs import RUN, Sweep, key_column, require_runs
 from foundation_lab.presentation.prose import code

@@ -20,8 +20,9 @@ from foundation_lab.recording.aggregates.sketch import Sample
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from foundation_lab.analytics.explore.query import Scope
     from foundation_lab.analytics.explore.result import Analysis
-    from foundation_lab.analytics.explore.source import Scope, Source
+    from foundation_lab.analytics.explore.source import Source
     from foundation_lab.analytics.explore.study import Study, Variant
     from foundation_lab.analytics.explore.subjects import Label, Subject
     from foundation_lab.analytics.metrics.ledger import Pieces

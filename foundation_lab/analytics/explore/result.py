@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     import pandas as pd
     import polars as pl
 
-    from foundation_lab.analytics.explore.source import Scope
+    from foundation_lab.analytics.explore.query import Scope
     from foundation_lab.analytics.floats import Numbers
     from foundation_lab.presentation.card import Card
 

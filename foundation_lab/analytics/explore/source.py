@@ -5,16 +5,17 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from datetime import datetime
 from typing import Any, Final
 
 import polars as pl
 
 from foundation_lab.analytics.arguments import group_columns, require_numbers
 from foundation_lab.analytics.explore import subjects
+from foundation_lab.analytics.explore.frame_source import read_frame
 from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys, doubts_about
+from foundation_lab.analytics.explore.query import STREAM, Query, Scope
 from foundation_lab.analytics.explore.subjects import Label, Subject
-from foundation_lab.analytics.frames import Timed, as_polars, holds_seconds, time_column
+from foundation_lab.analytics.frames import as_polars, time_column
 from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.analytics.metrics.end_to_end import (
     explored_streams,
@@ -22,11 +23,9 @@ from foundation_lab.analytics.metrics.end_to_end import (
     with_all_journeys,
 )
 from foundation_lab.analytics.metrics.streams import Stream
-from foundation_lab.analytics.named_series.table import holds_series, values_in
-from foundation_lab.analytics.subjects import refuse_several, require_calls, unmixed
-from foundation_lab.analytics.unparsed_columns import cautions_on_columns, parsed
+from foundation_lab.analytics.named_series.table import holds_series
+from foundation_lab.analytics.subjects import require_calls, unmixed
 from foundation_lab.analytics.usage.reading import period_of
-from foundation_lab.clock import Clock, Moment
 from foundation_lab.errors import UnknownName
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
@@ -34,75 +33,14 @@ from foundation_lab.recording import dataframes
 from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
-from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
 from foundation_lab.recording.work.service_calls import service_calls
 from foundation_lab.telemetry.events.simpy import is_simpy_model
-
-STREAM: Final = "stream"
-SERIES: Final = "series"
-"""The name of the first key column in results about work, and about other measurements."""
 
 _CALL_COLUMNS: Final = {"service", "kind"}
 """Grouping by one of these columns selects service calls instead of streams."""
 
 _DURATIONS: Final = {"duration", "wait", "hold"}
-
-
-@dataclass(frozen=True)
-class Query:
-    """The arguments of an analysis, as documented in `api.percentiles`."""
-
-    streams: tuple[str, ...] = ()
-    by: tuple[str, ...] = ()
-    start: Moment | None = None
-    end: Moment | None = None
-    column: str | None = None
-    time: str = "time"
-    quantiles: tuple[float, ...] = (0.5, 0.95, 0.99)
-
-    @property
-    def groups(self) -> list[str]:
-        """The columns that subdivide a stream."""
-        return [name for name in self.by if name not in {STREAM, SERIES}]
-
-
-@dataclass(frozen=True)
-class Scope:
-    """A description of the examined data that is small enough to send back from a worker.
-
-    Attributes:
-        keys: The names of the values in each `Label.key`.
-        period: The selected interval, in seconds.
-        write: The formatter for values and times.
-        seed: The seed of a simulated run, or ``None`` for an import or a dataframe.
-        rows: The number of selected rows, if the input is a plain dataframe.
-        has_times: Whether the rows have timestamps rather than just an order.
-        origin: The date and time of second 0, if a dataframe has dates.
-        backdrop: The faults to show in a plot.
-        cautions: Caveats that apply to every analysis of this data.
-        omits_stuck_work: Whether the run has stuck work that cannot be assigned to a subject.
-        leading: The streams that a SimPy model declares as its entities.
-        doubts: Pairs of a SimPy entity that may be misread, and the caveat on it.
-    """
-
-    keys: tuple[str, ...]
-    period: tuple[float, float]
-    write: Formatter
-    seed: int | None = None
-    rows: int | None = None
-    has_times: bool = True
-    origin: datetime | None = None
-    backdrop: dataframes.Backdrop | None = None
-    cautions: tuple[str, ...] = ()
-    omits_stuck_work: bool = False
-    leading: tuple[str, ...] = ()
-    doubts: tuple[tuple[str, str], ...] = ()
-
-    def leads(self, label: Label) -> bool:
-        """Return whether a subject ranks before others with the same outcome."""
-        return bool(self.leading) and label.key[0] in self.leading
 
 
 @dataclass(frozen=True)
@@ -123,7 +61,7 @@ class Source:
             TypeError: `data` is neither a recording nor a dataframe.
         """
         is_run = isinstance(data, Recording) and not holds_series(data)
-        source = _selected(_of_run(data, query) if is_run else _of_frame(data, query))
+        source = _selected(_of_run(data, query) if is_run else cls(data, *read_frame(data, query)))
         scope = replace(source.scope, backdrop=dataframes.backdrop_of(data))
         if not isinstance(data, Recording):
             scope = replace(scope, rows=sum(len(subject.work) for subject in source.subjects))
@@ -270,89 +208,4 @@ def _stuck_work(streams: Sequence[Stream]) -> list[str]:
         )
         for stream in streams
         if (stuck := int(stream.pieces.is_overdue.sum()))
-    ]
-
-
-# -- Dataframes ------------------------------------------------------------------------------------
-
-
-def _of_frame(data: Any, query: Query) -> Source:
-    frame = data
-    if isinstance(data, Recording):
-        frame = dataframes.with_facts_of(data, data.frame(SAMPLE))
-    require_calls(frame)
-    refuse_several(frame)
-    frame = parsed(frame, query.time, query.groups)
-    rows, _ = as_polars(frame)
-    has_times = query.time != "time" or _has_time_column(rows, frame)
-    if not has_times:
-        frame = rows.with_columns(time=pl.int_range(pl.len()))
-    is_work = "duration" in rows.columns or bool(query.column and "outcome" in rows.columns)
-    has_starts = is_work and query.time == "time" and "start" in rows.columns
-    timed: Timed[Any] = Timed.of(frame, query.time, also=["start"] * has_starts).in_time_order()
-    if timed.rows.is_empty():
-        raise ValueError("the dataframe has no rows")
-    if is_work:
-        keys, found = _work_in(timed, frame, query, has_starts=has_starts)
-    else:
-        keys, found = (SERIES,), _series_in(timed, frame, query)
-
-    times = timed.rows["start" if has_starts else "time"].fill_null(timed.rows["time"]).to_numpy()
-    period = float(times.min()), float(times.max())
-    clock = Clock.of(timed.origin or dataframes.start_of(data), period[1])
-    write = Formatter(clock, timed.about.in_model_time)
-    cautions = cautions_on_columns(rows, None, are_all_used=not (is_work or query.column))
-    if is_work and "outcome" not in rows.columns:
-        cautions.append(
-            Note("failures are unknown", "add an `outcome` column with 'ok' or 'error'")
-        )
-    scope = Scope(
-        keys, period, write, has_times=has_times, origin=timed.origin, cautions=tuple(cautions)
-    )
-    return Source(data, query, scope, found)
-
-
-def _has_time_column(rows: pl.DataFrame, frame: Any) -> bool:
-    try:
-        time_column(rows, "time", frame)
-    except ValueError:
-        return False
-    return True
-
-
-def _work_in(
-    timed: Timed[Any], frame: Any, query: Query, *, has_starts: bool
-) -> tuple[tuple[str, ...], list[Subject]]:
-    """Return the key columns and subjects for a dataframe of requests or other work."""
-    column = query.column or "duration"
-    rows = timed.with_numbers(frame, "column", column).rows
-    is_seconds = holds_seconds(as_polars(frame)[0], frame, column)
-    kind = kind_of_rows(rows) or REQUESTS
-    label = Label(
-        key=(),
-        noun=kind.noun,
-        quantity=LATENCY if column == "duration" else column,
-        unit=SECONDS if is_seconds else NUMBER,
-        has_outcomes="outcome" in rows.columns,
-    )
-    groups = group_columns(rows, query.groups)
-    # Nested calls share a client, so they can only be told apart by service.
-    are_nested = "parent" in rows.columns and kind == REQUESTS and rows["parent"].count()
-    candidates = [STREAM, "service" if are_nested else kind.group, "service"]
-    naming = next((name for name in candidates if name in rows and rows[name].count()), None)
-    if naming not in groups and (naming or not groups):
-        names = pl.col(naming).cast(pl.String) if naming else pl.lit(None, pl.String)
-        rows, groups = rows.with_columns(stream=names.fill_null(kind.name)), [STREAM, *groups]
-    rows = rows if has_starts else rows.with_columns(start="time")
-    return tuple(groups), subjects.of_rows(rows, column, groups, label)
-
-
-def _series_in(timed: Timed[Any], frame: Any, query: Query) -> list[Subject]:
-    values = values_in(timed, frame, query.column, group_columns(timed.rows, query.groups) or None)
-    return [
-        subject
-        for (name, unit), rows in values.group_by(SERIES, "unit", maintain_order=True)
-        for subject in subjects.of_rows(
-            rows.with_columns(start="time"), "value", (), Label((name,), "", "", str(unit))
-        )
     ]

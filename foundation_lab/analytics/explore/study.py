@@ -19,7 +19,7 @@ from foundation_lab.presentation.table import TextTable
 from foundation_lab.presentation.values import COUNT, MISSING, TEXT, TIME
 
 if TYPE_CHECKING:
-    from foundation_lab.analytics.explore.source import Query, Scope
+    from foundation_lab.analytics.explore.query import Query, Scope
     from foundation_lab.analytics.explore.subjects import Label
 
 Summary = TypeVar("Summary")

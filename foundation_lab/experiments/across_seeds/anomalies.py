@@ -19,7 +19,8 @@ from foundation_lab.analytics.explore.anomalies import (
     examine,
     judge,
 )
-from foundation_lab.analytics.explore.source import Query, Scope, Source
+from foundation_lab.analytics.explore.query import Query, Scope
+from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.study import Study, Variant
 from foundation_lab.analytics.explore.subjects import Label, Subject
 from foundation_lab.analytics.outcomes import Outcome

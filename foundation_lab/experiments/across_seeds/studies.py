@@ -11,7 +11,8 @@ from weakref import WeakKeyDictionary
 import polars as pl
 
 from foundation_lab.analytics.explore.dispatch import EXAMINERS
-from foundation_lab.analytics.explore.source import Query, Scope, Source
+from foundation_lab.analytics.explore.query import Query, Scope
+from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.study import Study, Variant
 from foundation_lab.experiments.across_seeds import result_frames
 from foundation_lab.experiments.across_seeds.reruns import Run, repeat

@@ -17,7 +17,8 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.detection.trend_shapes import concluded
-from foundation_lab.analytics.explore.source import Query, Source
+from foundation_lab.analytics.explore.query import Query
+from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.trends import examine
 from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.analytics.runs import AcrossSeeds

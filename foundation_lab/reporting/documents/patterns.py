@@ -13,7 +13,7 @@ import numpy as np
 
 from foundation_lab.analytics.explore import api, correlations
 from foundation_lab.analytics.explore.dispatch import study_of
-from foundation_lab.analytics.explore.source import Query
+from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.outcomes import Outcome
 

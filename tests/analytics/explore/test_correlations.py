@@ -10,7 +10,8 @@ import foundation_lab as fl
 from foundation_lab import Backend, Simulation, Window, Workload, analytics, inject, lab, poisson
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.analytics.explore.correlations import examine
-from foundation_lab.analytics.explore.source import Query, Source
+from foundation_lab.analytics.explore.query import Query
+from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.relations.dependencies import _awaited
 from tests.experiments.models import sweep_here
 

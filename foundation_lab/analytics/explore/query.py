@@ -1,0 +1,72 @@
+"""What an analysis was asked for, and a description of the data that it examined."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Final
+
+from foundation_lab.analytics.explore.subjects import Label
+from foundation_lab.clock import Moment
+from foundation_lab.presentation.values import Formatter
+from foundation_lab.recording import dataframes
+
+STREAM: Final = "stream"
+SERIES: Final = "series"
+"""The name of the first key column in results about work, and about other measurements."""
+
+
+@dataclass(frozen=True)
+class Query:
+    """The arguments of an analysis, as documented in `api.percentiles`."""
+
+    streams: tuple[str, ...] = ()
+    by: tuple[str, ...] = ()
+    start: Moment | None = None
+    end: Moment | None = None
+    column: str | None = None
+    time: str = "time"
+    quantiles: tuple[float, ...] = (0.5, 0.95, 0.99)
+    series: tuple[str, ...] = ()
+
+    @property
+    def groups(self) -> list[str]:
+        """The columns that subdivide a stream."""
+        return [name for name in self.by if name not in {STREAM, SERIES}]
+
+
+@dataclass(frozen=True)
+class Scope:
+    """A description of the examined data that is small enough to send back from a worker.
+
+    Attributes:
+        keys: The names of the values in each `Label.key`.
+        period: The selected interval, in seconds.
+        write: The formatter for values and times.
+        seed: The seed of a simulated run, or ``None`` for an import or a dataframe.
+        rows: The number of selected rows, if the input is a plain dataframe.
+        has_times: Whether the rows have timestamps rather than just an order.
+        origin: The date and time of second 0, if a dataframe has dates.
+        backdrop: The faults to show in a plot.
+        cautions: Caveats that apply to every analysis of this data.
+        omits_stuck_work: Whether the run has stuck work that cannot be assigned to a subject.
+        leading: The streams that a SimPy model declares as its entities.
+        doubts: Pairs of a SimPy entity that may be misread, and the caveat on it.
+    """
+
+    keys: tuple[str, ...]
+    period: tuple[float, float]
+    write: Formatter
+    seed: int | None = None
+    rows: int | None = None
+    has_times: bool = True
+    origin: datetime | None = None
+    backdrop: dataframes.Backdrop | None = None
+    cautions: tuple[str, ...] = ()
+    omits_stuck_work: bool = False
+    leading: tuple[str, ...] = ()
+    doubts: tuple[tuple[str, str], ...] = ()
+
+    def leads(self, label: Label) -> bool:
+        """Return whether a subject ranks before others with the same outcome."""
+        return bool(self.leading) and label.key[0] in self.leading
