@@ -29,6 +29,7 @@ def percentiles(
     data: Data,
     *,
     stream: Names = None,
+    series: Names = None,
     by: Names = None,
     start: Moment | None = None,
     end: Moment | None = None,
@@ -46,6 +47,8 @@ def percentiles(
             dataframe. A dataframe with a `duration` column is read as requests, where an `outcome`
             of ``ok`` marks a success. Otherwise, each numeric column is a time series.
         stream: Streams or series to include, or services with ``by="service"``. Defaults to all.
+        series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
+            for ``emit("gpu.batch", size=n)``.
         by: Columns to group each stream by, such as ``route``. Pass ``"service"`` to analyse the
             calls that each service received instead.
         start: Include only work that started at or after this time, such as ``120`` (seconds),
@@ -73,7 +76,7 @@ def percentiles(
     """
     quantiles = tuple(as_quantiles(q))
     quantile_names(quantiles)  # rejects invalid ones before a sweep is rerun
-    query = Query(_names(stream), _names(by), start, end, column, time, quantiles)
+    query = Query(_names(stream), _names(by), start, end, column, time, quantiles, _names(series))
     return _percentiles.conclude(study_of(data, query, _percentiles.examine))
 
 
@@ -82,6 +85,7 @@ def trends(
     data: Data,
     *,
     stream: Names = None,
+    series: Names = None,
     by: Names = None,
     start: Moment | None = None,
     end: Moment | None = None,
@@ -99,6 +103,8 @@ def trends(
             dataframe. A dataframe with a `duration` column is read as requests, where an `outcome`
             of ``ok`` marks a success. Otherwise, each numeric column is a time series.
         stream: Streams or series to include, or services with ``by="service"``. Defaults to all.
+        series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
+            for ``emit("gpu.batch", size=n)``.
         by: Columns to group each stream by, such as ``route``. Pass ``"service"`` to analyse the
             calls that each service received instead.
         start: Include only work that started at or after this time, such as ``120`` (seconds),
@@ -126,7 +132,7 @@ def trends(
     See Also:
         `anomalies` finds individual incidents.
     """
-    query = Query(_names(stream), _names(by), start, end, column, time)
+    query = Query(_names(stream), _names(by), start, end, column, time, series=_names(series))
     return _trends.conclude(study_of(data, query, _trends.examine))
 
 
@@ -135,6 +141,7 @@ def correlations(
     data: Data,
     *,
     stream: Names = None,
+    series: Names = None,
     by: Names = None,
     start: Moment | None = None,
     end: Moment | None = None,
@@ -154,6 +161,9 @@ def correlations(
             numeric columns as possible explanations. Otherwise, each numeric column is a time
             series, and every pair is compared.
         stream: Streams or series to explain. They are still compared with all the others.
+        series: Event fields to test as explanations, such as ``"gpu.batch.size"`` for
+            ``emit("gpu.batch", size=n)``. Each gets a row, even if it does not correlate. They are
+            compared with each other if `stream` names one of them, or the run has no streams.
         by: Columns to group each stream by, such as ``route``. Pass ``"service"`` to analyse the
             calls that each service received instead.
         start: Include only work that started at or after this time, such as ``120`` (seconds),
@@ -180,7 +190,7 @@ def correlations(
     See Also:
         `impact` measures the effect of injected faults by rerunning without them.
     """
-    query = Query(_names(stream), _names(by), start, end, column, time)
+    query = Query(_names(stream), _names(by), start, end, column, time, offered=_names(series))
     return _correlations.conclude(study_of(data, query, _correlations.examine))
 
 
@@ -189,6 +199,7 @@ def anomalies(
     data: Data,
     *,
     stream: Names = None,
+    series: Names = None,
     by: Names = None,
     start: Moment | None = None,
     end: Moment | None = None,
@@ -207,6 +218,8 @@ def anomalies(
             dataframe. A dataframe with a `duration` column is read as requests. Otherwise, each
             numeric column is a time series.
         stream: Streams or series to include, or services with ``by="service"``. Defaults to all.
+        series: Event fields to analyse instead of a run's streams, such as ``"gpu.batch.size"``
+            for ``emit("gpu.batch", size=n)``.
         by: Columns to group each stream by, such as ``route``. Pass ``"service"`` to analyse the
             calls that each service received instead.
         start: Include only work that started at or after this time, such as ``120`` (seconds),
@@ -233,7 +246,7 @@ def anomalies(
     See Also:
         `investigate` looks for the root cause of an incident.
     """
-    query = Query(_names(stream), _names(by), start, end, column, time)
+    query = Query(_names(stream), _names(by), start, end, column, time, series=_names(series))
     return _anomalies.conclude(study_of(data, query, _anomalies.examine))
 
 

@@ -149,7 +149,7 @@ def _of_streams(source: Source, subjects: dict[str, Subject], *, with_metrics: b
     kept = [name for name in subjects if name in kept]
     grid = _grid(source, subjects.values())
     series = [one for name in kept for one in _metrics(subjects[name], grid)]
-    columns = []
+    columns = [_offered(one, grid) for one in source.offered]
     if isinstance(data, Recording):
         series += series_of_services(data, grid, most, by_start=True).series
     else:
@@ -195,6 +195,11 @@ def _metrics(subject: Subject, grid: Grid) -> Iterator[Measured]:
     yield Measured(name, "error_rate", STREAM, SHARE, windows["error_rate"].to_numpy(), counts)
     for metric in LATENCIES:
         yield Measured(name, metric, STREAM, subject.label.unit, windows[metric].to_numpy(), counts)
+
+
+def _offered(subject: Subject, grid: Grid) -> Series:
+    name, means = subject.label.name, grid.means(subject.times, subject.values)
+    return Series(name, name, "value", METRIC, subject.label.unit, *means, is_offered=True)
 
 
 def _columns(source: Source, subject: Subject, grid: Grid) -> Iterator[Series]:
@@ -246,7 +251,7 @@ def _rows(variant: Variant[Examined], finding: Finding) -> list[Row]:
             "lag": link.lag,
             "outcome": link.outcome.value,
         }
-        for link in finding.links
+        for link in (*finding.links, *finding.rejected)
     ]
     shared = {"metric": target.metric, "outcome": (finding.outcome or Outcome.UNDECIDED).value}
     labels = (run.labels.get(target.subject) for run in variant.replicates)
@@ -259,6 +264,9 @@ def _cautions(runs: Sequence[Examined], first: Finding, *, is_sweep: bool) -> It
         yield wording.on_stuck_work(stuck)
     if omitted := max(run.evidence.omitted for run in runs):
         yield wording.on_omitted(omitted)
+    offered = {name for run in runs for name, one in run.evidence.series.items() if one.is_offered}
+    if unpaired := offered.difference(*(run.evidence.pairs["first"] for run in runs)):
+        yield wording.on_unpaired(sorted(unpaired))
     if first.outcome == Outcome.UNDECIDED:
         yield wording.on_doubt(is_sweep=is_sweep)
 
@@ -269,7 +277,7 @@ def _curves(study: Study[Examined], findings: Sequence[Finding], quantity: str) 
         series.name: series
         for finding in findings
         if finding.target
-        for series in [finding.target, *finding.related[:1]]
+        for series in [finding.target, *finding.related[:1], *finding.offered]
         if len(series.known)
     }
     for name, series in list(plotted.items())[:_MOST_PLOTTED]:

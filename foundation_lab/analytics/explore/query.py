@@ -18,7 +18,10 @@ SERIES: Final = "series"
 
 @dataclass(frozen=True)
 class Query:
-    """The arguments of an analysis, as documented in `api.percentiles`."""
+    """The arguments of an analysis, as documented in `api.percentiles`.
+
+    `series` are event fields to analyse, whereas `offered` ones are possible explanations.
+    """
 
     streams: tuple[str, ...] = ()
     by: tuple[str, ...] = ()
@@ -28,6 +31,7 @@ class Query:
     time: str = "time"
     quantiles: tuple[float, ...] = (0.5, 0.95, 0.99)
     series: tuple[str, ...] = ()
+    offered: tuple[str, ...] = ()
 
     @property
     def groups(self) -> list[str]:

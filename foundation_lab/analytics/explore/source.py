@@ -51,6 +51,7 @@ class Source:
     query: Query
     scope: Scope
     subjects: Sequence[Subject]
+    offered: Sequence[Subject] = ()
 
     @classmethod
     def of(cls, data: Any, query: Query) -> Source:

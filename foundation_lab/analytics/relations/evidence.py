@@ -43,6 +43,7 @@ class Series(NamedTuple):
     """One `metric` of a `subject` in each window, with NaN for gaps. Pairs refer to it by `name`.
 
     A dataframe column is measured separately for each stream, and can explain only that `owner`.
+    A series `is_offered` if the user named it as a possible explanation.
     """
 
     name: str
@@ -53,6 +54,7 @@ class Series(NamedTuple):
     values: Numbers
     counts: Numbers
     owner: str | None = None
+    is_offered: bool = False
 
     @classmethod
     def of(cls, rows: pl.DataFrame) -> Series:

@@ -80,6 +80,7 @@ class Finding(NamedTuple):
         failures: The total number of failures.
         degradation: How much the series degraded, as a `change_size`.
         obstacle: Why there is no correlation to test.
+        rejected: The correlations with offered series that are no explanation.
     """
 
     target: Series | None
@@ -89,6 +90,7 @@ class Finding(NamedTuple):
     failures: int = 0
     degradation: float = 0.0
     obstacle: Obstacle | None = None
+    rejected: Sequence[Link] = ()
 
     @property
     def outcome(self) -> Outcome | None:
@@ -104,6 +106,11 @@ class Finding(NamedTuple):
         """The series of its origins and links."""
         of_origins = [origin.series for origin in self.origins if origin.series]
         return [*of_origins, *(link.related for link in self.links)]
+
+    @property
+    def offered(self) -> list[Series]:
+        """The offered series that it was compared with."""
+        return [link.related for link in (*self.links, *self.rejected) if link.related.is_offered]
 
     @property
     def rank(self) -> tuple[float, ...]:
@@ -131,6 +138,8 @@ def findings_of(runs: Sequence[Evidence], pairs: pl.DataFrame) -> list[Finding]:
         by_quantity.setdefault((target.subject, target.metric == "error_rate"), []).append(finding)
     best = [min(findings, key=_preference) for findings in by_quantity.values()]
     best = [_before_victims(finding, best, pairs, series) for finding in best]
+    if any(one.is_offered for one in series.values()):
+        best = [_with_rejected(finding, pairs, series) for finding in best]
     return sorted(best, key=lambda finding: finding.rank)
 
 
@@ -183,6 +192,17 @@ def _before_victims(
         if link.related.name in incident and link.r > 0 and is_large_correlation(link.r)
     ]
     return finding._replace(degradation=max([finding.degradation, *victims]))
+
+
+def _with_rejected(finding: Finding, pairs: pl.DataFrame, series: Mapping[str, Series]) -> Finding:
+    """Add the offered series that explain nothing, because the user asked about each of them."""
+    shown = {link.related.name for link in finding.links}
+    rejected = [
+        link._replace(outcome=Outcome.NOT_FOUND)
+        for link in (_links_of(finding.target, pairs, series) if finding.target else ())
+        if link.related.is_offered and link.related.name not in shown
+    ]
+    return finding._replace(rejected=rejected)
 
 
 def _is_led_by(finding: Finding, metric: str) -> bool:
@@ -250,6 +270,7 @@ def _explain(target: Series, candidates: list[Link], runs: Sequence[Evidence]) -
         if not (mirrors and link.is_repeat)
         if any(_covers(run, link.related.name, target.name) for run in runs)
     ]
+    offered = [link for link in notable if link.related.is_offered]
     if origins:  # only add what the counts cannot show, such as the queue behind a timeout
         notable = [
             link
@@ -258,7 +279,7 @@ def _explain(target: Series, candidates: list[Link], runs: Sequence[Evidence]) -
             if link.related.metric not in _FAILURES or link.related.subject not in counts
         ]
     links = _likely_causes(target, notable)
-    if columns := [link for link in notable if link.related.owner is not None]:
+    if columns := offered or [link for link in notable if link.related.owner is not None]:
         links = sorted([*links, *columns], key=lambda link: -abs(link.r))
     if not links and not origins:
         links = sorted(mirrors or notable, key=lambda link: is_target(link.related))[:1]

@@ -86,7 +86,8 @@ def compare_streams(
         if one.name not in sizes and one.metric != "in_flight" and one.is_comparable
     ]
     if len(others) > MOST_GROUPS:
-        others = sorted(others, key=lambda series: -series.counts.sum())[:MOST_GROUPS]
+        others.sort(key=lambda series: (not series.is_offered, -series.counts.sum()))
+        others = others[:MOST_GROUPS]
     excess = sorted(targets, key=lambda one: one.subject not in selected)[most:]
     for one in excess:
         del sizes[one.name]

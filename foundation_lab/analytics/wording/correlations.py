@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.relations.best_lags import FEWEST_PAIRS
 from foundation_lab.analytics.wording.phrases import metric_name
 from foundation_lab.formatting import count_text, first_few, joined, share_text, window_text
 from foundation_lab.presentation.prose import Note, code, plain
@@ -57,6 +58,14 @@ def series_name(series: Series, quantity: str = LATENCY) -> str:
 def on_omitted(count: int) -> str:
     """Return the caveat for stream metrics that were not compared."""
     return f"{count_text(count, 'stream metric')} that degraded least could not be compared"
+
+
+def on_unpaired(names: Sequence[str]) -> str:
+    """Return the caveat for offered series that could not be compared with any stream."""
+    return (
+        f"{first_few(map(code, names), 3)} could not be tested: a series and a stream must both "
+        f"vary, and have values in at least {FEWEST_PAIRS} common windows"
+    )
 
 
 def on_doubt(*, is_sweep: bool) -> Note:
