@@ -134,6 +134,7 @@ class Line:
             job = (yield queue.get()).item
             job["visit"].served = self._env.now
             yield self._env.timeout(job["work"][place])
+            job["visit"].left = self._env.now
             self._env.process(self._go_on(job, place + 1))
 
     def _noted(self, station):

@@ -86,6 +86,19 @@ def success_for(scene, client, limit, start, end):
     return tally.share("ok")
 
 
+def shared_loads(run):
+    """Yield the ids of two requests if the first joined a load that failed for both at once."""
+    misses = {(row["service_id"], row["correlation_id"]): row for row in run.rows("cache.miss")}
+    loads = defaultdict(list)
+    for end in run.rows("cache.loaded"):
+        request = end["correlation_id"]
+        if end["error"] and (miss := misses.get((end["service_id"], request))):
+            load = end["service_id"], miss["key"], end["time"], end["error"]
+            loads[load].append((request, miss["joined"]))
+    for calls in loads.values():
+        yield from ((one, other) for one, has_joined in calls if has_joined for other, _ in calls)
+
+
 def with_error(scene, failed, error, service):
     """Return the failed work in whose events an error occurs, and a service if one is named."""
     if "client" not in failed[0].first:  # only a request has calls within it
@@ -94,6 +107,8 @@ def with_error(scene, failed, error, service):
     for row in scene.run.rows(*scene.run.counts):
         fields = ("error", "final_error", "service_id", "pool_id", "session_id")
         words[row["correlation_id"]].update(map(row.get, fields))
+    for joiner, loader in shared_loads(scene.run):
+        words[joiner] |= words[loader]
     ends = (name for name in scene.run.counts if re.search(r"coordination\.(peer_)?failed", name))
     ends_of_sessions = {(row["time"], row["error"]) for row in scene.run.rows(*ends)}
     return [

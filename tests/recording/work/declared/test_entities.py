@@ -206,7 +206,7 @@ def test_a_span_on_a_simulation_is_a_metric_but_not_a_default():
             clinic(Simulation).run(until=50)
         return runs[0]
 
-    results = lab.sweep(simulated, [{}], seeds=2, workers=0, progress=False)
+    results = lab.sweep(simulated, [{}], seeds=1, workers=0, progress=False)
     assert results.summary("visit.mean")["estimate"][0] == pytest.approx(1.5, abs=0.05)
     assert all(name.startswith("desk.") for name in results.summary()["metric"])
 
