@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
@@ -13,7 +13,7 @@ from foundation_lab.analytics.arguments import group_columns, require_numbers
 from foundation_lab.analytics.explore import subjects
 from foundation_lab.analytics.explore.frame_source import read_frame
 from foundation_lab.analytics.explore.journey_cautions import cautions_on_journeys, doubts_about
-from foundation_lab.analytics.explore.query import STREAM, Query, Scope
+from foundation_lab.analytics.explore.query import SERIES, STREAM, Query, Scope
 from foundation_lab.analytics.explore.subjects import Label, Subject
 from foundation_lab.analytics.frames import as_polars, time_column
 from foundation_lab.analytics.metrics.definitions import LATENCY
@@ -22,7 +22,14 @@ from foundation_lab.analytics.metrics.end_to_end import (
     leading_streams,
     with_all_journeys,
 )
-from foundation_lab.analytics.metrics.streams import Stream
+from foundation_lab.analytics.metrics.ledger import Pieces
+from foundation_lab.analytics.metrics.streams import Stream, streams_of
+from foundation_lab.analytics.named_series.event_series import (
+    event_series,
+    find_field,
+    refers_to_events,
+)
+from foundation_lab.analytics.named_series.frame_series import values_of_columns
 from foundation_lab.analytics.named_series.table import holds_series
 from foundation_lab.analytics.subjects import require_calls, unmixed
 from foundation_lab.analytics.usage.reading import period_of
@@ -45,7 +52,10 @@ _DURATIONS: Final = {"duration", "wait", "hold"}
 
 @dataclass(frozen=True)
 class Source:
-    """A whole recording or dataframe (`data`), and the `subjects` selected from it."""
+    """A whole recording or dataframe (`data`), and the `subjects` selected from it.
+
+    `offered` has the event fields that the user named as possible explanations.
+    """
 
     data: Any = field(repr=False)
     query: Query
@@ -61,8 +71,7 @@ class Source:
             ValueError: There is nothing to analyse, or the query does not match the data.
             TypeError: `data` is neither a recording nor a dataframe.
         """
-        is_run = isinstance(data, Recording) and not holds_series(data)
-        source = _selected(_of_run(data, query) if is_run else cls(data, *read_frame(data, query)))
+        source = _selected(_read(data, query))
         scope = replace(source.scope, backdrop=dataframes.backdrop_of(data))
         if not isinstance(data, Recording):
             scope = replace(scope, rows=sum(len(subject.work) for subject in source.subjects))
@@ -76,6 +85,14 @@ class Source:
             time_column(as_polars(self.data)[0], self.query.time, self.data)
 
 
+def _read(data: Any, query: Query) -> Source:
+    if query.series or query.offered:
+        return _with_event_series(data, query)
+    if isinstance(data, Recording) and not holds_series(data):
+        return _of_run(data, query)
+    return Source(data, *read_frame(data, query))
+
+
 def _selected(source: Source) -> Source:
     """Keep only the selected streams, and only the work that started in the selected interval."""
     query, scope, found = source.query, source.scope, source.subjects
@@ -83,7 +100,7 @@ def _selected(source: Source) -> Source:
         names = list(dict.fromkeys(str(subject.label.key[0]) for subject in found))
         for name in query.streams:
             if name not in names:
-                raise UnknownName.among(scope.keys[0], name, names)
+                raise _unknown_stream(source, name, names)
         found = [subject for subject in found if str(subject.label.key[0]) in query.streams]
     if query.start is None and query.end is None:
         return replace(source, subjects=found)
@@ -101,6 +118,57 @@ def _selected(source: Source) -> Source:
     return replace(source, scope=replace(scope, period=(start, end)), subjects=found)
 
 
+def _unknown_stream(source: Source, name: str, known: list[str]) -> UnknownName:
+    error = UnknownName.among(source.scope.keys[0], name, known)
+    if source.query.series:
+        error.add_note("`series` replaces the run's streams, so omit `stream`.")
+    elif isinstance(source.data, Recording) and refers_to_events(source.data, name):
+        error.add_note('To analyse a field of an event, pass `series="EVENT.FIELD"`.')
+    return error
+
+
+# -- Event fields ----------------------------------------------------------------------------------
+
+
+def _with_event_series(run: Any, query: Query) -> Source:
+    """Return the named event fields as the subjects, or as explanations for the run's streams."""
+    names = list(dict.fromkeys(query.series or query.offered))
+    if not isinstance(run, Recording):
+        raise ValueError(  # noqa: TRY004  (the data is valid, but not with this argument)
+            f"series={names[0]!r} names an event field, which requires a recording. "
+            "For a dataframe, pass `column=` or `stream=`."
+        )
+    if query.offered and set(query.streams).isdisjoint(names) and streams_of(run):
+        source = _of_run(run, query)
+        offered, cautions = _event_subjects(run, names, ())
+        scope = replace(source.scope, cautions=(*source.scope.cautions, *cautions))
+        return replace(source, scope=scope, offered=offered)
+    if query.column is not None:
+        raise ValueError(
+            f"Pass either `series` or column={query.column!r}, not both. "
+            'A series includes its field, as in `series="EVENT.FIELD"`.'
+        )
+    found, cautions = _event_subjects(run, names, query.groups)
+    scope = _scope_of(run, (SERIES,), [subject.work for subject in found])
+    scope = replace(scope, cautions=(*scope.cautions, *cautions))
+    return Source(run, replace(query, series=tuple(names), offered=()), scope, found)
+
+
+def _event_subjects(
+    run: Recording, names: Sequence[str], groups: Sequence[str]
+) -> tuple[list[Subject], list[str]]:
+    """Return a subject for each field and group, and the caveats on them."""
+    found: list[Subject] = []
+    cautions: list[str] = []
+    for name in names:
+        series = event_series(run, name, groups)
+        values = values_of_columns(series.rows, {name: series.unit}, groups)
+        label = Label((), quantity="", unit=series.unit)
+        found += subjects.of_rows(values.with_columns(start="time"), "value", [SERIES], label)
+        cautions += series.cautions
+    return found, cautions
+
+
 # -- Recordings ------------------------------------------------------------------------------------
 
 
@@ -111,6 +179,9 @@ def _of_run(run: Recording, query: Query) -> Source:
         raise ValueError(f"this run has no work to analyse: {reasons[0]}")
     if not streams:
         require_calls(run)
+    for name in sorted(set(query.streams) - {stream.name for stream in streams}):
+        if query.column and not query.by and find_field(run, series := f"{name}.{query.column}"):
+            raise UnknownName(f"{name!r} is an event, not a stream. Pass `series={series!r}`.")
     omitted = _stuck_work(streams)
     keys, groups = (STREAM, *query.groups), query.groups
     whole = [stream for stream in streams if groups in ([], [stream.kind.group_noun])]
@@ -123,27 +194,33 @@ def _of_run(run: Recording, query: Query) -> Source:
     else:
         found = _subdivided(run, streams, query)
 
-    first, last = period_of(run)
-    if math.isinf(last):  # a SimPy model ran until an infinite timeout ended
-        last = max(float(stream.pieces.start.max()) for stream in streams)
+    scope = _scope_of(run, keys, (stream.pieces for stream in streams))
+    first, last = scope.period
     found = [subject.between((run.horizon[0], last), first, math.inf) for subject in found]
-    write = Formatter(run.clock, is_simpy_model(run.counts))
-    seed = run.facts.seed if run.facts.is_simulated else None
     on_open_work = omitted or filter(None, [caution_on(estimates_in(run))])
-    defects = (defect.text for defect in run.facts.defects)
-    cautions = (*on_open_work, *defects, *cautions_on_journeys(run, streams))
+    cautions = (*on_open_work, *scope.cautions, *cautions_on_journeys(run, streams))
     shown = [one for one in streams if one.name in query.streams or not query.streams]
-    scope = Scope(
-        keys,
-        (first, last),
-        write,
-        seed,
+    scope = replace(
+        scope,
         cautions=cautions,
         omits_stuck_work=bool(omitted),
         leading=tuple(stream.name for stream in leading_streams(run)),
         doubts=tuple(doubts_about(run, shown).items()),
     )
     return Source(run, query, scope, found)
+
+
+def _scope_of(run: Recording, keys: tuple[str, ...], work: Iterable[Pieces]) -> Scope:
+    first, last = period_of(run)
+    if math.isinf(last):  # a SimPy model ran until an infinite timeout ended
+        last = max(float(pieces.start.max()) for pieces in work)
+    return Scope(
+        keys,
+        (first, last),
+        Formatter(run.clock, is_simpy_model(run.counts)),
+        run.facts.seed if run.facts.is_simulated else None,
+        cautions=tuple(defect.text for defect in run.facts.defects),
+    )
 
 
 def _of_services(run: Recording, query: Query) -> list[Subject]:

@@ -4,5 +4,6 @@ Start with `table`, which defines `time_series`.
 
 - `stream_series`, `service_series`: compute the series of streams and of services.
 - `frame_series`: extracts the series from a dataframe.
+- `event_series`: reads an event field that the user names.
 - `grid`: the time windows that all series share.
 """

@@ -23,6 +23,7 @@ from foundation_lab.analytics.frames import (
     time_column,
     time_index,
 )
+from foundation_lab.analytics.named_series.event_series import find_field
 from foundation_lab.analytics.named_series.table import holds_series, time_series
 from foundation_lab.analytics.runs import RUN, AcrossSeeds, stacked
 from foundation_lab.analytics.subjects import TAKE_RUNS, in_model_time, refuse_several, unmixed
@@ -128,8 +129,9 @@ def plot(
             polars or pandas frames and series are drawn as lines. A dict of recordings compares
             their rates and latencies over time, and a dict of results is drawn like the result for
             a dict of runs.
-        series: For a recording, the name of a single stream or service to plot. For
-            `change_points`, `anomalies` and `trend`, the analysed frame, to draw in the background.
+        series: For a recording, the name of a single stream or service to plot. For a recording or
+            a dict of them, an event field such as ``"gpu.batch.size"``. For `change_points`,
+            `anomalies` and `trend`, the analysed frame, to draw in the background.
         column: The analysed column. Required if there are several numeric columns and none is named
             `value` or `duration`. For a result with one row per window, the column to plot.
         by: Columns to group by, with one line per group. Applies to series, averages, scores and
@@ -181,7 +183,7 @@ def _of_anything(
     result: Any, series: Any, column: str | None, by: str | Sequence[str] | None, time: str
 ) -> Chart:
     if isinstance(result, Mapping):
-        return _of_runs(result, column, by, time)
+        return _of_runs(result, series, column, by, time)
     if isinstance(result, Analysis):
         return analysis_chart(result)
     if isinstance(result, Investigation):
@@ -193,7 +195,8 @@ def _of_anything(
     sample = text_of_sample_rate(dataframes.sample_rate_of(result))
     about = about_of(result) or About()
     if isinstance(result, Recording):
-        result, about = _of_run(result, series, is_whole=(column, by, time) == (None, None, "time"))
+        is_whole = (column, by, time) == (None, None, "time")
+        result, about = _of_run(result, series, _names(by), is_whole=is_whole)
         series = None if isinstance(series, str) else series
     if isinstance(result, Trend) or _has_trends_of_parts(about):
         chart = _of_trend(result, about, series, column, time)
@@ -225,12 +228,12 @@ def _with_headline(chart: Chart, about: About) -> Chart:
     return replace(chart, finding=about.headline.removesuffix("."), notes=notes)
 
 
-def _of_run(run: Recording, series: Any, *, is_whole: bool) -> tuple[Any, About]:
+def _of_run(run: Recording, series: Any, by: Sequence[str], *, is_whole: bool) -> tuple[Any, About]:
     """Return the rows that a figure shows of a run; the run itself stands for its main work."""
     if isinstance(series, Recording):
         warn("only the first run is drawn; for both, give {'before': first, 'after': second}")
     if isinstance(series, str):
-        return stream_plots.series_named(run, series)
+        return stream_plots.series_named(run, series, by)
     if holds_series(run):
         metrics = time_series(run)
         return metrics, about_of(metrics) or About()
@@ -238,9 +241,19 @@ def _of_run(run: Recording, series: Any, *, is_whole: bool) -> tuple[Any, About]
 
 
 def _of_runs(
-    runs: Mapping[Any, Any], column: str | None, by: str | Sequence[str] | None, time: str
+    runs: Mapping[Any, Any],
+    series: Any,
+    column: str | None,
+    by: str | Sequence[str] | None,
+    time: str,
 ) -> Chart:
     """Return the figure of several runs, or of a result for each."""
+    if isinstance(series, str) and any(_has_field(run, series) for run in runs.values()):
+        rows, about = stream_plots.field_of_runs(runs, series, _names(by))
+        chart = _of_frame(rows, about, None, column, time)
+        return replace(chart, notes=(*about.cautions, *chart.notes))
+    if isinstance(series, str):
+        warn(f"series={series!r} is ignored: for a dict of runs, it must name an event field")
     if runs and all(map(_can_be_stacked, runs.values())):
         return plot(stacked(runs), column=column, time=time)
     if any(about and about.analysis != "calls" for about in map(about_of, runs.values())):
@@ -251,6 +264,14 @@ def _of_runs(
     if runs and all(map(_has_mainly_requests, runs.values())) and column is None and by is None:
         return uncovered(comparison({str(name): run for name, run in runs.items()}))
     return plot(tumbling(runs, column=column or "value", by=by or (), time=time))
+
+
+def _has_field(run: object, name: str) -> bool:
+    return isinstance(run, Recording) and find_field(run, name) is not None
+
+
+def _names(by: str | Sequence[str] | None) -> Sequence[str]:
+    return [by] if isinstance(by, str) else by or ()
 
 
 def _can_be_stacked(result: object) -> bool:

@@ -1,25 +1,35 @@
-"""Plots of a run by its names: all its streams, or one stream or service."""
+"""Plots of a run by its names: all its streams, or one stream, service or event field."""
 
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
 from foundation_lab.analytics.display import About, about_of
 from foundation_lab.analytics.metrics.streams import streams_of
-from foundation_lab.analytics.named_series.table import time_series
+from foundation_lab.analytics.named_series.event_series import (
+    event_series,
+    refers_to_events,
+    series_names,
+)
+from foundation_lab.analytics.named_series.table import holds_series, time_series
+from foundation_lab.analytics.runs import RUN
 from foundation_lab.analytics.subjects import note_on_overdue
 from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import duration_text, number_text, share_text
+from foundation_lab.presentation.prose import code
 from foundation_lab.presentation.values import SECONDS, SHARE
 from foundation_lab.recording.dataframes import backdrop_of
 from foundation_lab.recording.work.kinds import OF_SIMPY_MODELS
 from foundation_lab.reporting.drawing.texts import shortened, stream_words
 from foundation_lab.reporting.result_plots.parts import LABEL
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
     from foundation_lab.recording.recording import Recording
 
 _TELLING: Final = ("failures", "errors", "losses", "refusals", "latency", "own time")
@@ -55,21 +65,25 @@ def work_of_streams(run: Recording) -> tuple[pl.DataFrame, About] | None:
     return rows, about
 
 
-def series_named(run: Recording, name: str) -> tuple[pl.DataFrame, About]:
-    """Return the series of a stream or a service, or the one series with a name.
+def series_named(run: Recording, name: str, by: Sequence[str]) -> tuple[pl.DataFrame, About]:
+    """Return the series of a stream or a service, the one series with a name, or an event field.
 
     Raises:
         UnknownName: The run has none of these with that name.
     """
+    if not streams_of(run) and not holds_series(run):
+        return _field(run, name, by)
     every = time_series(run)
     # A stream whose name another kind of work shares is called "jobs (messages)".
     names = [name, *(stream.name for stream in streams_of(run) if stream.group == name)]
     rows = every.filter(pl.col("subject").is_in(names) | (pl.col("series") == name))
+    if rows.is_empty() and refers_to_events(run, name):
+        return _field(run, name, by)
     if rows.is_empty():
         subjects = every.select(pl.coalesce(pl.col("subject").replace("", None), "series"))
-        raise UnknownName.among(
-            "stream or service", name, subjects.to_series().unique(maintain_order=True)
-        )
+        fields = series_names(run) if "." in name else []
+        known = [*subjects.to_series().unique(maintain_order=True), *fields]
+        raise UnknownName.among("stream or service", name, known)
     about = about_of(every) or About()
     return rows, replace(
         about,
@@ -77,6 +91,35 @@ def series_named(run: Recording, name: str) -> tuple[pl.DataFrame, About]:
         rows=about.windows,
         lead=_peak(rows, run),
         cautions=tuple(note_on_overdue(run)),
+    )
+
+
+def field_of_runs(
+    runs: Mapping[Any, Recording], name: str, by: Sequence[str]
+) -> tuple[pl.DataFrame, About]:
+    """Return the samples of an event field in several runs, by the time since each one's start."""
+    fields = {str(key): _field(run, name, by) for key, run in runs.items()}
+    parts = [rows.with_columns(pl.lit(key).alias(RUN)) for key, (rows, _) in fields.items()]
+    cautions = [
+        f"in run {code(key)}, {text}" for key, (_, own) in fields.items() for text in own.cautions
+    ]
+    _, first = next(iter(fields.values()))
+    about = replace(first, groups=(RUN, *by), start=None, backdrop=None, cautions=tuple(cautions))
+    return pl.concat(parts, how="vertical_relaxed"), about
+
+
+def _field(run: Recording, name: str, by: Sequence[str]) -> tuple[pl.DataFrame, About]:
+    series, in_model_time = event_series(run, name, by), is_simpy_model(run.counts)
+    return series.rows, About(
+        "calls",
+        f"{shortened(name)} over time",
+        column=name,
+        is_seconds=series.unit == SECONDS and not in_model_time,
+        groups=tuple(by),
+        start=run.facts.start,
+        backdrop=backdrop_of(run),
+        in_model_time=in_model_time,
+        cautions=series.cautions,
     )
 
 
