@@ -36,9 +36,9 @@ def run():
     return lab.run(batches, until=300)
 
 
-def recorded(process, make=Simulation, **options):
+def recorded(process, **options):
     with lab.record(**options) as runs:
-        env = make()
+        env = simpy.Environment()
         env.process(process(env))
         env.run()
     return runs[0]
@@ -104,7 +104,7 @@ def test_default_results_have_no_fields(run, analysis):
 
 def test_a_sweep_pools_the_field():
     results = lab.sweep(batches, [{}], seeds=2, until=40, workers=0, progress=False)
-    count = sum(results.recording(0, seed=seed).counts["gpu.batch"] for seed in (1, 2))
+    count = sum(results.recording(row).counts["gpu.batch"] for row in (0, 1))
     assert lab.percentiles(results, series=SIZE).frame["count"].to_list() == [count]
     assert lab.correlations(results, series=SIZE).frame["related"][0] == SIZE
 
@@ -131,7 +131,7 @@ def test_events_without_a_number_are_counted_in_a_caution():
 
 
 def test_the_warm_up_of_a_simpy_model_is_left_out():
-    run = with_values([9, 9, 1, 2], make=simpy.Environment, warm_up=2.5)
+    run = with_values([9, 9, 1, 2], warm_up=2.5)
     assert event_series(run, "shop.sold.amount").rows.rows() == [(3, 1), (4, 2)]
 
 
@@ -145,6 +145,10 @@ def test_the_field_of_a_span_is_dated_by_its_start_even_if_it_fails():
             span.set(items=4)
 
     assert event_series(recorded(process), "shop.pay.items").rows.rows() == [(0, 3), (2, 4)]
+    units = [
+        event_series(recorded(process), f"shop.pay.{one}").unit for one in ("items", "duration")
+    ]
+    assert units == ["", "s"]
 
 
 @pytest.mark.parametrize("name", ["gpu.batch", "gpu.batch.sise", "gpu.bach.size"])
@@ -182,14 +186,14 @@ def test_a_plot_has_a_point_for_each_event(run):
     assert counts == sorted(events["card"].value_counts()["count"])
 
 
-@pytest.mark.parametrize(("make", "factor"), [(Simulation, 1000), (simpy.Environment, 1)])
-def test_a_plot_scales_seconds_but_not_model_time(make, factor):
+def test_a_plot_scales_seconds_but_not_model_time(run):
     def process(env):
-        yield simpy.Resource(env).request() if make is simpy.Environment else env.timeout(0)
         with telemetry.span("job"):
-            yield env.timeout(0.25)
+            yield env.timeout(0.025)
 
-    assert list(lab.plot(recorded(process, make), "job.duration").data[0].y) == [0.25 * factor]
+    assert list(lab.plot(recorded(process), "job.duration").data[0].y) == [0.025]
+    slowest = max(lab.plot(run, "request.finished.duration").data[0].y)
+    assert slowest == pytest.approx(1000 * run.requests["duration"].max(), rel=1e-3)
 
 
 def test_a_plot_compares_runs():
