@@ -33,8 +33,13 @@ def breakdown(
     duration. A caveat names any stage whose waiting and service cannot be separated. `lab.plot`
     draws the result as stacked bars.
 
+    In the recording of an application, a journey is an outermost span, and the stages are the self
+    times of the spans within it. Of concurrent spans, the one that ended last counts. A span that
+    outlives a successful parent does not. The phase is always ``service``, so give a wait its own
+    span to see it separately.
+
     Args:
-        run: The recording of a simulation, a dict of recordings, or the results of `lab.sweep`.
+        run: A recording of a simulation or an application, a dict of them, or sweep results.
         stream: Clients, SimPy entities or spans to include. Defaults to all, slowest first.
         start: Include only journeys that started at or after this time, such as ``120`` (seconds)
             or ``"2m"``.

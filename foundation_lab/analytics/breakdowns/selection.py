@@ -1,4 +1,4 @@
-"""Selects the streams of a breakdown: journeys, SimPy processes, and spans in SimPy models."""
+"""Selects the streams of a breakdown: journeys, SimPy processes, and spans."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work.declared.doubts import HOW_TO_DECLARE
 from foundation_lab.recording.work.declared.span_steps import can_be_followed
+from foundation_lab.recording.work.declared.span_tree import SpanTree, span_tree
 from foundation_lab.recording.work.kinds import has_entities, obstacle_to_derived_work
 
 if TYPE_CHECKING:
@@ -30,6 +31,8 @@ def chosen_streams(run: Recording, names: Sequence[str]) -> list[Stream]:
     Raises:
         ValueError: The run has no journeys, or a named stream is unknown or has no stages.
     """
+    if run.facts.is_of_application:
+        return _spans_of_application(run, span_tree(run), names)
     if obstacle := obstacle_to_derived_work(run):
         raise ValueError(f"a breakdown needs journeys, which are unknown: {obstacle}")
     names = with_all_journeys(run, names)
@@ -64,6 +67,29 @@ def chosen_streams(run: Recording, names: Sequence[str]) -> list[Stream]:
 def leading_spans(run: Recording) -> list[Stream]:
     """Return the entities that a plain SimPy model declares, if they can be broken down."""
     return [stream for stream in leading_streams(run) if _has_steps(stream)]
+
+
+def _spans_of_application(
+    run: Recording, tree: SpanTree | None, names: Sequence[str]
+) -> list[Stream]:
+    """Return the named spans, or else the outermost ones."""
+    if tree is None:
+        raise ValueError(
+            "This saved period may lack the inner spans that started after it. Load the whole "
+            "recording, and pass `start` and `end`."
+        )
+    streams = {stream.name: stream for stream in streams_of(run)}
+    spans = {name: one for name, one in streams.items() if one.kind.name in tree.callers}
+    remedy = 'Wrap each request, and the calls inside it, in `with telemetry.span("name"):`.'
+    if not spans:
+        raise ValueError(f"This recording has no spans to break down. {remedy}")
+    for name in names:
+        if name not in streams:
+            raise UnknownName.among("stream", name, list(spans))
+        if name not in spans:
+            raise ValueError(f"The stages of {name!r} are unknown, as it is not a span. {remedy}")
+    outermost = [name for name, stream in spans.items() if stream.kind.name in tree.roots]
+    return [spans[name] for name in names or outermost or spans]
 
 
 def _has_steps(stream: Stream) -> bool:

@@ -16,6 +16,7 @@ from foundation_lab.analytics.breakdowns.doubts import (
     caveat_on,
     unseparated_stages,
 )
+from foundation_lab.analytics.breakdowns.lost_parents import on_lost_parents
 from foundation_lab.analytics.breakdowns.selection import chosen_streams
 from foundation_lab.analytics.explore import subjects
 from foundation_lab.analytics.explore.journey_cautions import doubts_about
@@ -29,6 +30,7 @@ from foundation_lab.recording.entities import steps as of_entities
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.declared import span_steps
+from foundation_lab.recording.work.declared.span_tree import span_tree
 from foundation_lab.recording.work.kinds import DERIVED, JOURNEYS, REQUESTS, has_entities, work_of
 
 if TYPE_CHECKING:
@@ -70,6 +72,8 @@ class Stages(NamedTuple):
         mixed_stages: The main reason for each stage that has such time.
         doubts: The caveat, by entity, if the inferred journeys may be misread.
         workers: For each stage that is a SimPy queue, the processes that take from it.
+        are_spans: Whether the stages are the spans of an application.
+        background: The inner spans that outlived their parents.
     """
 
     times: pl.DataFrame
@@ -80,6 +84,8 @@ class Stages(NamedTuple):
     mixed_stages: dict[str, str]
     doubts: dict[str, str]
     workers: dict[str, tuple[str, ...]]
+    are_spans: bool = False
+    background: frozenset[str] = frozenset()
 
 
 def examine(source: Source, names: Sequence[str]) -> dict[Label, Stages]:
@@ -109,13 +115,14 @@ def conclude(study: Study[dict[Label, Stages]]) -> Analysis:
         *_on_mixed_time(rows, every),
         *(text for stream in streams for text in _on_unfinished(*stream)),
     ]
+    first = tables[0] if tables else []
+    headline = wording.headline(first, workers)
+    footer = wording.footer(_MOST_PER_BAND if any(one.is_sampled for one in every) else None)
+    if first and all(stages.are_spans for stages in every):
+        headline = wording.headline_of_spans(first)
+        footer += wording.footer_of_spans({name for one in every for name in one.background})
     return _with_doubts(study, every).result(
-        "breakdown",
-        wording.headline(tables[0] if tables else [], workers),
-        _COLUMNS,
-        rows,
-        footer=wording.footer(_MOST_PER_BAND if any(one.is_sampled for one in every) else None),
-        cautions=cautions,
+        "breakdown", headline, _COLUMNS, rows, footer=footer, cautions=cautions
     )
 
 
@@ -151,6 +158,8 @@ def _on_unfinished(variant: Variant[Any], label: Label, seeds: Sequence[Stages])
 def _stages(stream: Stream, source: Source) -> Stages:
     subject = subjects.of_stream(stream).between(stream.recording.horizon, *source.scope.period)
     journeys = subject.load_rows().filter(outcome="ok").sort("duration", "start")
+    if tree := span_tree(stream.recording):
+        journeys = tree.without_recursion(journeys)
     bands = {band: _ranks(len(journeys), *limits) for band, limits in BANDS.items()}
     is_sampled = any(len(ranks) > _MOST_PER_BAND for ranks in bands.values())
     chosen = pl.concat(
@@ -164,12 +173,19 @@ def _stages(stream: Stream, source: Source) -> Stages:
     doubts = doubts_about(stream.recording, [stream])
     times = _means(steps, chosen)
     workers = {store: staff.functions for store, staff in staff_of(stream.recording).items()}
-    return Stages(times, is_sampled, len(ages), older, len(journeys), mixed_stages, doubts, workers)
+    own = Stages(times, is_sampled, len(ages), older, len(journeys), mixed_stages, doubts, workers)
+    if tree is None:
+        return own
+    name = stream.kind.name
+    doubts = on_lost_parents(whole_run(stream.recording), name, chosen.filter(band="slowest"))
+    return own._replace(doubts=doubts, are_spans=True, background=frozenset(tree.background[name]))
 
 
 def _steps(stream: Stream, journeys: pl.DataFrame) -> pl.DataFrame:
     """Return the steps of some journeys, with a `doubt` wherever their phase is uncertain."""
     run = whole_run(stream.recording)
+    if tree := span_tree(run):
+        return tree.steps(journeys).with_columns(doubt=pl.lit(None, pl.String))
     if stream.kind == JOURNEYS and not has_entities(run):
         return of_services.steps(run, journeys)
     follow = of_entities.steps if stream.kind in DERIVED.values() else span_steps.steps

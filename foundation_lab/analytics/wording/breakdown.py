@@ -9,7 +9,7 @@ from foundation_lab.formatting import count_text, first_few, share_text
 from foundation_lab.presentation.prose import code
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
 
     from foundation_lab.analytics.explore.study import Row, Variant
     from foundation_lab.analytics.explore.subjects import Label
@@ -34,6 +34,29 @@ def headline(rows: Sequence[Row], workers: Mapping[str, Sequence[str]]) -> str:
         stage = f"{first_few(map(code, takers), 2)} (queue {stage})"
     clause = f"{journeys} spend {share} of their time {place} {stage}"
     return with_variant(variant.phrase, clause)
+
+
+def headline_of_spans(rows: Sequence[Row]) -> str:
+    """Name the inner span in which one stream's slowest spans spend the most time."""
+    variant, label, values, unit = max(rows, key=lambda row: row.values["slowest"])
+    total = variant.scope.write.value(sum(row.values["slowest"] for row in rows), unit)
+    clause = on_largest_span(label.name, total, values["stage"], values["slowest_share"])
+    return with_variant(variant.phrase, clause)
+
+
+def on_largest_span(stream: str, mean: str, stage: str, share: float) -> str:
+    """Return the clause for the stage that has the largest share of the slowest spans."""
+    place = "outside any other span" if stage == stream else f"in {code(stage)}"
+    spans = f"the slowest {code(stream)} spans (mean {mean})"
+    return f"{spans} spend {share_text(round(share, 2))} of their time {place}"
+
+
+def footer_of_spans(background: Collection[str]) -> list[str]:
+    """Explain what the stages of a span include, and name the spans that they leave out."""
+    clauses = ["each stage is a span's self time on the critical path, including any waiting"]
+    if names := first_few(map(code, sorted(background)), 3):
+        clauses.append(f"{names} spans that outlived their parents are not counted")
+    return clauses
 
 
 def footer(sample_size: int | None) -> list[str]:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.recording.calls import IMPORTED
+from foundation_lab.recording.entities.tables import once_per_recording
 from foundation_lab.recording.work.rows import CORE, TIME_UNIT
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.telemetry.context import OUTCOME_OF_EXCEPTION
@@ -71,6 +72,7 @@ def own_work_among(
     return found
 
 
+@once_per_recording
 def own_work_of(recording: Recording) -> dict[str, OwnWork]:
     """Return the kinds of work among the custom events in a recording."""
     schemas = {
@@ -86,6 +88,7 @@ def own_work_of(recording: Recording) -> dict[str, OwnWork]:
     return dict(sorted(found.items(), key=lambda item: is_nested(recording, item[1])))
 
 
+@once_per_recording
 def outermost_work(recording: Recording) -> list[str]:
     """Return the work that a real application's users wait for: everything except nested spans."""
     every = own_work_of(recording) if recording.facts.is_of_application else {}

@@ -1,4 +1,9 @@
-"""The entities that a SimPy model declares with a span or an event, so that none is inferred.
+"""The work that users declare with a span or an event, so that none is inferred.
+
+- `span_table`: lists all spans with their parents.
+- `span_tree`: follows the critical path through the spans of an application.
+
+The other modules are for the entities of a SimPy model:
 
 - `entities`: finds the declared work, and decides whether it leads the results.
 - `span_steps`: breaks down the time of a span.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import polars as pl
 
@@ -10,18 +10,11 @@ from foundation_lab.recording.entities.arrays import pairs
 from foundation_lab.recording.entities.tables import once_per_recording, relations_of
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work.custom_events import is_nested, own_work_of
+from foundation_lab.recording.work.declared.span_table import span_table
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.custom_events import OwnWork
-
-_SPAN: Final = {
-    "name": pl.String,
-    "span_id": pl.String,
-    "start": pl.Float64,
-    "time": pl.Float64,
-    "sequence": pl.Int64,
-}
 
 
 def leading_work(recording: Recording) -> list[str]:
@@ -53,18 +46,9 @@ def spans_of(run: Recording) -> pl.DataFrame:
 
     The columns are `name`, `span_id`, `process`, `start`, `time`, and the end event's `sequence`.
     """
-    found = [pl.DataFrame(schema=_SPAN)]
-    for name, work in own_work_of(run).items():
-        if work.start is None or "span_id" not in run.schema(work.start):
-            continue
-        starts = run.frame(work.start, ["span_id", "time"]).rename({"time": "start"})
-        for event in _end_events(run, work):
-            if "span_id" in run.schema(event):
-                ends = run.frame(event, ["sequence", "time", "span_id"])
-                found.append(ends.join(starts, on="span_id").with_columns(name=pl.lit(name)))
     sequence, process = pairs(relations_of(run).span_ends)
     owners = pl.DataFrame({"sequence": sequence, "process": process})
-    every = pl.concat(rows.select(*_SPAN) for rows in found)
+    every = span_table(run).select("name", "span_id", "start", "time", "sequence")
     return every.join(owners, on="sequence").sort("sequence")
 
 

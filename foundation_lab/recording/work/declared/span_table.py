@@ -1,0 +1,67 @@
+"""All the spans of `telemetry.span` in a recording, as one dataframe."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+from foundation_lab.recording.entities.tables import once_per_recording
+from foundation_lab.recording.work.custom_events import own_rows, own_work_of
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+_OF_START: Final = pl.Schema(
+    {
+        **dict.fromkeys(("name", "span_id", "parent_span_id"), pl.String()),
+        **dict.fromkeys(("correlation_id", "thread"), pl.String()),
+        "opened": pl.Int64(),
+        "start": pl.Float64(),
+    }
+)
+_OF_END: Final = pl.Schema(
+    {
+        **dict.fromkeys(("span_id", "outcome"), pl.String()),
+        **dict.fromkeys(("time", "duration"), pl.Float64()),
+        "sequence": pl.Int64(),
+    }
+)
+
+
+@once_per_recording
+def span_table(run: Recording) -> pl.DataFrame:
+    """Return a row for each span, in the order of their starts.
+
+    `opened`, `start` and `thread` are the sequence number, time and process of the start event.
+    `sequence`, `time`, `duration` and `outcome` describe the end, and are null in an open span.
+    `parent` is the row of the enclosing span, if that was recorded.
+    """
+    starts, ends = [pl.DataFrame(schema=_OF_START)], [pl.DataFrame(schema=_OF_END)]
+    for name, work in own_work_of(run).items():
+        if work.start is None or run.schema(work.start).get("span_id") != pl.String:
+            continue
+        events = run.frame(work.start).with_columns(
+            name=pl.lit(name), opened="sequence", start="time", thread="process"
+        )
+        starts.append(_with_schema(events, _OF_START))
+        ends.append(_with_schema(own_rows(run, work), _OF_END))
+
+    # Events that only imitate a span may repeat an id, or name a parent that starts later.
+    spans = (
+        pl.concat(starts)
+        .unique("span_id", keep="first")
+        .join(pl.concat(ends).unique("span_id", keep="first"), on="span_id", how="left")
+        .sort("opened")
+    )
+    row = pl.int_range(pl.len())
+    rows = spans.select(parent_span_id="span_id", parent=row)
+    spans = spans.join(rows, on="parent_span_id", how="left", maintain_order="left")
+    return spans.with_columns(pl.when(pl.col("parent") < row).then("parent"))
+
+
+def _with_schema(rows: pl.DataFrame, schema: pl.Schema) -> pl.DataFrame:
+    return rows.select(
+        (pl.col(name) if name in rows.columns else pl.lit(None).alias(name)).cast(dtype)
+        for name, dtype in schema.items()
+    )
