@@ -2,6 +2,7 @@
 
 - `span_table`: lists all spans with their parents.
 - `span_tree`: follows the critical path through the spans of an application.
+- `open_spans`: lists the spans that are in flight.
 
 The other modules are for the entities of a SimPy model:
 

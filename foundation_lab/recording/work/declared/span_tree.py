@@ -57,6 +57,7 @@ class SpanTree:
     Attributes:
         roots: The names whose spans mostly have no parent, apart from recursive calls.
         callers: For each name, the other names that wait for it, directly or indirectly.
+        with_children: The names that wait for another name.
         background: For each name, the names of the spans within it that outlived their parents.
     """
 
@@ -72,6 +73,7 @@ class SpanTree:
         self.callers: dict[str, set[str]] = {name: set() for name in self._names}
         self.background: dict[str, set[str]] = {name: set() for name in self.callers}
         self._link(spans)
+        self.with_children = {name for names in self.callers.values() for name in names}
         self.roots = self._root_names(spans)
 
     def without_recursion(self, work: pl.DataFrame) -> pl.DataFrame:
