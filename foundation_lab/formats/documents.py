@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, get_origin
 import msgspec
 
 from foundation_lab.formats.pieces import Decoded, Lines, length_of_value, pieces
-from foundation_lab.formats.tabular.columns import HEADINGS, find
+from foundation_lab.tables.roles.columns import HEADINGS, find
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -22,9 +22,6 @@ ClientErrors: TypeAlias = Literal["ok", "error"]
 UNITS: Final = ("s", "ms", "us", "ns")
 """The units of durations."""
 
-NO_COLUMN: Final = "none"
-"""Given instead of a heading, it says that the file has no such column."""
-
 
 def field_names(given: str | Iterable[str] | None) -> tuple[str, ...]:
     """Return the names in a list, or in a text with commas between them.

@@ -6,16 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
-HTTP: Final = {
-    408: "timeout",
-    429: "rejected",
-    499: "cancelled",
-    503: "rejected",
-    504: "timeout",
-}
-"""The outcomes of HTTP status codes; 499 is nginx's code for a client that closed the connection.
-
-Other codes from 400 on are errors, and lower ones are ``ok``."""
+from foundation_lab.tables.roles.statuses import HTTP
 
 GRPC: Final = {1: "cancelled", 4: "timeout", 8: "rejected", 14: "rejected"}
 """The outcomes of gRPC status codes; 0 is ``ok``, and other codes are errors."""
@@ -40,19 +31,6 @@ STATUS_CODES: Final = (*_OF_HTTP, *_OF_GRPC)
 
 OF_SPANS: Final = (*STATUS_CODES, "error.type", "exception.type")
 """The attributes that `of_span` reads."""
-
-TEXTS: Final = {
-    text: outcome
-    for outcome, texts in {
-        "ok": "ok unset success successful succeeded pass passed complete completed",
-        "error": "error err fail failed failure exception",
-        "timeout": "timeout timedout timed_out deadline_exceeded",
-        "rejected": "rejected refused throttled rate_limited resource_exhausted unavailable",
-        "cancelled": "cancelled canceled aborted",
-    }.items()
-    for text in texts.split()
-}
-"""Outcomes by text in lower case, with underscores between words."""
 
 _PHRASES: Final = {
     "timeout": (

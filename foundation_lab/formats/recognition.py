@@ -67,12 +67,9 @@ from foundation_lab.formats.metrics.metric_tables import (
     read_metric_table,
 )
 from foundation_lab.formats.metrics.prometheus import read_listed_series, read_prometheus
-from foundation_lab.formats.metrics.time_columns import TIME_HEADINGS
-from foundation_lab.formats.options import NO_COLUMN, Options
+from foundation_lab.formats.options import Options
 from foundation_lab.formats.pieces import SIZE, length_of_value
 from foundation_lab.formats.tabular.call_tables import read_call_table
-from foundation_lab.formats.tabular.columns import HEADINGS, KNOWN, find, letters
-from foundation_lab.formats.tabular.dialects import TABLE, dialect_of
 from foundation_lab.formats.traces.chrome import read_chrome
 from foundation_lab.formats.traces.elastic import read_elastic
 from foundation_lab.formats.traces.jaeger import read_jaeger, read_jaeger_spans
@@ -90,6 +87,9 @@ from foundation_lab.tables.files import (
     read_table,
 )
 from foundation_lab.tables.layout import MAX_LINES_ABOVE, Layout, find_layout, records
+from foundation_lab.tables.roles.columns import HEADINGS, KNOWN, NO_COLUMN, find, letters
+from foundation_lab.tables.roles.dialects import TABLE, dialect_of
+from foundation_lab.tables.roles.time_columns import TIME_HEADINGS
 from foundation_lab.tables.table import Table
 
 HEAD: Final = 1_000_000

@@ -16,8 +16,8 @@ from foundation_lab.formats.agents.table_rows import rows_of
 from foundation_lab.formats.contents import name_of
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.spans import UNREADABLE, Span, Spans
-from foundation_lab.formats.tabular.columns import letters
 from foundation_lab.tables.objects import read_object
+from foundation_lab.tables.roles.columns import letters
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence

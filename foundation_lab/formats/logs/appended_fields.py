@@ -23,8 +23,8 @@ from foundation_lab.formats.logs.layouts.explaining import (
 )
 from foundation_lab.formats.logs.layouts.variables import JOINT, NUMBER
 from foundation_lab.formats.logs.line_formats import COMMON, QUOTED, UNTIL_STATUS
-from foundation_lab.formats.options import NO_COLUMN
 from foundation_lab.tables.headings import named_unit
+from foundation_lab.tables.roles.columns import NO_COLUMN
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

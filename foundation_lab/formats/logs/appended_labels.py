@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.formats.logs.line_formats import QUOTED
-from foundation_lab.formats.tabular.columns import HEADINGS
 from foundation_lab.formats.tabular.further_columns import further_heading
+from foundation_lab.tables.roles.columns import HEADINGS
 
 if TYPE_CHECKING:
     from foundation_lab.formats.attributes import AttributeFilter
-    from foundation_lab.formats.tabular.dialects import Dialect
+    from foundation_lab.tables.roles.dialects import Dialect
 
 _SAMPLE: Final = 100
 """The number of lines of a block in which the keys are looked for."""

@@ -11,7 +11,7 @@ from typing import Final
 import polars as pl
 
 from foundation_lab.formats.logs.layouts.compiling import LineFormat
-from foundation_lab.formats.tabular.dialects import Dialect
+from foundation_lab.tables.roles.dialects import Dialect
 
 RAILS_STARTED: Final = (
     r'Started (?<method>[A-Z]+) "(?<path>[^"]*)" for [^ ]+ at (?<start>[-0-9]{10} [0-9:]{8} [^ ]+)'

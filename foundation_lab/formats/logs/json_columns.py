@@ -19,9 +19,9 @@ from foundation_lab.formats.attributes import json_texts
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.logs.json_layout import FEW_TEXTS, Layout, Seen
 from foundation_lab.formats.logs.lines import LINE, blocks
-from foundation_lab.formats.tabular.columns import letters
 from foundation_lab.formats.tabular.further_columns import further_heading
 from foundation_lab.formats.tabular.span_tables import OBJECTS
+from foundation_lab.tables.roles.columns import letters
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

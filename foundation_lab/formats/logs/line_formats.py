@@ -23,7 +23,7 @@ from foundation_lab.formats.logs.layouts.variables import (
     REQUEST_OF_ENVOY,
     Syntax,
 )
-from foundation_lab.formats.tabular.dialects import JMETER, Dialect
+from foundation_lab.tables.roles.dialects import JMETER, Dialect
 
 QUOTED: Final = r'"(?:[^"\\]|\\.)*"'
 _CELL = r'(?:"(?:[^"]|"")*"|[^,"]*)'

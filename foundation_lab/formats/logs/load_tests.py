@@ -17,8 +17,8 @@ from foundation_lab.formats.logs.line_formats import GATLING
 from foundation_lab.formats.logs.lines import LINE, table_of
 from foundation_lab.formats.options import Options
 from foundation_lab.formats.tabular.call_tables import read_call_table
-from foundation_lab.formats.tabular.dialects import JMETER
 from foundation_lab.tables.files import read_content, read_parts
+from foundation_lab.tables.roles.dialects import JMETER
 from foundation_lab.tables.table import Table
 
 _OF_SAMPLES: Final = {

@@ -10,8 +10,8 @@ from foundation_lab.formats.attributes import MAX_FIELDS, AttributeFilter
 from foundation_lab.formats.logs.layouts.variables import ISO
 from foundation_lab.formats.logs.line_formats import QUOTED
 from foundation_lab.formats.logs.lines import LINE, read_lines, skip_lines
-from foundation_lab.formats.tabular.columns import HEADINGS, find, letters
 from foundation_lab.formats.tabular.further_columns import further_heading
+from foundation_lab.tables.roles.columns import HEADINGS, find, letters
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

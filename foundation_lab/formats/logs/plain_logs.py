@@ -40,8 +40,8 @@ from foundation_lab.formats.messages.line_times import completed
 from foundation_lab.formats.messages.records import MESSAGES, read_records
 from foundation_lab.formats.messages.sources import with_service, writer_headings
 from foundation_lab.formats.options import Options
-from foundation_lab.formats.tabular.columns import HEADINGS
 from foundation_lab.recording.texts.headers import headers_of
+from foundation_lab.tables.roles.columns import HEADINGS
 
 _LEAST_SHARE: Final = 0.2
 """The share of lines with a header that makes a log; banners and dumps of data have none."""

@@ -13,16 +13,16 @@ import polars as pl
 
 from foundation_lab.formats.assembly.consistency import SECOND, role_by_order
 from foundation_lab.formats.tabular.call_tables import has_number, instants_of
-from foundation_lab.formats.tabular.columns import choose
 from foundation_lab.tables.agreement import agreed, first_known
 from foundation_lab.tables.headings import named_unit
+from foundation_lab.tables.roles.columns import choose
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
     from foundation_lab.formats.options import Options
-    from foundation_lab.formats.tabular.dialects import Dialect
+    from foundation_lab.tables.roles.dialects import Dialect
     from foundation_lab.tables.table import Table
 
 _NOTES: Final = {

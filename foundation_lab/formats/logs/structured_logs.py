@@ -38,15 +38,23 @@ from foundation_lab.formats.messages.records import (
     whole_records,
 )
 from foundation_lab.formats.messages.sources import SOURCE_HEADINGS, pod_heading, with_service
-from foundation_lab.formats.options import NO_COLUMN, Options
+from foundation_lab.formats.options import Options
 from foundation_lab.formats.tabular.call_tables import (
     read_call_table,
     without_gaps,
 )
-from foundation_lab.formats.tabular.columns import HEADINGS, KNOWN, TIMES, choose, find, letters
-from foundation_lab.formats.tabular.dialects import TABLE, Dialect, dialect_of
 from foundation_lab.formats.tabular.further_columns import further_heading, further_headings
 from foundation_lab.tables.agreement import from_earlier, with_all_columns
+from foundation_lab.tables.roles.columns import (
+    HEADINGS,
+    KNOWN,
+    NO_COLUMN,
+    TIMES,
+    choose,
+    find,
+    letters,
+)
+from foundation_lab.tables.roles.dialects import TABLE, Dialect, dialect_of
 from foundation_lab.tables.table import Table
 
 _JSON: Final = Dialect("log in JSON", side=None)

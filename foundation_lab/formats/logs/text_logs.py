@@ -29,10 +29,10 @@ from foundation_lab.formats.logs.start_or_end import StartOrEnd
 from foundation_lab.formats.messages.line_times import completed
 from foundation_lab.formats.options import Options
 from foundation_lab.formats.tabular.call_tables import read_call_table
-from foundation_lab.formats.tabular.columns import choose
 from foundation_lab.formats.tabular.further_columns import further_heading, further_headings
 from foundation_lab.recording.texts.headers import headers_of
 from foundation_lab.tables.agreement import deciding_lines
+from foundation_lab.tables.roles.columns import choose
 
 LOGGED: Final = "time of the record"
 """The column with the time that a collector or a log in JSON has beside a line."""

@@ -15,8 +15,8 @@ from foundation_lab.formats.logs.lines import LINE, read_lines, skip_lines, tabl
 from foundation_lab.formats.logs.start_or_end import StartOrEnd
 from foundation_lab.formats.options import Options
 from foundation_lab.formats.tabular.call_tables import read_call_table
-from foundation_lab.formats.tabular.columns import choose
-from foundation_lab.formats.tabular.dialects import W3C, Dialect
+from foundation_lab.tables.roles.columns import choose
+from foundation_lab.tables.roles.dialects import W3C, Dialect
 
 FIELDS: Final = r"(?i)^#\s?fields[:\t]"
 

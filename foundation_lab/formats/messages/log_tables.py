@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.formats.messages.records import MESSAGES, OF_RECORDS
-from foundation_lab.formats.tabular.columns import find
 from foundation_lab.recording.texts.levels import severity
+from foundation_lab.tables.roles.columns import find
 
 if TYPE_CHECKING:
     from foundation_lab.tables.table import Table

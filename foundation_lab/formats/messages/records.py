@@ -17,11 +17,11 @@ from foundation_lab.formats.messages.continuations import (
 from foundation_lab.formats.messages.sources import pod_heading, writer_headings
 from foundation_lab.formats.schema import LOG
 from foundation_lab.formats.tabular.call_tables import has_number, instants_of, texts_of
-from foundation_lab.formats.tabular.columns import HEADINGS, find
-from foundation_lab.formats.tabular.dialects import TABLE
 from foundation_lab.formats.tabular.further_columns import further_columns
-from foundation_lab.formats.tabular.row_outcomes import NO_ERROR
 from foundation_lab.recording.texts.headers import headers_of
+from foundation_lab.tables.roles.columns import HEADINGS, find
+from foundation_lab.tables.roles.dialects import TABLE
+from foundation_lab.tables.roles.statuses import NO_ERROR
 
 if TYPE_CHECKING:
     from foundation_lab.formats.contents import Contents

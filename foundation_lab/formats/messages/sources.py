@@ -7,7 +7,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.formats.tabular.columns import HEADINGS, find
+from foundation_lab.tables.roles.columns import HEADINGS, find
 
 _LABELS: Final = tuple(
     f"{labels}.{name}"

@@ -5,5 +5,4 @@ Start with `prometheus`.
 - `exposition`: reads the Prometheus text formats.
 - `otlp_metrics`: reads OpenTelemetry metrics.
 - `metric_tables`, `json_tables`: read dashboard exports.
-- `time_columns`: finds the time column of a table.
 """

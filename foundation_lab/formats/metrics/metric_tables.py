@@ -14,7 +14,6 @@ import polars as pl
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.contents import name_of
-from foundation_lab.formats.metrics.time_columns import TIME_HEADINGS, dated_heading, time_heading
 from foundation_lab.formats.samples.parts import Source
 from foundation_lab.formats.tabular.call_tables import (
     has_number,
@@ -22,11 +21,12 @@ from foundation_lab.formats.tabular.call_tables import (
     texts_of,
     without_gaps,
 )
-from foundation_lab.formats.tabular.columns import TIMES, choose, find, letters
-from foundation_lab.formats.tabular.dialects import TABLE
 from foundation_lab.recording.metrics.prometheus_names import label_name
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.tables.headings import DATES, words
+from foundation_lab.tables.roles.columns import TIMES, choose, find, letters
+from foundation_lab.tables.roles.dialects import TABLE
+from foundation_lab.tables.roles.time_columns import TIME_HEADINGS, dated_heading, time_heading
 
 if TYPE_CHECKING:
     from foundation_lab.formats.contents import Contents

@@ -2,8 +2,6 @@
 
 Start with `call_tables`.
 
-- `columns`: selects the columns that describe a call.
-- `dialects`: the column names of known tools.
 - `row_outcomes`, `flags`: derive each row's outcome from its status and flags.
 - `span_tables`: reads span attributes and links.
 """

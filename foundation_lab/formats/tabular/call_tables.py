@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
@@ -12,11 +13,9 @@ from foundation_lab.clock import LATEST
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.attributes import merged_objects
 from foundation_lab.formats.contents import Timing, name_of
-from foundation_lab.formats.options import NO_COLUMN, UNITS
+from foundation_lab.formats.options import UNITS
 from foundation_lab.formats.schema import CALL
-from foundation_lab.formats.tabular import jmeter_samples, phoenix
-from foundation_lab.formats.tabular.columns import HEADINGS, TIMES, choose, find, letters
-from foundation_lab.formats.tabular.dialects import JMETER, TABLE
+from foundation_lab.formats.tabular import phoenix
 from foundation_lab.formats.tabular.further_columns import further_columns
 from foundation_lab.formats.tabular.row_outcomes import (
     INCOMPLETE,
@@ -32,6 +31,9 @@ from foundation_lab.recording.schema import NO_STATUSES
 from foundation_lab.tables.agreement import agreed, in_most_rows
 from foundation_lab.tables.headings import named_unit
 from foundation_lab.tables.numbers import in_unit
+from foundation_lab.tables.roles import jmeter_samples
+from foundation_lab.tables.roles.columns import HEADINGS, NO_COLUMN, TIMES, choose, find, letters
+from foundation_lab.tables.roles.dialects import JMETER, TABLE
 from foundation_lab.tables.times.seconds import Times
 
 if TYPE_CHECKING:
@@ -39,7 +41,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.formats.contents import Contents
     from foundation_lab.formats.options import Options
-    from foundation_lab.formats.tabular.dialects import Dialect
+    from foundation_lab.tables.roles.dialects import Dialect
     from foundation_lab.tables.table import Table
 
 _IF_METRICS: Final = "For a table of metrics, use read_series or import --series"
@@ -302,20 +304,9 @@ def _samples_of_jmeter(
     rows: pl.DataFrame, table: Table, found: Mapping[str, str], contents: Contents
 ) -> pl.Series:
     """Return which rows are neither parts nor totals of other rows."""
-    headings = {
-        "label": found.get("operation"),
-        "thread": find(table.headings, ["threadName"]),
-        "message": find(table.headings, ["responseMessage"]),
-        "url": find(table.headings, ["URL"]),
-    }
-    texts = {
-        name: texts_of(table, heading, name).fill_null("") if heading else pl.lit("")
-        for name, heading in headings.items()
-    }
-    rows = rows.with_columns(pl.col("start").fill_null(pl.col("end")), **texts)
-    rows = rows.with_columns(is_total=jmeter_samples.may_be_total())
-    totals = jmeter_samples.totals(rows)
-    parts = jmeter_samples.parts(rows) & ~totals
+    totals, parts = jmeter_samples.repeats(
+        rows, table.headings, found.get("operation"), partial(texts_of, table)
+    )
     contents.count(
         table.path, "samples left out because they are parts of others", int(parts.sum())
     )

@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.formats.tabular.columns import letters
+from foundation_lab.tables.roles.columns import letters
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from foundation_lab.formats.tabular.dialects import Dialect
+    from foundation_lab.tables.roles.dialects import Dialect
     from foundation_lab.tables.table import Table
 
 

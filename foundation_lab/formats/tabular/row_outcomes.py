@@ -18,8 +18,6 @@ import polars as pl
 from foundation_lab.formats.outcomes import (
     GRPC,
     GRPC_SERVER_ERRORS,
-    HTTP,
-    TEXTS,
     grpc_code,
     of_error,
     of_http,
@@ -27,12 +25,20 @@ from foundation_lab.formats.outcomes import (
 )
 from foundation_lab.formats.tabular.flags import ANY_FLAG, OF_WINDOWS, of_flags, of_termination
 from foundation_lab.tables.agreement import agreed
+from foundation_lab.tables.roles.statuses import (
+    BOOLEANS,
+    HTTP,
+    HTTP_STATUS,
+    NO_ERROR,
+    SUCCESS,
+    TEXTS,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from foundation_lab.formats.options import ClientErrors
-    from foundation_lab.formats.tabular.dialects import Dialect
+    from foundation_lab.tables.roles.dialects import Dialect
 
 ROLES: Final = (
     "outcome", "success", "error", "attributes", "status_message", "events", "failure", "flags",
@@ -46,14 +52,6 @@ INCOMPLETE: Final = "response not completed"
 _Case: TypeAlias = "Mapping[str, str | None]"
 """The values of one row by role, and the facts of `_context`."""
 
-_HTTP_STATUS = re.compile(r"(?:HTTP\S*\s+)?([1-5]\d\d)(?:\.\d+)?(?:\s.*)?", re.IGNORECASE)
-NO_ERROR: Final = (
-    "", "-", "0", "0.0", "none", "null", "false", "no", "ok", "nil", "<nil>", "%!s(<nil>)",
-    "<null>", "(null)", "undefined", "nan", "n/a", "[]", "success", "no error",
-)  # fmt: skip
-"""How programs and their languages write that there is no error."""
-_BOOLEANS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
-_SUCCESS = {**_BOOLEANS, "success": True, "failure": False, "ok": True, "ko": False}
 _OF_SPANS = {"": "ok", "0": "ok", "1": "ok", "2": "error"}
 _GRPC_METHOD = r"^(?:POST )?/[\w.]*[A-Z]\w*/[A-Za-z]\w*$"
 _GRPC_UNKNOWN: Final = 2
@@ -85,7 +83,7 @@ class _Meaning(NamedTuple):
 
 def are_verdicts(texts: pl.Series) -> bool:
     """Return whether a column has only truth values; one that is called ``ok`` may hold counts."""
-    return all(text.lower() in _BOOLEANS for text in texts.drop_nulls().unique())
+    return all(text.lower() in BOOLEANS for text in texts.drop_nulls().unique())
 
 
 def completions(given: pl.Series) -> pl.Series:
@@ -111,7 +109,7 @@ def outcomes_of(texts: pl.DataFrame, names: pl.DataFrame, rules: Rules) -> pl.Da
     texts = texts.with_columns(_context(texts, names))
     cases = texts.unique()
     statuses = cases["outcome"].drop_nulls() if "outcome" in cases else ()
-    if any(map(_HTTP_STATUS.fullmatch, statuses)):
+    if any(map(HTTP_STATUS.fullmatch, statuses)):
         rules = rules._replace(are_spans=False)
     meanings = pl.DataFrame(
         [tuple(_meaning(case, rules)) for case in cases.iter_rows(named=True)],
@@ -142,13 +140,13 @@ def _context(texts: pl.DataFrame, names: pl.DataFrame) -> list[pl.Series]:
 
 
 def _meaning(case: _Case, rules: Rules) -> _Meaning:
-    verdict = _SUCCESS.get((case.get("success") or "").lower())
+    verdict = SUCCESS.get((case.get("success") or "").lower())
     if verdict:
         return _Meaning("ok", None)
     state = case.get("termination") or ""
     if outcome := of_termination(state, case.get("outcome") or ""):
         return _Meaning(outcome, None if outcome == "ok" else f"termination state {state[:2]}")
-    has_failed = verdict is False or _BOOLEANS.get((case.get("ok") or "").lower()) is False
+    has_failed = verdict is False or BOOLEANS.get((case.get("ok") or "").lower()) is False
     meaning = _by_status(case, rules, has_failed=has_failed)
     meaning = _with_completion(_with_flags(_with_grpc(meaning, case), case), case)
     return _with_client_errors(meaning, case, rules, has_failed=has_failed)
@@ -186,7 +184,7 @@ def _error(case: _Case, *, has_status: bool) -> tuple[str | None, bool]:
         None if (text := case.get(role) or "").lower() in NO_ERROR else text
         for role in ("error", "failure")
     )
-    marks = {text for text in (error, failure) if text and text.lower() in _BOOLEANS}
+    marks = {text for text in (error, failure) if text and text.lower() in BOOLEANS}
     # Beside a status, a message would split one kind of error into many.
     texts = (error,) if has_status else (error, failure)
     return next((text for text in texts if text and text not in marks), None), bool(marks)
@@ -196,7 +194,7 @@ def _of_status(text: str, rules: Rules) -> _Meaning | None:
     """Return what a status means, or ``None``."""
     if special := rules.dialect.special_statuses().get(text):
         return _Meaning(special, f"HTTP {text}" if int(text) else "no response")
-    if http := _HTTP_STATUS.fullmatch(text):
+    if http := HTTP_STATUS.fullmatch(text):
         code = int(http[1])
         by_client = 400 <= code < 500 and code not in HTTP
         return _Meaning(of_http(code), f"HTTP {code}" if code >= 400 else None, by_client)
@@ -209,8 +207,8 @@ def _of_status(text: str, rules: Rules) -> _Meaning | None:
         outcome = TEXTS[word]
     elif is_grpc and (grpc := grpc_code(word)) is not None:
         return _of_grpc(grpc, text)
-    elif word in _BOOLEANS and about_failure != about_success:
-        outcome = "ok" if _BOOLEANS[word] == about_success else "error"
+    elif word in BOOLEANS and about_failure != about_success:
+        outcome = "ok" if BOOLEANS[word] == about_success else "error"
     elif rules.are_spans and word in _OF_SPANS:
         outcome = _OF_SPANS[word]
     else:

@@ -14,10 +14,10 @@ import polars as pl
 from foundation_lab.formats.attributes import json_texts
 from foundation_lab.formats.outcomes import OF_SPANS, add_exception
 from foundation_lab.formats.spans import AT_ONCE, Process, Span, details_of
-from foundation_lab.formats.tabular.columns import find
 from foundation_lab.recording.texts.redaction import is_named
 from foundation_lab.recording.traces.attribute_names import key_in
 from foundation_lab.tables.objects import read_mapping, read_object
+from foundation_lab.tables.roles.columns import find
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

@@ -8,8 +8,8 @@ import pytest
 
 from foundation_lab import formats
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.tabular.columns import choose, find
-from foundation_lab.formats.tabular.dialects import JMETER, TABLE, dialect_of
+from foundation_lab.tables.roles.columns import choose, find
+from foundation_lab.tables.roles.dialects import JMETER, TABLE, dialect_of
 from tests.formats.samples import write_lines
 
 T = 1_772_452_800

@@ -34,8 +34,8 @@ from foundation_lab.formats.logs.layouts.variables import (
     Syntax,
     Variable,
 )
-from foundation_lab.formats.tabular.dialects import Dialect
 from foundation_lab.recording.texts.headers import MONTHS
+from foundation_lab.tables.roles.dialects import Dialect
 
 _PLAIN, _USUAL, _ANY = range(3)
 

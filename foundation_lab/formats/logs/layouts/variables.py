@@ -12,9 +12,9 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple, TypeAlias
 
-from foundation_lab.formats.tabular.columns import HEADINGS, find
 from foundation_lab.recording.texts.headers import ANY_TIME
 from foundation_lab.tables.headings import named_unit
+from foundation_lab.tables.roles.columns import HEADINGS, find
 
 # The patterns of these kinds of text depend on what follows them; see `compiling`.
 WORD: Final = "a word, or a list of words"

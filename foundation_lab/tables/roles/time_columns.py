@@ -9,7 +9,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.tabular.columns import HEADINGS, find
+from foundation_lab.tables.roles.columns import HEADINGS, find
 from foundation_lab.tables.timestamps import ticks_per_second
 
 if TYPE_CHECKING:

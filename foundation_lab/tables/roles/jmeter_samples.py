@@ -7,15 +7,48 @@ URLs. A transaction controller adds a row with the *total* of several samples.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from typing import Final
 
 import polars as pl
+
+from foundation_lab.tables.roles.columns import find
 
 _TOTAL: Final = "Number of samples in transaction"
 """The beginning of the response message of a total."""
 
 _PART: Final = r"^(.*)-[0-9]+$"
 _URL: Final = r"^https?://"
+
+
+def repeats(
+    times: pl.DataFrame,
+    headings: Sequence[str],
+    label: str | None,
+    read: Callable[[str, str], pl.Series],
+) -> tuple[pl.Series, pl.Series]:
+    """Return which rows are totals of other rows, and which are parts of them.
+
+    Args:
+        times: The `start` and `end` of each row.
+        headings: All headings of the table.
+        label: The heading of the sample names, if any.
+        read: Returns a column as text, given its heading and its role.
+    """
+    found = {
+        "label": label,
+        "thread": find(headings, ["threadName"]),
+        "message": find(headings, ["responseMessage"]),
+        "url": find(headings, ["URL"]),
+    }
+    texts = {
+        name: read(heading, name).fill_null("") if heading else pl.lit("")
+        for name, heading in found.items()
+    }
+    rows = times.with_columns(pl.col("start").fill_null(pl.col("end")), **texts)
+    rows = rows.with_columns(is_total=may_be_total())
+    are_totals = totals(rows)
+    return are_totals, parts(rows) & ~are_totals
 
 
 def may_be_total() -> pl.Expr:

@@ -11,9 +11,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Final
 
-from foundation_lab.formats.options import NO_COLUMN
-from foundation_lab.formats.tabular.dialects import DIALECTS, TABLE, Dialect
 from foundation_lab.tables.layout import plain
+from foundation_lab.tables.roles.dialects import DIALECTS, TABLE, Dialect
+
+NO_COLUMN: Final = "none"
+"""Given instead of a heading, it says that the file has no such column."""
 
 _DURATIONS = tuple(
     f"{name}{unit}"

@@ -15,7 +15,7 @@ class Dialect(NamedTuple):
         name: The tool, for the user.
         marks: The headings by which it is recognised.
         columns: ``role=heading`` for the columns that are not found by their usual headings; see
-            `foundation_lab.formats.tabular.columns`. Without a heading, the role has no column.
+            `foundation_lab.tables.roles.columns`. Without a heading, the role has no column.
         unit: The unit of the durations in `columns`, unless heading or values name one.
         rows: ``heading=value`` if only some rows are calls.
         is_mixed: Whether it is the log of an application, in which only the objects with both a

@@ -1,0 +1,9 @@
+"""Decides which columns hold times, durations and statuses, in files and dataframes alike.
+
+Start with `columns`.
+
+- `dialects`: the column names of known tools.
+- `time_columns`: finds the time column.
+- `statuses`: the meaning of status codes and words.
+- `jmeter_samples`: finds the JMeter rows that repeat other rows.
+"""
