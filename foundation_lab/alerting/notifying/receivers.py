@@ -167,6 +167,9 @@ LONGEST_TEXT = 4000
 MOST_ALERTS = 10
 """Alerts of a group with a block of their own. Slack allows 50 blocks of 3,000 characters."""
 
+LONGEST_BLOCKS = 12_000
+"""Characters of all blocks as JSON. Slack's users report refusals from about 13,200."""
+
 
 class SlackNotifier(HttpNotifier):
     """Posts a message to a Slack channel for each notification.
@@ -174,7 +177,8 @@ class SlackNotifier(HttpNotifier):
     Slack accepts about one message a second; the notifier waits as long as ``Retry-After`` says.
 
     A message has a headline, labels, annotations, links such as ``runbook_url``, and a block for
-    each of the first ten alerts of a group.
+    each of the first ten alerts of a group. If the blocks would reach 12,000 characters, the last
+    links and alerts are left out, and the message says how many.
 
     Args:
         url: The address of the incoming webhook, which is a secret; best `Secret.from_env` or
@@ -221,14 +225,26 @@ class SlackNotifier(HttpNotifier):
 
 def _blocks(notification: Notification) -> list[dict[str, Any]]:
     """Return the headline and shared details, the links, and what differs between the alerts."""
-    texts = [_described(notification, None, 3000)]
-    links = (f"<{_escaped(url)}|{_escaped(text)}>" for url, text in _links(notification).items())
-    texts += [link for link in links if len(link) <= 3000]
-    alerts = notification.alerts
-    if len(alerts) > 1:
-        texts += [_described(each, notification, 700) for each in alerts[:MOST_ALERTS]]
-    if len(alerts) > MOST_ALERTS:
-        texts.append(f"… and {len(alerts) - MOST_ALERTS} more alerts")
+    length = 3000
+    while len(json.dumps(head := _described(notification, None, length))) > LONGEST_BLOCKS * 2 / 3:
+        length //= 2  # JSON needs up to 12 characters for one that is not ASCII
+    linked = (f"<{_escaped(url)}|{_escaped(text)}>" for url, text in _links(notification).items())
+    links = [link for link in linked if len(link) <= 3000]
+    alerts = notification.alerts if len(notification.alerts) > 1 else ()
+    details = [_described(each, notification, 700) for each in alerts[:MOST_ALERTS]]
+    link_count = len(links)
+    while True:
+        omitted = {"links": link_count - len(links), "alerts": len(alerts) - len(details)}
+        notes = [f"… and {count} more {what}" for what, count in omitted.items() if count]
+        blocks = _sections([head, *links, *details, *notes])
+        if len(json.dumps(blocks)) < LONGEST_BLOCKS:
+            return blocks
+        # Shorten the longer list. The first link, usually the runbook, is the last to go.
+        are_links_longer = len("".join(links[1:])) >= len("".join(details))
+        (links if are_links_longer else details).pop()
+
+
+def _sections(texts: list[str]) -> list[dict[str, Any]]:
     # With `verbatim`, a label such as @channel mentions nobody.
     return [
         {"type": "section", "text": {"type": "mrkdwn", "text": text, "verbatim": True}}

@@ -1,6 +1,8 @@
 import json
 from copy import deepcopy
 
+import pytest
+
 from foundation_lab.alerting import Notification, PagerDutyNotifier, Secret, SlackNotifier
 from foundation_lab.alerting.notifying.notifiers import grouped
 
@@ -149,3 +151,19 @@ def test_notification_is_a_tuple_of_twelve_fields_and_keeps_its_details() -> Non
     assert Notification(*detailed) == detailed
     for same in (detailed._replace(time=90), deepcopy(detailed)):
         assert (same.labels, same.firing_at, same.annotations) == ({"team": "shop"}, 60.0, {})
+
+
+@pytest.mark.parametrize("letter", ["x", "&", "語", "🔥"])
+def test_slack_blocks_stay_below_the_total_limit(letter: str) -> None:
+    shared = {f"graph{n}": f"https://graphs.example/{n}/{'q' * 1900}" for n in range(9)}
+    shared |= {"runbook_url": "https://wiki.example/db"} | dict.fromkeys("abc", letter * 2000)
+    alerts = [
+        each._replace(annotations=shared | dict.fromkeys("def", each.key + letter * 900))
+        for each in group(12).alerts
+    ]
+    blocks = SlackNotifier(UNUSED).body(grouped(alerts, "{}:{}"))["blocks"]
+    _, runbook, *texts = (block["text"]["text"] for block in blocks)
+    assert 6_000 < len(json.dumps(blocks)) < 12_000
+    assert "https://wiki.example/db" in runbook
+    links, details = (sum(text.startswith(mark) for text in texts) for mark in "<*")
+    assert [int(text.split()[2]) for text in texts[-2:]] == [9 - links, 12 - details]
