@@ -15,6 +15,7 @@ nav:
       - start/one_change.md
       - start/test_without_sleep.md
       - start/own_application.md
+      - instrumenting_libraries.md
       - start/find_a_race.md
       - start/report.md
       - start/simpy_clinic.md
