@@ -36,6 +36,7 @@ from foundation_lab.telemetry.events.alert import Acknowledged
 from foundation_lab.telemetry.metrics.expression import as_expression, walk
 from foundation_lab.telemetry.metrics.selector import LOOKBACK, Selector, reach
 from foundation_lab.telemetry.metrics.series import source_of
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -433,7 +434,7 @@ def _acknowledged(recording: Recording, first: int) -> deque[tuple[int, float, s
     name = Acknowledged.event_name
     if name not in recording.counts:
         return deque()
-    rows = recording.frame(name).select("sequence", "time", "alert_id").iter_rows()
+    rows = recording.frame(StoredName(name)).select("sequence", "time", "alert_id").iter_rows()
     return deque(row for row in rows if row[0] >= first)
 
 

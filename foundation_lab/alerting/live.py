@@ -15,6 +15,7 @@ from foundation_lab.alerting.history import AlertHistory
 from foundation_lab.alerting.notifying.dispatch import Dispatcher
 from foundation_lab.alerting.notifying.recipients import Recipients, recipients_of
 from foundation_lab.alerting.on_events.alert import Transition
+from foundation_lab.alerting.on_events.rules import selections_of
 from foundation_lab.alerting.on_series.rules import alert_rules, series_rules
 from foundation_lab.alerting.promql import PROMETHEUS, checked_version
 from foundation_lab.clock import Clock
@@ -106,6 +107,7 @@ def watch(
     Raises:
         ValueError: Two rules, notifiers or handlers have the same name, or the interval of a group
             is not a multiple of the seconds between two samples.
+        TypeError: `sim` is not a simulation. For the result of `lab.record`, use `backtest`.
         UnknownName: A rule or route names an unknown notifier.
 
     Examples:
@@ -148,6 +150,12 @@ class Watch:
         recipients: Recipients | None = None,
         prometheus: int = PROMETHEUS,
     ) -> None:
+        if not hasattr(sim, "call_at"):
+            raise TypeError(
+                f"watch() requires a simulation, but got {type(sim).__name__}. To evaluate rules "
+                "on an application, call lab.backtest(runs[0], rules) inside or after the "
+                "lab.record block."
+            )
         date = getattr(sim, "start", None)
         self._to = recipients_of(recipients, notifiers, routes, inhibit, silences, start=date)
         self._prometheus = checked_version(prometheus)
@@ -260,6 +268,9 @@ class Watch:
 
     def _listen(self, rules: Sequence[ThresholdRule | PatternRule]) -> None:
         patterns = [pattern for rule in rules for pattern in rule.patterns]
+        for rule in rules:
+            if rule.patterns:  # rules on series have none
+                self._sim.telemetry._doubts.selections += selections_of(rule)
         if patterns:
             # A failure in the handler is a bug of this package and must not be hidden.
             self._sim.telemetry.attach_many(

@@ -185,9 +185,10 @@ def print_events(
 
     from foundation_lab.recording.replay import records
     from foundation_lab.telemetry import catalogue
+    from foundation_lab.telemetry.pattern import OwnName
 
     _, recording = load_recording(folder)
-    matches = matching(pattern)
+    matches = matching(OwnName(pattern) if pattern in recording.counts else pattern)
     names = [name for name in recording.counts if matches(name)]
     if not names and not any(map(matches, catalogue)):
         refuse(f"no event matches {pattern!r}; foundation-lab events lists them all")

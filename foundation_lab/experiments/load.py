@@ -17,6 +17,7 @@ from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.work.from_aggregates import MESSAGES, REQUESTS, trails_with_open_work
 from foundation_lab.summary.spans import with_service
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -128,7 +129,7 @@ def has_only_batches(run: Recording | Aggregates) -> bool:
     if isinstance(run, Aggregates):
         last_start = max(group.last for event in starts for group in run.groups(event))
     else:
-        last_start = max(run.frame(event, ["time"])["time"][-1] for event in starts)
+        last_start = max(run.frame(StoredName(event), ["time"])["time"][-1] for event in starts)
     count = sum(run.counts[event] for event in starts)
     return bool(_is_between_batches(end - last_start, count, end - begin))
 

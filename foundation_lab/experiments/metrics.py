@@ -23,6 +23,7 @@ from foundation_lab.summary.objectives import LATENCIES
 from foundation_lab.telemetry import catalogue
 from foundation_lab.telemetry.events.queue import Published
 from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.telemetry.pattern import stored_names
 
 Limits: TypeAlias = "Mapping[str, float | str | timedelta]"
 """Limits by metric; those of latencies may have a unit, as in ``{"p99": "200ms"}``."""
@@ -106,7 +107,8 @@ class Metric(NamedTuple):
         if self.derived is not None:
             return None if outcome.error else self.derived(outcome)
         if self.kind == "events":
-            return None if outcome.error else outcome.events.get(self.source, 0)
+            tables = stored_names(self.source, outcome.events)
+            return None if outcome.error else sum(outcome.events[name] for name in tables)
         if self.kind == "percentile" and self.name not in outcome.figures:
             return self.estimate([outcome]).estimate
         return outcome.figures.get(self.name, outcome.usage.get(self.name))

@@ -11,6 +11,7 @@ import polars as pl
 from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.traces.requests import NANO
 from foundation_lab.scenario.build import build
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -192,7 +193,7 @@ def _simulate(scenario: Scenario, seed: int, until: float) -> pl.DataFrame:
     sim = build(scenario.model_copy(update={"seed": seed}))
     sim.run(until=until)
     sim.telemetry.seal()
-    served = sim.recording.frame("server.finished")
+    served = sim.recording.frame(StoredName("foundation.server.finished"))
     replica_sets = {
         f"{name}-{number}": name
         for name, spec in scenario.services.items()

@@ -15,6 +15,7 @@ from weakref import WeakKeyDictionary
 import polars as pl
 
 from foundation_lab.telemetry.events import fault
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -326,7 +327,11 @@ def in_seconds(lengths: pl.Series) -> pl.Series:
 
 
 def _rows_of(recording: Recording, event: str, columns: Sequence[str]) -> tuple[Any, ...]:
-    return tuple(recording.frame(event, columns).rows()) if event in recording.counts else ()
+    return (
+        tuple(recording.frame(StoredName(event), columns).rows())
+        if event in recording.counts
+        else ()
+    )
 
 
 def _as_table(frame: Any) -> Any:

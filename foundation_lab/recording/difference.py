@@ -8,6 +8,7 @@ import msgspec
 import polars as pl
 
 from foundation_lab.telemetry.event import catalogue
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -167,7 +168,9 @@ def _without_additions(recorded: Recording, fresh: Recording) -> pl.DataFrame:
     """Return the `events` of a run without those that the version of `recorded` did not emit."""
     is_added = pl.col("event").is_in(list(_added_events(recorded, fresh)))
     if recorded.facts.events_revision == 0:
-        old, new = (each.frame(_DROPPED).filter(_IS_UNREAD) for each in (recorded, fresh))
+        old, new = (
+            each.frame(StoredName(_DROPPED)).filter(_IS_UNREAD) for each in (recorded, fresh)
+        )
         if old.is_empty():
             is_added |= pl.col("sequence").is_in(new["sequence"].implode())
     return fresh.events.filter(~is_added)
@@ -234,7 +237,9 @@ class _Compared:
         if place >= len(self._events):
             return None
         stamp = self._events.drop(_PLACE).row(place, named=True)
-        fields = self._recording.frame(stamp["event"]).filter(sequence=stamp["sequence"])
+        fields = self._recording.frame(StoredName(stamp["event"])).filter(
+            sequence=stamp["sequence"]
+        )
         return {**stamp, **fields.row(0, named=True)}
 
 

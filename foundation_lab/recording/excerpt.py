@@ -12,6 +12,7 @@ from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.schema import SAMPLE, Facts
 from foundation_lab.recording.sessions.table import starts_of_sessions
 from foundation_lab.recording.storage.parts import stamped
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -171,7 +172,7 @@ class _Excerpt:
 
     def _rows(self, name: str, sequences: pl.Series) -> pl.DataFrame:
         if self._whole._in_memory is not None:  # the recorder's columns are converted in batches
-            batches = self._whole.batches(name, self.schema(name).names())
+            batches = self._whole.batches(StoredName(name), self.schema(name).names())
             return pl.concat(_rows_of(batch, sequences) for batch in batches)
         sequence = pl.col("sequence")
         near = self._whole.lazy_table(name).filter(sequence.is_between(sequences[0], sequences[-1]))

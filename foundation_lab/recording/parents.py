@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.instants import passed
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     import numpy as np
@@ -112,7 +113,7 @@ def _marks(recording: Recording, calls: pl.Series, parts: dict[str, CallPart]) -
     has_cause = pl.col("cause").is_between(0, "sequence", closed="left")
     part_of = np.full(size, _NONE, dtype=np.int16)
     for number, name in enumerate(parts):
-        for batch in recording.batches(name, ["sequence"]):
+        for batch in recording.batches(StoredName(name), ["sequence"]):
             part_of[batch["sequence"].to_numpy()] = number
     # A wait that took no time is not a row of `calls`, and does not matter here either.
     needs_no_row = np.array([*(part.place != "whole" for part in parts.values()), False])
@@ -145,7 +146,7 @@ def _field_of_marks(
     """Return the `row` in `marks` and the `value` of a field, for each event named in `fields`."""
     found = [pl.DataFrame(schema={"row": pl.Int64, "value": pl.Float64})]
     for name, field in fields.items():
-        for batch in recording.batches(name, ["sequence", field]):
+        for batch in recording.batches(StoredName(name), ["sequence", field]):
             rows = marks["sequence"].search_sorted(batch["sequence"]).cast(pl.Int64)
             found.append(pl.DataFrame({"row": rows, "value": batch[field].cast(pl.Float64)}))
     return pl.concat(found)

@@ -23,7 +23,6 @@ from foundation_lab.recording.calls import (
     has_consumers,
     imported_calls,
     lazy_calls_of,
-    open_requests,
     requests_of,
 )
 from foundation_lab.recording.dates import dated, indexed
@@ -33,6 +32,7 @@ from foundation_lab.recording.storage.batches import ROWS, batches_of
 from foundation_lab.recording.storage.columns import kind_of
 from foundation_lab.recording.storage.digest import DERIVED, digest_of
 from foundation_lab.recording.storage.dtypes import KINDS, SPINE
+from foundation_lab.recording.storage.namesakes import merged
 from foundation_lab.recording.storage.parquet_folder import (
     Integrity,
     open_folder,
@@ -42,11 +42,20 @@ from foundation_lab.recording.storage.parquet_folder import (
 from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts_of
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.recording.traces.failures import with_root_errors
+from foundation_lab.recording.work.declared.open_spans import open_requests_or_spans
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work, main_work, stream_named
 from foundation_lab.recording.work.period import period_between
 from foundation_lab.telemetry.event import catalogue, fields_of, is_dotted
 from foundation_lab.telemetry.events.simpy import is_simpy_model
-from foundation_lab.telemetry.pattern import dotted, matcher, resolve
+from foundation_lab.telemetry.pattern import (
+    class_of_table,
+    dotted,
+    full_name,
+    matcher,
+    name_matcher,
+    resolve,
+    stored_names,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -150,6 +159,9 @@ class Recording:
         The frame is empty if the event never occurred. If the name has no event class and looks
         like a misspelling of another event, a warning is issued.
 
+        If an application reuses a built-in name such as ``cache.hit``, the frame has both its
+        events and the built-in ones. Pass the event class to get only the built-in ones.
+
         Args:
             event: An event class or name. A pattern with ``*`` or ``**``, such as
                 ``"circuit_breaker.*"``, returns the same frame as `wide`. A name without a dot,
@@ -172,6 +184,8 @@ class Recording:
 
             table = frames.frame_named(self, dotted(event))
             return table if columns is None else table.select(columns)
+        if self._is_split(event):
+            return self.lazy_frame(event, columns).collect()
         return self._frame_of_event(self._name_of(event), columns)
 
     def _frame_of_event(self, name: str, columns: Sequence[str] | None) -> pl.DataFrame:
@@ -188,10 +202,12 @@ class Recording:
                 self._columns(name, columns)  # raises the error for an unknown column
             return rows
         if columns is not None and name not in self._frames:
-            return self.lazy_frame(name, columns).collect().rechunk()
+            return self._lazy_frame_of_event(name, columns).collect().rechunk()
         if name not in self._frames:
             rows = (
-                self.lazy_frame(name).collect() if in_memory is None else in_memory.rows.frame(name)
+                self._lazy_frame_of_event(name).collect()
+                if in_memory is None
+                else in_memory.rows.frame(name)
             )
             self._frames[name] = rows.rechunk()
         frame = self._frames[name]
@@ -201,7 +217,16 @@ class Recording:
         """Return the result of `frame` as a polars lazy frame."""
         if "*" in dotted(event):
             return self._matching(dotted(event), columns).lazy()
-        name = self._name_of(event)
+        if not self._is_split(event):
+            return self._lazy_frame_of_event(self._name_of(event), columns)
+        frame = merged([self._lazy_frame_of_event(name) for name in self._tables_of(event)])
+        known = frame.collect_schema().names()
+        for column in columns or ():
+            if column not in known:
+                raise UnknownName.among(f"column of {dotted(event)}", column, known)
+        return frame if columns is None else frame.select(columns)
+
+    def _lazy_frame_of_event(self, name: str, columns: Sequence[str] | None = None) -> pl.LazyFrame:
         parts = [part for part in self._parts if name in part.tables]
         if not parts:
             return self._columns(name, columns).to_frame().lazy()
@@ -230,9 +255,19 @@ class Recording:
             UnknownName: If the event or a column does not exist. The message suggests similar
                 names.
         """
+        if event is not None and self._is_split(event):
+            return self._merged_batches(event, self.lazy_frame(event, columns).collect_schema())
         name = None if event is None else self._name_of(event)
         self._require_intact()
         return batches_of(self._parts, name, self._columns(name, columns))
+
+    def _merged_batches(self, event: EventName, schema: pl.Schema) -> Iterator[pl.DataFrame]:
+        rows = self.lazy_frame(event)
+        for first in range(0, len(self), ROWS):
+            in_batch = pl.col("sequence").is_between(first, first + ROWS, closed="left")
+            batch = rows.filter(in_batch).select(schema.names()).collect()
+            if batch.height:
+                yield batch
 
     def schema(self, event: EventName) -> pl.Schema:
         """Return the column names and types of `lazy_table`, without reading any rows."""
@@ -547,12 +582,16 @@ class Recording:
     def open_requests(self) -> pl.DataFrame:
         """Return the requests that were still in flight at the end of the recording.
 
+        In an application, or a model without clients, a request is an outermost open span. `client`
+        is its name, `services` lists the spans that are open within it, and `last_event` is the
+        start of the newest one.
+
         Returns:
             One row per request, oldest first, with `correlation_id`, `client`, `since` (the start
             time), `services` (those that emitted events for it, in order of first appearance),
             `last_event` and `last_time`. Times are in seconds.
         """
-        return open_requests(self)
+        return open_requests_or_spans(self)
 
     def wide(self, *events: EventName) -> pl.DataFrame:
         """Return several types of event in a single frame, ordered by `sequence`.
@@ -564,15 +603,19 @@ class Recording:
             A dataframe with an `event` column and the union of the events' columns. Fields that an
             event does not have are null.
         """
-        tests = [matcher(event) for event in events]
+        tests = [name_matcher(event) for event in events]
         names = [n for n in self.counts if not tests or any(test(n) for test in tests)]
         for event, test in zip(events, tests, strict=True):
             if not any(map(test, (*names, *catalogue))):
+                if not self.facts.is_of_application:
+                    matcher(event)  # raises for a misspelt built-in name
                 warn_if_misnamed(dotted(event), self.counts)
-        frames = [self.frame(n).select(pl.lit(n).alias("event"), pl.all()) for n in names]
+        frames = [
+            self._frame_of_event(n, None).select(pl.lit(n).alias("event"), pl.all()) for n in names
+        ]
         if not frames:
             return NoRows(schema={"event": pl.String(), **{c: SPINE[c] for c in STAMPS}})
-        return pl.concat(frames, how="diagonal_relaxed").sort("sequence")
+        return merged(frames)
 
     def series(self, metric: Metric | str, every: float = 15.0) -> pl.DataFrame:
         """Return a metric as a time series, sampled at multiples of `every` seconds.
@@ -901,14 +944,26 @@ class Recording:
             return whole
         return whole.pipe_with_schema(_Holder(self._keep_alive))
 
+    def _tables_of(self, event: EventName) -> list[str]:
+        """Return the tables that hold the events of a name."""
+        names = {name for part in self._parts for name in stored_names(event, part.tables)}
+        text = str(dotted(event))
+        if text in names and class_of_table(text) and not self.facts.is_of_application:
+            return [text]  # the prefix sets a model's events apart from those of the code it runs
+        return stored_names(event, names)
+
+    def _is_split(self, event: EventName) -> bool:
+        """Return whether a name has both a built-in table and a custom one."""
+        return len(self._tables_of(event)) > 1
+
     def _name_of(self, event: EventName) -> str:
         """Return the full name of an event; refuse one that no event can have."""
-        text = dotted(event)
-        if any(text in part.tables for part in self._parts):
-            return text
+        text = str(dotted(event))
+        if names := self._tables_of(event):
+            return text if text in names else names[0]
         if not is_dotted(text):
             raise UnknownName.among("event", text, [*self.counts, *catalogue, *_table_names()])
-        return resolve(text)
+        return full_name(text) if self.facts.is_of_application else resolve(text)
 
     def _is_table(self, name: EventName) -> bool:
         """Return whether a name is that of a table of the summary, and of no event."""

@@ -17,8 +17,8 @@ import msgspec
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.recording.schema import STAMPS
 from foundation_lab.telemetry.bus import Telemetry
-from foundation_lab.telemetry.event import Event, catalogue, fields_of
-from foundation_lab.telemetry.pattern import resolve
+from foundation_lab.telemetry.event import Event, fields_of
+from foundation_lab.telemetry.pattern import StoredName, class_of_table, resolve, stored_names
 from foundation_lab.telemetry.record import AdHoc, Record
 
 if TYPE_CHECKING:
@@ -52,12 +52,14 @@ class Player:
         Raises:
             InvalidRecording: The current class of an event requires a field that was not recorded.
         """
-        wanted = [name for name in self._recording.counts if self.telemetry.handlers(name)]
+        tables = map(StoredName, self._recording.counts)
+        wanted = [name for name in tables if self.telemetry.handlers(name)]
         delivered = 0
         for record in records(self._recording, wanted):
             self.clock.now = record.time
             self.telemetry.deliver(record)
             delivered += 1
+        self.telemetry._doubts.warn(self._recording.counts, self._recording.schema)
         return delivered
 
 
@@ -84,7 +86,10 @@ def records(
             raised before the first record.
     """
     counts = recording.counts
-    wanted = counts if names is None else [n if n in counts else resolve(n) for n in names]
+    tables = (
+        each for name in names or () for each in stored_names(name, counts) or [resolve(name)]
+    )
+    wanted = counts if names is None else dict.fromkeys(tables)
     streams = (_of(recording, name, since, before, most) for name in wanted)
     return heapq.merge(*streams, key=attrgetter("sequence"))
 
@@ -92,13 +97,11 @@ def records(
 def _of(
     recording: Recording, name: str, since: int, before: int | None, most: int | None
 ) -> Iterator[Record]:
-    rows = _between(recording.frame(name), since, before, most)
+    rows = _between(recording.frame(StoredName(name)), since, before, most)
     if rows.is_empty():
         return
     fields = [column for column in rows.columns if column not in STAMPS]
-    facts, cls = recording.tables[name], catalogue.get(name)
-    if cls is not None and cls.event_name != name:  # an application's own ``cache.hit``
-        cls = None
+    facts, cls = recording.tables[name], class_of_table(name)
     if cls is not None:
         _require_fields(recording, cls, fields)
     make = event_factory(name, cls, fields, as_json=facts.json, numbers=facts.units)

@@ -34,6 +34,7 @@ from foundation_lab.recording.storage.batches import written
 from foundation_lab.reporting.tables import Table, tables
 from foundation_lab.reporting.workbook import workbook
 from foundation_lab.summary.summary import summarise
+from foundation_lab.telemetry.pattern import StoredName
 
 Format = Literal["parquet", "csv", "xlsx", "json", "otlp", "chrome"]
 
@@ -155,7 +156,7 @@ def _as_released(table: Table) -> Table:
 def _tables(recording: Recording) -> Iterator[tuple[str, Iterator[pl.DataFrame]]]:
     yield "events", recording.batches()
     for name in recording.counts:
-        yield name, recording.batches(name)
+        yield name, recording.batches(StoredName(name))
 
 
 def _safe_in_csv(rows: pl.DataFrame) -> pl.DataFrame:

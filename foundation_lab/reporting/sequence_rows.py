@@ -21,6 +21,7 @@ from foundation_lab.recording.sessions.legacy import NO_RESULT
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.telemetry.events import coordination
+from foundation_lab.telemetry.pattern import StoredName
 
 MOST_ROWS: Final = 300
 MOST_FOLDED: Final = 20_000
@@ -155,7 +156,7 @@ def _outages(
     recording: Recording, agents: list[str], start: float | None, end: float | None
 ) -> list[Row]:
     """Return the crashes, stops and restarts in a period, and outages that last into it."""
-    changes = recording.frame("foundation.mabeam.agent.state_change").filter(
+    changes = recording.frame(StoredName("foundation.mabeam.agent.state_change")).filter(
         pl.col("agent_id").is_in(agents)
     )
     rows: list[Row] = []

@@ -28,10 +28,14 @@ class Observation:
         is_running: Whether the simulation or one of its event loops is running.
     """
 
+    may_raise = True
+    """Whether a value that a metric cannot accept ends the run, or only gives a warning."""
+
     def __init__(self, sim: Simulation) -> None:
         self.is_running = False
         self._sim = sim
         self._service: TelemetryService | None = None
+        self._samples: LiveSamples | None = None
         self._ticks: Ticks | None = None
 
     def observe(
@@ -66,6 +70,15 @@ class Observation:
             self.is_running = was_running
             if self._service is not None:
                 self._service.deliver()
+        self.warn_of_missed_events()
+
+    def warn_of_missed_events(self) -> None:
+        """Warn about metrics, rules and handlers with a wrong event name or an unusable field."""
+        doubts = self._sim.telemetry._doubts
+        if doubts.selections:
+            doubts.warn(*self._sim.recorder.emitted_fields())
+        if self._samples is not None:
+            self._samples.warn_of_problems()
 
     def skip_to(self, time: float) -> None:
         """Move the clock of a simulation that has nothing scheduled, and take the due samples."""
@@ -82,11 +95,12 @@ class Observation:
         limits = [] if keep_samples is None else [keep_samples]
         if keep_for is not None:
             limits.append(1 + window_number(keep_for, every))
-        samples = LiveSamples(
+        samples = self._samples = LiveSamples(
             sim.recorder,
             (lambda: sim.recording) if sim.keep == "events" else None,
             every,
             min(limits, default=None),
+            may_raise=self.may_raise,
         )
         self._service = self._serve(samples)
         return self._service

@@ -22,6 +22,7 @@ from foundation_lab.summary.measures import Latency
 from foundation_lab.summary.spans import with_service
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.call_parts import OUTCOMES
+from foundation_lab.telemetry.pattern import StoredName
 
 ONLY_SUCCESSFUL = "Latencies are those of successful requests."
 
@@ -368,7 +369,7 @@ def _errors(recording: Recording, event: str) -> pl.DataFrame | None:
     if recording.facts.files and "outcome" in schema:
         errors = _failed_calls(recording, event, field).select("service", *columns)
     elif "service" in schema:  # events without a class name their emitter only here
-        errors = recording.frame(event, ["service", *columns])
+        errors = recording.frame(StoredName(event), ["service", *columns])
     else:
         errors = with_service(recording, event, columns)
     errors = errors.drop_nulls(field).rename({field: "error"})

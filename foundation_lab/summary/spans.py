@@ -7,13 +7,15 @@ from typing import TYPE_CHECKING
 import numpy as np
 import polars as pl
 
-# The comparison of runs needs these two as well, and cannot import the summary.
 from foundation_lab.analytics.replays.spans import (
     fault_spans as fault_spans,  # noqa: PLC0414
     paired as paired,  # noqa: PLC0414
 )
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import SUBJECT_FIELDS, catalogue
+
+# The comparison of runs needs these two as well, and cannot import the summary.
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -147,10 +149,10 @@ def with_service(recording: Recording, event: str, columns: list[str]) -> pl.Dat
     schema = recording.schema(event)
     subject = next((name for name in SUBJECT_FIELDS if name in schema), None)
     if subject is not None and event in catalogue:
-        return recording.frame(event, [subject, *columns]).rename({subject: "service"})
+        return recording.frame(StoredName(event), [subject, *columns]).rename({subject: "service"})
     spine = recording.batches(columns=["event", "service"])
     emitters = pl.concat(batch.filter(event=event)["service"] for batch in spine)
-    return recording.frame(event, columns).select(emitters, *columns)
+    return recording.frame(StoredName(event), columns).select(emitters, *columns)
 
 
 # -- Numbers of events -----------------------------------------------------------------------------

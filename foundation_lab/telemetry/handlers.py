@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from traceback import walk_tb
 from typing import Any, Literal
 
 import msgspec
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.telemetry.event import RESERVED_FIELDS, catalogue, fields_of
-from foundation_lab.telemetry.pattern import EventName, dotted
+from foundation_lab.telemetry.event import RESERVED_FIELDS, Event, catalogue, fields_of
+from foundation_lab.telemetry.pattern import EventName, declared_class, dotted, matcher
 from foundation_lab.telemetry.record import Record
+from foundation_lab.telemetry.unmatched import Selection
 
 Policy = Literal["detach", "keep", "raise"] | int
 """What happens when a handler raises; a number is the count of failures that detaches it."""
@@ -45,17 +46,30 @@ def predicate(
         return where
     wanted = dict(where)
     missing = object()
-    event = catalogue.get(dotted(pattern))
-    if event is not None:
-        known = [*(field.name for field in fields_of(event)), *RESERVED_FIELDS]
-        for name in wanted:
-            if name not in known:
-                raise UnknownName.among(f"field of {event.event_name}", name, known)
+    _check_fields(declared_class(pattern), wanted)
 
     def holds(record: Record) -> bool:
         return all(record.get(key, missing) == value for key, value in wanted.items())
 
     return holds
+
+
+def doubts_about(handler_id: str, pattern: EventName, fields: Iterable[str]) -> list[Selection]:
+    """Return a handler's selection if it is a mistake unless an application emits such events."""
+    try:
+        matcher(pattern)
+        _check_fields(catalogue.get(dotted(pattern)), fields)
+    except UnknownName:
+        return [Selection(f"Handler {handler_id!r}", dotted(pattern), optional=tuple(fields))]
+    return []
+
+
+def _check_fields(event: type[Event] | None, names: Iterable[str]) -> None:
+    if event is not None:
+        known = [*(field.name for field in fields_of(event)), *RESERVED_FIELDS]
+        for name in names:
+            if name not in known:
+                raise UnknownName.among(f"field of {event.event_name}", name, known)
 
 
 def own_fields_in(

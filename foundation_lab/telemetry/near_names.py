@@ -27,7 +27,7 @@ def why_misnamed(
     """
     if pattern == "*":
         return "* stands for one word, and names have at least two; ** stands for any name"
-    near = next((name for name in occurred if _resembles(pattern, name)), None)
+    near = next((name for name in occurred if resembles(pattern, name)), None)
     if near is None:
         return _like_ours(pattern, occurred, offered)
     stem = pattern.rstrip("*.")
@@ -44,7 +44,7 @@ def family_of(event_name: str) -> str | None:
     return cls.__module__.rpartition(".")[2]
 
 
-def _resembles(pattern: str, name: str) -> bool:
+def resembles(pattern: str, name: str) -> bool:
     """Return whether a pattern is nearly a name, its beginning or its end."""
     stem, words = pattern.rstrip("*."), name.split(".")
     beginnings = [".".join(words[:end]) for end in range(1, len(words) + 1)]

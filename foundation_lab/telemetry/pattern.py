@@ -1,16 +1,24 @@
-"""Spellings of event names, and patterns that match several names.
+"""Resolves event names and patterns, for every reader of events.
 
 An event is named by its class, by a dotted string, or by a tuple of segments (``("foundation",
 "retry", "exhausted")``). The prefix ``foundation.`` is optional. In a pattern ``*`` matches one
 segment and ``**`` any number of segments, including none. A pattern without a wildcard matches the
 name itself and all names below it: ``foundation.retry`` matches ``foundation.retry.backoff``.
+
+An application may reuse a built-in name. Its event is stored as the built-in one if the fields fit,
+and otherwise without the prefix, so one name can have two tables:
+
+    emit("timeout.started", service_id="db", timeout=1)     foundation.timeout.started
+    emit("timeout.started", job="backup")                   timeout.started
+
+A name selects both tables. An event class or a `StoredName` selects only one.
 """
 
 from __future__ import annotations
 
 import difflib
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from functools import lru_cache
 
 from foundation_lab.errors import UnknownName
@@ -38,6 +46,12 @@ class OwnName(str):
     def short(self) -> str:
         """The name of the application's own event, which is never in the namespace."""
         return str.__str__(self).removeprefix(_PREFIX)
+
+
+class StoredName(str):
+    """The name of exactly one table, for code that relies on its fields or visits each table."""
+
+    __slots__ = ()
 
 
 def as_own_name(name: EventName) -> EventName:
@@ -115,6 +129,42 @@ def resolve(name: EventName) -> str:
     return text
 
 
+def full_name(name: EventName) -> str:
+    """Return `resolve` of a name, but accept any name that an application can emit.
+
+    Only the recorded events can tell whether ``cache.hits`` is a typo; see `why_unmatched`.
+    """
+    text = dotted(name)
+    if isinstance(name, type | StoredName):
+        return StoredName(text)
+    is_custom = text not in catalogue and not text.startswith(_PREFIX) and is_own_name(text)
+    return text if is_custom else resolve(text)
+
+
+def stored_names(name: EventName, stored: Container[str]) -> list[str]:
+    """Return the `stored` tables that hold the events of a name, the custom table first.
+
+    >>> stored_names("cache.hit", {"foundation.cache.hit", "cache.hit", "cache.hits"})
+    ['cache.hit', 'foundation.cache.hit']
+    """
+    text = str(dotted(name))
+    names = [text] if isinstance(name, type | StoredName) else _namesakes(text)
+    return [each for each in names if each in stored]
+
+
+def class_of_table(name: str) -> type[Event] | None:
+    """Return the class of a stored table; an application's own ``cache.hit`` has none."""
+    cls = catalogue.get(name)
+    return cls if cls is not None and cls.event_name == name else None
+
+
+def declared_class(name: EventName) -> type[Event] | None:
+    """Return the class that all events of a name have; a built-in name may also be reused."""
+    text = dotted(name)
+    is_one_table = isinstance(name, type | StoredName) or len(_namesakes(text)) == 1
+    return class_of_table(text) if is_one_table else None
+
+
 def matcher(pattern: EventName) -> Callable[[str], bool]:
     """Return a function that tests whether a full event name matches `pattern`.
 
@@ -126,27 +176,46 @@ def matcher(pattern: EventName) -> Callable[[str], bool]:
         >>> matcher("retry")("foundation.retry.backoff")
         True
     """
-    if isinstance(pattern, type):
-        return dotted(pattern).__eq__
+    matches = name_matcher(pattern)
+    if not isinstance(pattern, OwnName | StoredName) and not any(map(matches, catalogue)):
+        _refuse_misspelt(dotted(pattern))
+    return matches
+
+
+def name_matcher(pattern: EventName) -> Callable[[str], bool]:
+    """Return `matcher` of a pattern, but accept any name that an application can emit."""
+    text = dotted(pattern)
+    if isinstance(pattern, type | StoredName):
+        return text.__eq__
     if isinstance(pattern, OwnName):
         either = re.compile(f"(?:{NAMESPACE}\\.)?(?:{_translated(pattern.short)})")
         return lambda name: either.fullmatch(name) is not None
-    text = dotted(pattern)
-    expression = re.compile(_expression(text))
-    if any(map(expression.fullmatch, catalogue)):
-        return lambda name: expression.fullmatch(name) is not None
-    inside = re.compile(_expression(f"{NAMESPACE}.{text}"))
-    if any(map(inside.fullmatch, catalogue)):
-        return lambda name: inside.fullmatch(name) is not None
-    _refuse_misspelt(text)
-    return lambda name: expression.fullmatch(name) is not None
+    as_written = re.compile(_expression(text)).fullmatch
+    if any(map(as_written, catalogue)):
+        if text == NAMESPACE or text.removeprefix(_PREFIX).startswith("*"):  # names no family
+            return lambda name: as_written(name) is not None
+        reused = {each for name in filter(as_written, catalogue) for each in _namesakes(name)}
+        return lambda name: name in reused or as_written(name) is not None
+    if text.startswith(_PREFIX):
+        _refuse_misspelt(text)
+    with_prefix = re.compile(_expression(_PREFIX + text)).fullmatch
+    if any(map(with_prefix, catalogue)):
+        return lambda name: bool(with_prefix(name) or as_written(name))
+    return lambda name: as_written(name) is not None
+
+
+def _namesakes(name: str) -> list[str]:
+    """Return the names under which an event that is emitted as `name` can be stored."""
+    short = name.removeprefix(_PREFIX)
+    cls = catalogue.get(short)
+    return [name] if cls is None or cls.event_name == short else [short, cls.event_name]
 
 
 def _expression(pattern: str) -> str:
     segments = pattern.split(".")
     if not all(segments):
         raise ValueError(f"{pattern!r} is not an event pattern: it has an empty segment")
-    if not re.fullmatch(r"[\w.*]+", pattern):
+    if not is_own_name(pattern.replace("*", "a")) and pattern != NAMESPACE:
         raise ValueError(
             f"{pattern!r} is not an event pattern: names have letters, digits and underscores only"
         )
@@ -172,11 +241,12 @@ def _refuse_misspelt(text: str) -> None:
     if text.startswith(f"{TEST_NAMESPACE}."):
         return
     inside = words[0] == NAMESPACE
-    if inside or any(_alike(words, spelling) for spelling in _spellings()):
+    if inside or any(are_alike(words, spelling) for spelling in _spellings()):
         raise UnknownName.among("event", text, catalogue)
 
 
-def _alike(words: list[str], others: list[str]) -> bool:
+def are_alike(words: list[str], others: list[str]) -> bool:
+    """Return whether each word of a name is close to the same word of another."""
     return len(words) == len(others) and all(
         difflib.SequenceMatcher(None, word, other).ratio() >= LIKENESS
         for word, other in zip(words, others, strict=True)

@@ -13,6 +13,7 @@ from foundation_lab.recording.replay import records
 from foundation_lab.recording.storage.plain_rows import PlainRows
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.application import EMITTING
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -63,7 +64,7 @@ def past_records(
         if rows := plain_rows(sim):
             found = rows.records(filter(matches_name, rows.counts), since, before, most)
         else:
-            names = filter(matches_name, sim.recording.counts)
+            names = map(StoredName, filter(matches_name, sim.recording.counts))
             found = list(records(sim.recording, names, since=since, before=before, most=most))
     return [timed_in_test(sim, record) for record in found] if _BEGAN.get(sim) else found
 

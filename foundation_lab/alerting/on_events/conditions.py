@@ -12,16 +12,18 @@ import math
 from bisect import bisect_left, insort
 from collections import deque
 from collections.abc import Callable
-from typing import Any, Protocol
+from functools import cache
+from typing import Protocol
 
 from foundation_lab.alerting.on_events.observation import (
     COMPARISONS,
     Observation,
-    is_number,
+    measured,
     predicate,
     reaches,
 )
 from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule
+from foundation_lab.errors import warn_without_failing
 from foundation_lab.instants import after, passed, reached
 
 NEVER = math.inf
@@ -209,14 +211,23 @@ def _sample(rule: ThresholdRule) -> Callable[[Observation], float | None]:
     named, passes, matching = reaches(rule.event), predicate(rule.where), predicate(rule.matching)
     measurement = rule.measurement
 
+    @cache
+    def warn_once() -> None:
+        warn_without_failing(
+            f"Rule {rule.name!r} ignored values of {measurement!r} that are not numbers. Emit an "
+            "int, float, Decimal or timedelta."
+        )
+
     def sample(observation: Observation) -> float | None:
         fields = observation.fields
         if not (named(observation.name) and passes(fields)):
             return None
         if measurement is None:
             return float(matching(fields))
-        value: Any = fields.get(measurement)
-        return float(value) if is_number(value) and math.isfinite(value) else None
+        value = measured(given := fields.get(measurement))
+        if value is None and given is not None:
+            warn_once()
+        return float(value) if value is not None and math.isfinite(value) else None
 
     return sample
 

@@ -26,8 +26,9 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.instants import equal
 from foundation_lab.quantities import as_number
 from foundation_lab.recording.storage.columns import canonical_json
+from foundation_lab.recording.storage.numbers import number_in
 from foundation_lab.telemetry.event import NAMESPACE, catalogue, field_values, fields_of, subject_of
-from foundation_lab.telemetry.pattern import dotted, matcher
+from foundation_lab.telemetry.pattern import dotted, matcher, name_matcher
 from foundation_lab.telemetry.record import AdHoc
 
 if TYPE_CHECKING:
@@ -108,7 +109,14 @@ def _operator(field: str, operator: object, operand: Any) -> Test:
         raise ValueError(f"the filter of {field!r} has {operator!r}; use one of 'not', > >= < <=")
     if not is_number(operand):
         raise ValueError(f"the filter of {field!r} compares with {operand!r}; give a number")
-    return lambda value: is_number(value) and compare(value, operand)
+    return lambda value: (number := measured(value)) is not None and compare(number, operand)
+
+
+def measured(value: Any) -> float | None:
+    """Return the number in a field, which may be a recorded `Decimal` or `timedelta`."""
+    if isinstance(value, str):
+        return number_in(value) if value.startswith('"') else None
+    return value if is_number(value) else None
 
 
 def is_number(value: object) -> bool:
@@ -232,7 +240,7 @@ def reaches(pattern: EventName) -> Callable[[str], bool]:
 
     Events of alerts match only patterns that name them explicitly.
     """
-    matches = matcher(pattern)
+    matches = name_matcher(pattern)
     if _asks_for_alerts(pattern):
         return matches
     return lambda name: matches(name) and not name.startswith(ALERT_EVENTS)

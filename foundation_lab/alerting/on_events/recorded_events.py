@@ -12,8 +12,10 @@ from foundation_lab.alerting.on_events.observation import (
     reaches,
     tests_of,
 )
-from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule
-from foundation_lab.telemetry.event import catalogue, fields_of, subject_of
+from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule, selections_of
+from foundation_lab.telemetry.event import fields_of, subject_of
+from foundation_lab.telemetry.pattern import StoredName, class_of_table
+from foundation_lab.telemetry.unmatched import Doubts
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -31,7 +33,10 @@ def observations(
 
     Only the fields that the rules use are filled.
     """
-    wanted = [(name, [rule for rule in rules if hearing(rule)(name)]) for name in recording.counts]
+    doubts = Doubts(each for rule in rules for each in selections_of(rule))
+    doubts.warn(recording.counts, recording.schema)
+    tests = [(rule, hearing(rule)) for rule in rules]
+    wanted = [(name, [rule for rule, hears in tests if hears(name)]) for name in recording.counts]
     tables = [_rows(recording, name, concerned) for name, concerned in wanted if concerned]
     return merge(*tables)
 
@@ -51,10 +56,10 @@ def _rows(
 def _table(recording: Recording, name: str, fields: set[str]) -> pl.DataFrame:
     import polars as pl  # noqa: PLC0415  (slow to import, and a running simulation has no need)
 
-    table = recording.lazy_frame(name)
+    table = recording.lazy_frame(StoredName(name))
     columns = table.collect_schema().names()
     if "service" in fields and "service" not in columns:
-        cls = catalogue.get(name)
+        cls = class_of_table(name)
         subject = None if cls is None else subject_of(cls)
         named = [] if cls is None else [f.name for f in fields_of(cls) if f.attribute == subject]
         service = pl.col(named[0]) if named and named[0] in columns else pl.lit(None, pl.String)

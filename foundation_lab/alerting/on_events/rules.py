@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args
 from foundation_lab.alerting.arguments import as_length, check_name, is_whole, set_fields
 from foundation_lab.alerting.on_events.observation import (
     COMPARISONS,
+    STAMP_FIELDS,
     check_fields,
     is_number,
     plain,
@@ -27,7 +28,8 @@ from foundation_lab.quantities import (
     Whole,
     WholeOrZero,
 )
-from foundation_lab.telemetry.pattern import dotted, matcher
+from foundation_lab.telemetry.pattern import StoredName, declared_class, dotted, name_matcher
+from foundation_lab.telemetry.unmatched import Selection
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -71,7 +73,8 @@ class Rule:
     Raises:
         ValueError: An argument is invalid; the message names it and its value.
         UnknownName: The event or one of its fields does not exist; the message lists the nearest
-            names.
+            names. A misspelt name or field that could be an application's own gives a warning when
+            the rule is evaluated instead.
     """
 
     name: str
@@ -111,7 +114,6 @@ class Rule:
         if not is_whole(self.repeat_limit, 0):
             raise self._refuse("repeat_limit", "give a whole number from 0")
         set_fields(self, repeat_limit=int(self.repeat_limit))
-        check_fields(self.event, [*self.where, *self.by])
 
     @property
     def patterns(self) -> tuple[EventName, ...]:
@@ -148,8 +150,8 @@ def event_pattern(event: EventName) -> str:
     Raises:
         UnknownName: The pattern matches no event; the message lists the nearest names.
     """
-    matcher(event)
-    return dotted(event)
+    name_matcher(event)
+    return StoredName(dotted(event)) if isinstance(event, type) else dotted(event)
 
 
 def names_of(rule: Rule | AlertRule, argument: str) -> tuple[str, ...]:
@@ -241,9 +243,7 @@ class ThresholdRule(Rule):
             matching=self._filter("matching", self.matching),
         )
         self._check_metric()
-        check_fields(self.event, self.matching)
-        if self.measurement is not None:
-            check_fields(self.event, [self.measurement], numeric=True)
+        check_against_classes(self)
 
     def _check_metric(self) -> None:
         metric = self.metric
@@ -313,18 +313,45 @@ class PatternRule(Rule):
             set_fields(self, resolve_on=self.event)
         if self.resolve_on is not None:
             set_fields(self, resolve_on=event_pattern(self.resolve_on))
-            check_fields(self.resolve_on, [*self.resolve_where, *self.by])
         if self.quiet_period is not None:
             set_fields(self, quiet_period=self._positive("quiet_period"))
         if self.resolve_on is None and self.quiet_period is None:
             raise self._refuse(
                 "resolve_on", "nothing would ever resolve the alert; give this or quiet_period"
             )
+        check_against_classes(self)
 
     @property
     def patterns(self) -> tuple[EventName, ...]:
         """The patterns of the events that the rule evaluates."""
         return (self.event,) if self.resolve_on is None else (self.event, self.resolve_on)
+
+
+def selections_of(rule: ThresholdRule | PatternRule) -> list[Selection]:
+    """Return the events that a rule reads, each with its measurement and its filtered fields."""
+
+    def selection(
+        event: EventName, filtered: list[str], measurement: str | None = None
+    ) -> Selection:
+        optional = tuple(name for name in (*filtered, *rule.by) if name not in STAMP_FIELDS)
+        required = () if measurement is None else (measurement,)
+        return Selection(f"Rule {rule.name!r}", dotted(event), required, optional)
+
+    if isinstance(rule, ThresholdRule):
+        return [selection(rule.event, [*rule.where, *rule.matching], rule.measurement)]
+    ends = [] if rule.resolve_on is None else [selection(rule.resolve_on, [*rule.resolve_where])]
+    return [selection(rule.event, [*rule.where]), *ends]
+
+
+def check_against_classes(rule: ThresholdRule | PatternRule, *, in_scenario: bool = False) -> None:
+    """Check a rule's names and fields, wherever the event classes are the only possible source.
+
+    That is always so in a scenario file, which has no application code to reuse a built-in name.
+    """
+    for selection in selections_of(rule):
+        if in_scenario or declared_class(selection.event) is not None:
+            check_fields(selection.event, selection.optional)
+            check_fields(selection.event, selection.required, numeric=True)
 
 
 def rule_from(data: Mapping[str, Any]) -> ThresholdRule | PatternRule:

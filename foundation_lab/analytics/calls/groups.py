@@ -16,6 +16,7 @@ from foundation_lab.recording.calls import SCHEMA
 from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of, with_ids_of_requests
 from foundation_lab.recording.traces.balancers import balanced_hosts
 from foundation_lab.telemetry.events import coordination, load_balancer
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -155,7 +156,7 @@ def _single_messages(recording: Recording, sent: pl.DataFrame) -> pl.DataFrame:
         "error": coordination.MessageDropped.event_name,
     }
     ends = pl.concat(
-        recording.frame(event, ["sequence", "time", "message_id"]).with_columns(
+        recording.frame(StoredName(event), ["sequence", "time", "message_id"]).with_columns(
             outcome=pl.lit(outcome)
         )
         for outcome, event in fates.items()

@@ -20,6 +20,7 @@ from foundation_lab.clock import Moment
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import TOO_LATE, sessions_of
+from foundation_lab.telemetry.pattern import StoredName
 
 SCHEMA: Final = {
     "from": pl.String,
@@ -302,7 +303,7 @@ def _of_request(frame: pl.DataFrame, request: str) -> pl.Expr:
 
 
 def _frame(recording: Recording, event: str) -> pl.DataFrame:
-    return recording.frame(_FAMILY + event)
+    return recording.frame(StoredName(_FAMILY + event))
 
 
 def _first(recording: Recording, event: str, **columns: str) -> pl.DataFrame:

@@ -15,6 +15,7 @@ from foundation_lab.analytics.frames import require_recording
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.recording import Recording
+from foundation_lab.telemetry.pattern import StoredName
 
 _PRICES: Final = 'give dollars per million input and output tokens, such as {"small": (0.15, 0.6)}'
 
@@ -74,7 +75,7 @@ def model_usage(
 
 def model_calls_of(recording: Recording) -> pl.DataFrame:
     """Return the events ``model.call``, with the fields that some recordings lack."""
-    calls = recording.frame("foundation.model.call")
+    calls = recording.frame(StoredName("foundation.model.call"))
     if "caller" not in calls.columns:  # an older recording
         calls = calls.with_columns(caller="agent_id", attempt=1)
     if "attempt" not in calls.columns:  # traces that show no attempts

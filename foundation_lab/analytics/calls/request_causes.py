@@ -28,6 +28,7 @@ from foundation_lab.recording.traces.attributes import shown_calls
 from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.traces.failures import FAILED, RELAYS, inner_failures
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.pattern import StoredName
 
 Row = dict[str, Any]
 Children = dict[int | None, list[Row]]
@@ -269,7 +270,7 @@ def _field(recording: Recording, call: Row, name: str) -> Any:
     if recording.facts.files:  # imported attributes may mean anything, and may be private
         return None
     event = recording.lazy().filter(sequence=call["sequence"]).select("event").collect().item()
-    rows = recording.lazy_frame(event).filter(sequence=call["sequence"]).collect()
+    rows = recording.lazy_frame(StoredName(event)).filter(sequence=call["sequence"]).collect()
     return rows.row(0, named=True).get(name)
 
 

@@ -52,6 +52,7 @@ from foundation_lab.recording.recording import Recording, opened
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.work.kinds import REQUESTS, main_work, work_of
+from foundation_lab.telemetry.pattern import StoredName
 
 _WINDOWS: Final = 60
 """The rows of `Investigation.requests`."""
@@ -454,7 +455,7 @@ def _events(recording: Recording, requests: pl.DataFrame, period: Period | None)
     began = requests.filter(period.sides[0])["start"].to_numpy().min(initial=period.start)
     earliest = began - _LEAD_TIME * period.length
     parts = [
-        recording.frame(name).select(
+        recording.frame(StoredName(name)).select(
             "time",
             event=pl.lit(name),
             subject=pl.col(subject).cast(pl.String),

@@ -20,6 +20,7 @@ from foundation_lab.analytics.investigation.traces import annotate_calls
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.traces.call_table import working_calls
 from foundation_lab.recording.traces.routes import without_ids
+from foundation_lab.telemetry.pattern import StoredName
 
 _LEAD: Final = 2
 """By which factor the time or the errors of a replica must exceed those of all others."""
@@ -34,7 +35,11 @@ class ReplicaSets:
         self._recording = recording
         self._sets: dict[str | None, str] = {}
         if "foundation.replica.started" in recording.counts:
-            self._sets = dict(recording.frame("replica.started")["replica", "service_id"].rows())
+            self._sets = dict(
+                recording.frame(StoredName("foundation.replica.started"))[
+                    "replica", "service_id"
+                ].rows()
+            )
         elif recording.facts.files:
             self._sets = dict(_by_name(recording.calls))
 

@@ -41,6 +41,7 @@ from foundation_lab.recording.dataframes import backdrop_of, in_seconds
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.store_facts import POOL, QUEUE
 
 EVENT: Final = "foundation.simpy.resource"
@@ -416,7 +417,7 @@ def _changes(source: Any, groups: list[str]) -> tuple[pl.DataFrame, Callable[[pl
     columns = [*COLUMNS, *groups]
     if isinstance(source, Recording):
         source = whole_run(source)
-        changes = source.frame(EVENT, [name for name in columns if name != "priority"])
+        changes = source.frame(StoredName(EVENT), [name for name in columns if name != "priority"])
         source = _with_priorities(changes, source) if "priority" in groups else changes
     elif isinstance(source, Sequence) and source and isinstance(source[0], Recording):
         raise TypeError("these are the recordings of all environments; give one, such as runs[0]")
@@ -433,7 +434,7 @@ def _with_priorities(changes: pl.DataFrame, recording: Recording) -> pl.DataFram
             "by='priority': no request of this recording has a number as its priority. If an "
             "earlier version recorded the model, run it again"
         )
-    given = recording.frame(_PRIORITIES, ["request", "priority"])
+    given = recording.frame(StoredName(_PRIORITIES), ["request", "priority"])
     priority = pl.col("request").replace_strict(
         given["request"], given["priority"], default=None, return_dtype=pl.Float64
     )

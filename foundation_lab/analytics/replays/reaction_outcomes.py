@@ -11,6 +11,7 @@ import polars as pl
 
 from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.traces.failures import calls_with_ids
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -116,6 +117,6 @@ def _with_arrivals(run: Recording, attempts: pl.DataFrame) -> pl.DataFrame:
         attempts.join(batch.select(_REQUEST, arrival="sequence"), on="correlation_id")
         for name, part in call_parts(run).items()
         if part.kind.role == "server" and part.place == "start"
-        for batch in run.batches(name, ["correlation_id", "sequence"])
+        for batch in run.batches(StoredName(name), ["correlation_id", "sequence"])
     ]
     return pl.concat([attempts.clear().with_columns(arrival="sequence"), *joined])

@@ -113,5 +113,6 @@ class ApplicationRun:
             )
         for problem in self.recorder.problems.values():
             warn(problem, NotRecorded)
+        self.observation.warn_of_missed_events()
         for handler in self.observation.failed_handlers():
             warn(f"handler {handler.id!r} failed: {handler.last_error}", RuntimeWarning)

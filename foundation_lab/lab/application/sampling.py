@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 class ApplicationObservation(Observation):
     """Samples the telemetry service's metrics in a background thread."""
 
+    may_raise = False
+
     def __init__(self, run: Any) -> None:
         super().__init__(run)
         self._bus: RealTimeBus = run.telemetry

@@ -19,7 +19,7 @@ from foundation_lab.recording.schema import STAMPS
 from foundation_lab.recording.storage.parquet_folder import versions
 from foundation_lab.telemetry.event import SUBJECT_FIELDS, catalogue, fields_of
 from foundation_lab.telemetry.events.request import Finished
-from foundation_lab.telemetry.pattern import dotted, resolve
+from foundation_lab.telemetry.pattern import StoredName, resolve, stored_names
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -288,8 +288,15 @@ class Aggregates:
 
     def _measured(self, event: EventName, field: str, service: str | None) -> list[Measured]:
         """Return a measurement of one service, or of each."""
-        text = dotted(event)
-        name = text if text in self._events else resolve(text)
+        names = stored_names(event, self._events) or [resolve(event)]
+        having = [name for name in names if field in self._units(name)]
+        if service is not None:
+            having = [
+                n for n in having if any(e.service == service for e in self._events[n].services)
+            ]
+        return [each for name in having or names for each in self._of_table(name, field, service)]
+
+    def _of_table(self, name: str, field: str, service: str | None) -> list[Measured]:
         found = self._events.get(name)
         if found is None:
             cls = catalogue.get(name)
@@ -370,7 +377,7 @@ def recount(recording: Recording, since: float | None = None) -> Tally:
     tally = Tally()
     spine = recording.lazy().select("event", "service").collect()
     for name, facts in recording.tables.items():
-        frame = recording.frame(name)
+        frame = recording.frame(StoredName(name))
         services = spine.filter(pl.col("event") == name)["service"]
         subject = _subject(name, frame) if services.count() else None
         first = 0 if since is None else int((frame["time"] < since).sum())

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
+from foundation_lab.telemetry.metrics.metric import label_value
+
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
@@ -28,7 +30,7 @@ _MOST: Final = 1024
 def matches(texts: Texts, wanted: Any) -> Flags:
     """Return for each event whether its field has the wanted value, or one of several."""
     several = isinstance(wanted, Iterable) and not isinstance(wanted, str)
-    values = {_label(value) for value in (wanted if several else (wanted,))}
+    values = {label_value(value) for value in (wanted if several else (wanted,))}
     present = np.unique(texts.codes)
     return np.isin(texts.codes, [code for code in present.tolist() if _text(texts, code) in values])
 
@@ -127,10 +129,3 @@ def _distinct(keys: Ints) -> tuple[Ints, Ints]:
 
 def _text(texts: Texts, code: int) -> str | None:
     return None if code < 0 else texts.texts[code] or None
-
-
-def _label(value: Any) -> str | None:
-    """Return a value as a label; flags are ``true`` and ``false``."""
-    if value is None:
-        return None
-    return str(value).lower() if isinstance(value, bool) else str(value) or None

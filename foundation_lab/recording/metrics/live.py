@@ -8,27 +8,32 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.instants import tick_number
-from foundation_lab.recording.metrics.new_rows import NewRows
+from foundation_lab.recording.metrics.new_rows import NewRows, source_of
 from foundation_lab.recording.metrics.recorded import feed, first_tick, own_field
 from foundation_lab.recording.metrics.rows import Wanted
 from foundation_lab.recording.metrics.samples import Samples
 from foundation_lab.recording.metrics.sampling import GaugeTrack
-from foundation_lab.telemetry.metrics.metric import Gauge
+from foundation_lab.recording.storage.namesakes import merged
+from foundation_lab.telemetry.metrics.defaults import find_default
+from foundation_lab.telemetry.metrics.metric import Counter, Gauge
+from foundation_lab.telemetry.unmatched import Doubts, Selection
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Collection, Sequence
 
     from foundation_lab.recording.metrics.sampling import Track
     from foundation_lab.recording.recorder import Recorder
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.event import Field
+    from foundation_lab.telemetry.unmatched import FieldsOf
 
 
 class LiveSamples(Samples):
     """Reads the rows that a recorder gained since the last tick; see `Samples`.
 
     `history` returns a recording of the events so far, and is ``None`` if the recorder keeps none.
-    With it, a metric that is declared during the run includes the earlier events.
+    With it, a metric that is declared during the run includes the earlier events. Unless
+    `may_raise` is set, a counter that is given a negative value only warns.
     """
 
     def __init__(
@@ -37,10 +42,15 @@ class LiveSamples(Samples):
         history: Callable[[], Recording] | None,
         every: float,
         keep: int | None,
+        *,
+        may_raise: bool = True,
     ) -> None:
         super().__init__(every, keep)
         self._recorder = recorder
         self._history = history
+        self._may_raise = may_raise
+        self._custom_columns = 0
+        self._batch_doubts = Doubts()
         self._rows = NewRows(recorder)
         self._read = recorder.rows
         self._first = first_tick(history(), every) if history and recorder.rows else None
@@ -48,6 +58,7 @@ class LiveSamples(Samples):
     def advance(self, tick: int) -> None:
         """Calculate the samples up to a tick, at the end of its instant."""
         self._feed()
+        self._relabel_defaults()
         if self._first is None:
             if self._rows.first_time is None:
                 return
@@ -59,6 +70,15 @@ class LiveSamples(Samples):
                 track.advance(tick)
             self.last = tick
 
+    def warn_of_problems(self) -> None:
+        """Warn about the metrics and batch handlers that have missed events."""
+        self._update()
+        self._feed()
+        for track in self.tracks.values():
+            if track not in self._defaults and not isinstance(track, ProbeTrack):
+                self._warn(track)
+        self._batch_doubts.warn(*self._tables())
+
     def probe(self, name: str, read: Callable[[], float]) -> None:
         """Sample a figure that no event reports, such as memory, under a name."""
         track = ProbeTrack(Gauge(name, "runtime.figure", value="value"), self.every, self._keep)
@@ -69,13 +89,16 @@ class LiveSamples(Samples):
         """Keep the events of one name from now on, for `batch`."""
         self._feed()
         self._rows.collect(key, event)
+        self._batch_doubts.selections.append(Selection(f"Handler {key!r}", event, is_pattern=False))
 
     def batch(self, key: str) -> pl.DataFrame:
         """Return the events since the last call, and forget them."""
         self._feed()
         batches = self._rows.batches[key]
         self._rows.batches[key] = []
-        return pl.concat(batches, how="diagonal_relaxed") if batches else pl.DataFrame()
+        if len(batches) > 1:
+            return merged(batches)
+        return batches[0] if batches else pl.DataFrame()
 
     def put_back(self, key: str, events: pl.DataFrame) -> None:
         """Make events that `batch` returned part of the next batch."""
@@ -94,7 +117,7 @@ class LiveSamples(Samples):
         self._read = self._recorder.rows
         rows = self._rows.take()
         for track in self.tracks.values():
-            for each in rows.get(track.metric.event, ()):
+            for each in rows.get(source_of(track.metric.event), ()):
                 track.feed(each)
 
     def _update(self) -> None:
@@ -104,7 +127,32 @@ class LiveSamples(Samples):
             for track in self.tracks.values():
                 track.advance(self.last)
 
+    def _relabel_defaults(self) -> None:
+        """Recompute the default metrics whose custom events have gained a label.
+
+        A rule on ``cache_hit_total{region="eu"}`` declares its metric before any event has shown
+        that there is a `region`.
+        """
+        if self._history is None or not self._defaults:
+            return
+        tables = self._recorder.tables.values()
+        columns = sum(len(table.columns) for table in tables if table.cls is None)
+        if columns == self._custom_columns:
+            return
+        self._custom_columns, others = columns, self._others()
+        for key, track in list(self.tracks.items()):
+            name = track.metric.names[0]
+            if track in self._defaults and find_default(name, others) != track.metric:
+                del self.tracks[key]
+                self._defaults.remove(track)
+                self._known.clear()
+                self._track(name)
+
+    def _tables(self) -> tuple[Collection[str], FieldsOf]:
+        return self._recorder.emitted_fields()
+
     def _add(self, track: Track[Any]) -> None:
+        track.skips_negatives = isinstance(track.metric, Counter) and not self._may_raise
         self._feed()  # the other metrics: from here on, all events so far have been read
         if self._history is not None and self._recorder.rows:
             feed(track, self._history())
@@ -113,7 +161,7 @@ class LiveSamples(Samples):
             if self.last is not None:
                 track.advance(self.last)
         metric = track.metric
-        wanted = self._rows.wanted.setdefault(metric.event, Wanted(set(), set()))
+        wanted = self._rows.wanted.setdefault(source_of(metric.event), Wanted(set(), set()))
         wanted.texts.update(metric.fields)
         if metric.value is not None:
             wanted.numbers.add(metric.value)

@@ -9,9 +9,17 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.recording.aggregates.tally import FLAGS, Texts, values_of
-from foundation_lab.recording.metrics.rows import Rows, Wanted
+from foundation_lab.recording.metrics.rows import (
+    Rows,
+    Wanted,
+    empty_rows,
+    interleaved,
+    read_labels,
+    read_numbers,
+)
 from foundation_lab.recording.storage.columns import NULLS, NUMBERS
 from foundation_lab.recording.storage.dtypes import KINDS
+from foundation_lab.telemetry.pattern import StoredName, stored_names
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -22,6 +30,14 @@ if TYPE_CHECKING:
     from foundation_lab.recording.storage.tables import Table
 
 
+Source = tuple[str, bool]
+
+
+def source_of(event: str) -> Source:
+    """Return a key that tells a `StoredName` from the equal name, which selects more tables."""
+    return event, isinstance(event, StoredName)
+
+
 class NewRows:
     """Reads the new rows of a recorder, also if it writes them to disk or keeps aggregates only.
 
@@ -29,18 +45,18 @@ class NewRows:
         recorder: The recorder; it calls `read` or `add` before rows leave the memory.
 
     Attributes:
-        wanted: The fields to read of each event, by event name.
+        wanted: The fields to read of each event, by its `source_of`.
         batches: The frames of whole events that `collect` keeps, by key.
         first_time: The time of the first event that was read.
     """
 
     def __init__(self, recorder: Recorder) -> None:
-        self.wanted: dict[str, Wanted] = {}
+        self.wanted: dict[Source, Wanted] = {}
         self.batches: dict[str, list[pl.DataFrame]] = {}
         self.first_time: float | None = None
         self._events: dict[str, str] = {}
         self._recorder = recorder
-        self._rows: dict[str, list[Rows]] = {}
+        self._rows: dict[Source, list[Rows]] = {}
         self._spine = recorder.time
         self._begin = 0
         recorder.readers.append(self)
@@ -50,8 +66,8 @@ class NewRows:
         self.batches[key] = []
         self._events[key] = event
 
-    def take(self) -> dict[str, list[Rows]]:
-        """Return the rows since the last call, by event name."""
+    def take(self) -> dict[Source, list[Rows]]:
+        """Return the rows since the last call, with the keys of `wanted`."""
         self._recorder._pack(least=1)
         self.read()
         taken, self._rows = self._rows, {}
@@ -77,19 +93,13 @@ class NewRows:
         """
         if self.first_time is None and len(times):
             self.first_time = float(times[0])
-        for event, wanted in self.wanted.items():
-            table, places = self._new(event, kinds)
-            if table is not None:
-                begin = table.packed - len(places)
-                rows = Rows(
-                    times[places],
-                    {field: self._texts(table, field, begin) for field in wanted.texts},
-                    {field: _numbers(table, field, begin) for field in wanted.numbers},
-                )
-                self._rows.setdefault(event, []).append(rows)
+        for source, wanted in self.wanted.items():
+            if new := self._new(source[0], kinds):
+                parts = [self._fields(table, times[places], wanted) for table, places in new]
+                rows = interleaved(parts, [places for _, places in new])
+                self._rows.setdefault(source, []).append(rows)
         for key, batches in self.batches.items():
-            table, places = self._new(self._events[key], kinds)
-            if table is not None:
+            for table, places in self._new(self._events[key], kinds):
                 stamps = {"sequence": places + first, "time": times[places]}
                 begin, texts = table.packed - len(places), self._recorder.codebook.texts
                 fields = {
@@ -97,30 +107,47 @@ class NewRows:
                 }
                 batches.append(pl.DataFrame({**stamps, **fields}))
 
-    def _new(self, event: str, kinds: NDArray[np.uint16]) -> tuple[Table | None, NDArray[np.int64]]:
-        """Return the table of an event that occurred, and the positions of its new rows."""
-        table = self._recorder.tables.get(event)
-        places = np.flatnonzero(kinds == table.number) if table is not None else np.empty(0, int)
-        return (table if len(places) else None), places
+    def _new(self, event: str, kinds: NDArray[np.uint16]) -> list[tuple[Table, NDArray[np.int64]]]:
+        """Return the tables of an event that have new rows, and the positions of those rows."""
+        tables = [self._recorder.tables[n] for n in stored_names(event, self._recorder.tables)]
+        found = ((table, np.flatnonzero(kinds == table.number)) for table in tables)
+        return [(table, places) for table, places in found if len(places)]
 
-    def _texts(self, table: Table, field: str, begin: int) -> Texts:
-        column = table.columns.get(field)
-        if column is not None and column.kind == "str":
-            return Texts(values_of(column, begin), self._recorder.codebook.texts)
-        if column is not None and column.kind == "bool":
-            return Texts(values_of(column, begin), FLAGS)
-        if column is None or column.kind not in {"int", "uint"}:
-            return Texts(np.full(table.packed - begin, -1), ())
-        numbers, codes = np.unique(values_of(column, begin), return_inverse=True)
-        texts = list(map(str, numbers.tolist()))
-        is_null = numbers == NULLS[column.kind]
-        return Texts(np.where(is_null, -1, np.arange(len(numbers)))[codes], texts)
+    def _fields(self, table: Table, times: Floats, wanted: Wanted) -> Rows:
+        """Read a table's last rows. The common types bypass polars, which is slow for few rows."""
+        rows, begin = empty_rows(times), table.packed - len(times)
+        texts = self._recorder.codebook.texts
+        for field in wanted.texts:
+            column = table.columns.get(field)
+            if column is None:
+                read_labels(rows, field, None, is_json=False)
+            elif column.kind in {"str", "bool"}:
+                rows.texts[field] = Texts(
+                    values_of(column, begin), texts if column.is_text else FLAGS
+                )
+            elif column.kind in {"int", "uint"}:
+                rows.texts[field] = _integer_labels(column, begin)
+            else:
+                read_labels(
+                    rows, field, _series(column, begin, texts), is_json=column.kind == "json"
+                )
+        for field in wanted.numbers:
+            column = table.columns.get(field)
+            if column is not None and column.kind in NUMBERS:
+                rows.numbers[field] = _numbers(column, begin)
+            else:
+                read_numbers(rows, field, None if column is None else _series(column, begin, texts))
+        return rows
 
 
-def _numbers(table: Table, field: str, begin: int) -> Floats:
-    column = table.columns.get(field)
-    if column is None or column.kind not in NUMBERS:
-        return np.full(table.packed - begin, np.nan)
+def _integer_labels(column: Column, begin: int) -> Texts:
+    numbers, codes = np.unique(values_of(column, begin), return_inverse=True)
+    texts = list(map(str, numbers.tolist()))
+    is_null = numbers == NULLS[column.kind]
+    return Texts(np.where(is_null, -1, np.arange(len(numbers)))[codes], texts)
+
+
+def _numbers(column: Column, begin: int) -> Floats:
     if column.kind == "float":
         return values_of(column, begin)  # type: ignore[no-any-return]
     numbers = values_of(column, begin)

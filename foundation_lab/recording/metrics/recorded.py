@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 import polars as pl
 
+from foundation_lab.errors import UnknownName
 from foundation_lab.instants import reached, tick_number, window_number
 from foundation_lab.recording.metrics.rows import Wanted, recorded_rows
 from foundation_lab.recording.metrics.samples import Samples
 from foundation_lab.recording.schema import STAMPS
-from foundation_lab.telemetry.event import Field, catalogue
+from foundation_lab.telemetry.event import Field, catalogue, fields_of
+from foundation_lab.telemetry.metrics.metric import Counter, Metric
+from foundation_lab.telemetry.pattern import StoredName, class_of_table, stored_names
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Sequence
 
     from foundation_lab.recording.metrics.sampling import Track
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.telemetry.unmatched import FieldsOf
 
 
 class RecordedSamples(Samples):
@@ -39,11 +44,32 @@ class RecordedSamples(Samples):
 
     def _add(self, track: Track[Any]) -> None:
         if self.last is not None and self._first is not None:
+            if self._recording.facts.is_of_application:  # it may still be running
+                track.skips_negatives = isinstance(track.metric, Counter)
+            else:
+                self._require_fields(track.metric)
             feed(track, self._recording)
             track.tick = self._first
             track.advance(self.last)
 
+    def _require_fields(self, metric: Metric) -> None:
+        tables = stored_names(metric.event, self._recording.counts)
+        known = [name for table in tables for name in self._recording.schema(table)]
+        if (cls := catalogue.get(metric.event)) is not None:
+            known += [field.name for field in fields_of(cls)]
+        known = [name for name in dict.fromkeys(known) if name not in STAMPS]
+        for field in (*metric.fields, metric.value) if tables else ():
+            if field is not None and field not in known:
+                raise UnknownName.among(f"field of {metric.event}", field, known)
+
+    def _tables(self) -> tuple[Collection[str], FieldsOf]:
+        return self._recording.counts, self._recording.schema
+
     def _others(self) -> dict[str, Sequence[Field]]:
+        return self._custom_fields
+
+    @cached_property
+    def _custom_fields(self) -> dict[str, Sequence[Field]]:
         return fields_without_class(self._recording)
 
 
@@ -66,8 +92,8 @@ def fields_without_class(recording: Recording) -> dict[str, Sequence[Field]]:
     """Return the fields of the recorded events that have no class, by event name."""
     found: dict[str, Sequence[Field]] = {}
     for name, facts in recording.tables.items():
-        if name not in catalogue:
-            schema = recording.lazy_frame(name).collect_schema()
+        if class_of_table(name) is None:
+            schema = recording.lazy_frame(StoredName(name)).collect_schema()
             found[name] = [
                 own_field(field, _TYPES.get(dtype, tuple), facts.units.get(field))
                 for field, dtype in schema.items()

@@ -10,21 +10,22 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.errors import UnknownName
+from foundation_lab.errors import UnknownName, warn_without_failing
 from foundation_lab.instants import tick_number, window_number
 from foundation_lab.recording.metrics.sampling import HistogramTrack, SummaryTrack, track_of
-from foundation_lab.telemetry.event import catalogue
-from foundation_lab.telemetry.metrics.defaults import base_name, default_metrics, find_default
+from foundation_lab.telemetry.metrics.defaults import all_defaults, find_default
 from foundation_lab.telemetry.metrics.series import Latest, Series
+from foundation_lab.telemetry.unmatched import Selection, why_unmatched
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Collection, Iterator, Mapping, Sequence
 
     from foundation_lab.recording.aggregates.sketch import Sketch
     from foundation_lab.recording.metrics.grouping import Ints, Labels
     from foundation_lab.recording.metrics.sampling import Block, Exposed, Track
     from foundation_lab.telemetry.event import Field
     from foundation_lab.telemetry.metrics.metric import Metric
+    from foundation_lab.telemetry.unmatched import FieldsOf
 
 _NONE = np.empty(0)
 
@@ -63,6 +64,8 @@ class Samples(ABC):
         self.tracks: dict[tuple[type[Metric], str], Track[Any]] = {}
         self._keep = keep
         self._known: dict[str, _Known] = {}
+        self._defaults: set[Track[Any]] = set()
+        self._reported: set[str] = set()
 
     def declare(self, metric: Metric) -> Track[Any]:
         """Add a metric, unless it is known.
@@ -103,10 +106,7 @@ class Samples(ABC):
         Raises:
             UnknownName: There is no metric of this name; the message lists the nearest.
         """
-        if isinstance(metric, str):
-            metric = self._named(metric)
-        track = self.declare(metric)
-        self._update()
+        metric, track = self._read_metric(metric)
         exposed = next(iter(track.exposed.values()))
         rows = sorted(_rows(track, exposed, metric.selected), key=lambda row: _order(row[1]))
         begin, block = _between(track, exposed, *self._ticks(start, end))
@@ -130,6 +130,8 @@ class Samples(ABC):
         if track is None:
             return []
         self._update()
+        if track not in self._defaults:
+            self._warn(track)
         exposed = track.exposed[name]
         begin, block = _between(track, exposed, *self._ticks(start, end))
         times = _floats(np.arange(begin, begin + block.shape[1]) * self.every)
@@ -188,12 +190,9 @@ class Samples(ABC):
             UnknownName: There is no metric of this name.
             TypeError: The metric keeps no distribution.
         """
-        if isinstance(metric, str):
-            metric = self._named(metric)
-        track = self.declare(metric)
+        metric, track = self._read_metric(metric)
         if not isinstance(track, HistogramTrack | SummaryTrack):
             raise TypeError(f"{metric.name!r} is a {type(metric).__name__}; declare a Histogram")
-        self._update()
         exposed = next(iter(track.exposed.values()))
         chosen = {row // exposed.rows for row, _, _ in _rows(track, exposed, metric.selected)}
         first, (_, last) = exposed.levels.first, self._ticks(None, end)
@@ -204,7 +203,7 @@ class Samples(ABC):
     @property
     def names(self) -> list[str]:
         """The names under which rules can find series: of declared and of default metrics."""
-        metrics = [*_all_defaults(self._others()), *(each.metric for each in self.tracks.values())]
+        metrics = [*all_defaults(self._others()), *(each.metric for each in self.tracks.values())]
         return sorted({name for metric in metrics for name in metric.names})
 
     def unknown(self, name: str) -> str | None:
@@ -226,12 +225,42 @@ class Samples(ABC):
     def _others(self) -> Mapping[str, Sequence[Field]]:
         """Return the fields of the events without a class, by event name."""
 
+    @abstractmethod
+    def _tables(self) -> tuple[Collection[str], FieldsOf]:
+        """Return the names of the stored tables, and a function that gives the fields of each."""
+
+    def _read_metric(self, given: Metric | str) -> tuple[Metric, Track[Any]]:
+        """Return a metric and its updated track, and warn if it has missed events."""
+        metric = self._named(given) if isinstance(given, str) else given
+        is_default = isinstance(given, str) and (type(metric), metric.name) not in self.tracks
+        track = self.declare(metric)
+        if is_default:
+            self._defaults.add(track)
+        self._update()
+        self._warn(track)
+        return metric, track
+
+    def _warn(self, track: Track[Any]) -> None:
+        """Warn once about each reason why a metric has missed events."""
+        metric = track.metric
+        # A default metric has the labels of the built-in event, which a namesake need not have.
+        labels = () if track in self._defaults else sorted(metric.fields)
+        fields = (*labels, *filter(None, [metric.value]))
+        reader = f"{type(metric).__name__} {metric.name!r}"
+        selection = Selection(reader, metric.event, fields, is_pattern=False)
+        for reason in (why_unmatched(selection, *self._tables()), *sorted(track.problems)):
+            if reason is not None and (message := f"{reader} {reason}") not in self._reported:
+                self._reported.add(message)
+                warn_without_failing(message)
+
     def _track(self, name: str) -> Track[Any] | None:
         """Return the track with the series that rules find under a name; ``None`` if unknown."""
         track = next((each for each in self.tracks.values() if name in each.exposed), None)
         if track is None:
             metric = find_default(name, self._others())
-            track = None if metric is None else self.declare(metric)
+            if metric is not None:
+                track = self.declare(metric)
+                self._defaults.add(track)
         return track
 
     def _ticks(self, start: float | None, end: float | None) -> tuple[int, int]:
@@ -245,22 +274,14 @@ class Samples(ABC):
     def _named(self, name: str) -> Metric:
         """Return a declared metric or a default one; of two defaults, the histogram."""
         others = self._others()
-        known: list[Metric] = []
-        for event in (*catalogue, *others):
-            if name.startswith(f"{base_name(event)}_"):
-                known += default_metrics(event, others.get(event))
+        known = list(all_defaults(others, name))
         found = [metric for metric in known if metric.name == name]
         declared: list[Metric] = [track.metric for track in self.tracks.values()]
         for metric in (*(each for each in declared if each not in found), *found):
             if metric.name == name:
                 return metric
         names = {metric.name for metric in (*declared, *known)}
-        raise UnknownName.among("metric", name, names or [m.name for m in _all_defaults(others)])
-
-
-def _all_defaults(others: Mapping[str, Sequence[Field]]) -> list[Metric]:
-    events = (*catalogue, *others)
-    return [metric for event in events for metric in default_metrics(event, others.get(event))]
+        raise UnknownName.among("metric", name, names or [m.name for m in all_defaults(others)])
 
 
 def _between(track: Track[Any], exposed: Exposed, begin: int, end: int) -> tuple[int, Block]:

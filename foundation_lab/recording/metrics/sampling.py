@@ -8,6 +8,7 @@ across ticks, so a sample does not depend on how often it was computed.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, NamedTuple, TypeVar
 
 import numpy as np
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.aggregates.sketch import Floats
     from foundation_lab.recording.metrics.grouping import Ints
-    from foundation_lab.recording.metrics.rows import Rows
+    from foundation_lab.recording.metrics.rows import Rows, Wanted
 
     Block = NDArray[np.float64]
     """One row per series, one column per tick; NaN before a series begins."""
@@ -137,6 +138,8 @@ class Track(ABC, Generic[M]):
         tick: The next tick.
         series: The number of each series by its label values.
         exposed: The samples by the name under which rules find them.
+        problems: Why events were ignored or lack a label, as the rest of a warning.
+        skips_negatives: Whether negative values are ignored instead of ending the run.
     """
 
     holds: ClassVar[bool] = True
@@ -145,6 +148,12 @@ class Track(ABC, Generic[M]):
     def __init__(self, metric: M, every: float, keep: int | None) -> None:
         self.metric = metric
         self.tick = 0
+        self.problems = {
+            f"cannot apply its condition on {field!r}. In where=, pass a value, a list or a range."
+            for field, wanted in metric.where.items()
+            if isinstance(wanted, Mapping) or callable(wanted)
+        }
+        self.skips_negatives = False
         self.series: dict[Labels, int] = {}
         self._numbering = Numbering(self.series)
         self._every = every
@@ -160,8 +169,15 @@ class Track(ABC, Generic[M]):
         tests = [matches(rows.texts[field], wanted) for field, wanted in metric.where.items()]
         if metric.value is not None:
             tests.append(~np.isnan(values))
+        self._note_unusable(rows.unusable)
         if tests:
             chosen = np.logical_and.reduce(tests)
+            if self.skips_negatives and (values[chosen] < 0).any():
+                chosen &= values >= 0
+                self.problems.add(
+                    f"ignored negative values of {metric.value!r}, because a counter cannot "
+                    "decrease. Use a Gauge or a Histogram."
+                )
             if not chosen.all():
                 times, values = times[chosen], values[chosen]
                 fields = [Texts(texts.codes[chosen], texts.texts) for texts in fields]
@@ -197,6 +213,19 @@ class Track(ABC, Generic[M]):
         self._last = Events(times[final:due], series[final:due], values[final:due])
         self._events = [Events(times[due:], series[due:], values[due:])] if due < len(times) else []
         self.tick = last + 1
+
+    def _note_unusable(self, unusable: Wanted) -> None:
+        if self.metric.value in unusable.numbers:
+            self.problems.add(
+                f"ignored values of {self.metric.value!r} that are not numbers. Emit an int, "
+                "float, Decimal or timedelta."
+            )
+        for field in unusable.texts:
+            if field in self.metric.fields:
+                self.problems.add(
+                    f"treated values of {field!r} as missing, because fractions and collections "
+                    "cannot be labels. Emit a string, bool or whole number."
+                )
 
     def _expose(self, keep: int | None) -> tuple[Exposed, ...]:
         return (Exposed(Levels(keep)),)

@@ -13,6 +13,7 @@ import polars as pl
 from foundation_lab.recording.call_roles import call_parts, has_role, kinds_with_role
 from foundation_lab.recording.relays.cache_loads import has_shared_loads, joined_loads
 from foundation_lab.telemetry import events as e
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -48,7 +49,9 @@ def may_have_handovers(recording: Recording, calls: pl.DataFrame) -> bool:
     if kinds.isdisjoint(_custom_kinds(recording)):
         return False
     ends = pl.concat(
-        recording.frame(name, ["time", "correlation_id"]).with_columns(kind=pl.lit(part.kind.name))
+        recording.frame(StoredName(name), ["time", "correlation_id"]).with_columns(
+            kind=pl.lit(part.kind.name)
+        )
         for name, part in call_parts(recording).items()
         if part.completes and part.kind.role != "client"
     )

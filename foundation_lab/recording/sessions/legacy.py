@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.telemetry.events.coordination import PeerStarted
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -181,6 +182,6 @@ def with_silent_ends(rows: pl.DataFrame, end: float) -> pl.DataFrame:
 
 
 def _results(recording: Recording, shape: Shape) -> pl.DataFrame:
-    return recording.frame(shape.event).with_columns(
+    return recording.frame(StoredName(shape.event)).with_columns(
         session_id=shape.session_id(pl.col(shape.subject))
     )

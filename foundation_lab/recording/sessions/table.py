@@ -13,6 +13,7 @@ import polars as pl
 
 from foundation_lab.recording.sessions import legacy as guessed
 from foundation_lab.telemetry.events import coordination
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -197,7 +198,7 @@ def later_ends(recording: Recording) -> pl.DataFrame:
 def starts_of_sessions(recording: Recording) -> pl.DataFrame:
     """Return the `sequence` of each event of a session, and the `start` of that session."""
     events = [
-        recording.frame(name, ["sequence", "session_id"])
+        recording.frame(StoredName(name), ["sequence", "session_id"])
         for name in recording.counts
         if name.startswith(_PREFIX) and "session_id" in recording.schema(name)
     ]

@@ -76,6 +76,8 @@ class Table:
         self.mutable: tuple[int, ...] = ()
         self.call_part = None if cls is None else call_part_of(cls)
         self.converted: set[str] = set()
+        self._was_flushed = False
+        self._emitted: set[str] = set()
         self._numeric: dict[str, NumericField] = {}
         self.begin(codebook)
         if cls is None:
@@ -106,6 +108,11 @@ class Table:
         return self.packed + len(self.pending) // self.width
 
     @property
+    def has_occurred(self) -> bool:
+        """Whether there was any event, even if it has left the memory."""
+        return self._was_flushed or bool(self.pending)
+
+    @property
     def deterministic(self) -> bool:
         """Whether the digest includes the events; those with wall-clock data are excluded."""
         return self.cls is None or self.cls.deterministic
@@ -114,6 +121,13 @@ class Table:
     def mappings(self) -> tuple[str, ...]:
         """The fields that are stored as JSON text, such as mappings."""
         return tuple(name for name, column in self.columns.items() if column.kind == "json")
+
+    def field_names(self) -> set[str]:
+        """Return the emitted fields, including pending ones and those that were always ``None``."""
+        names = self._emitted | self.columns.keys()
+        for event in self.pending if self.cls is None else ():
+            names.update(event.measurements, event.metadata)
+        return names
 
     def add(self, event: Event | AdHoc) -> None:
         """Add an event, which may be of another class than the table's own."""
@@ -140,6 +154,7 @@ class Table:
             for column in self.columns.values():
                 column.truncate(self.packed)
             raise
+        self._was_flushed = True
         self.packed += len(batch) // self.width
         clear_for_reuse(batch)
         return mismatches
@@ -159,6 +174,7 @@ class Table:
     def _add_untyped(self, batch: list[AdHoc]) -> list[TypeMismatch]:
         rows = [event.measurements | event.metadata for event in batch]
         new_fields = set().union(*rows) - self.columns.keys()
+        self._emitted |= new_fields
         if any(row.get(name) is not None for name in new_fields for row in rows):
             self._add_columns(batch)
         mismatches = []

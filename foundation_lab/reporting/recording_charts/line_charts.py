@@ -39,6 +39,7 @@ from foundation_lab.summary.spans import (
     waiting_owners,
 )
 from foundation_lab.telemetry.call_parts import OUTCOMES
+from foundation_lab.telemetry.pattern import StoredName
 
 MAX_CLIENTS = 5
 """The largest number of clients whose latencies get a panel each."""
@@ -263,7 +264,7 @@ def event_rates(
     window = timeline.window(window)
     canvas = Canvas(title, timeline, Axis("events per second", from_zero=True))
     for (name, own), colour in zip(groups, SERIES_COLOURS, strict=False):
-        times = pl.concat(recording.frame(event, ["time"]) for event in own)
+        times = pl.concat(recording.frame(StoredName(event), ["time"]) for event in own)
         canvas.add(_rates(shortened(name), times, timeline, window, colour))
     canvas.notes.append(f"in windows of {duration_text(window)}")
     return canvas.finish(has_joint_tooltip=True)

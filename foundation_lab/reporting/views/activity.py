@@ -14,6 +14,7 @@ from foundation_lab.analytics.usage.reading import Usage, is_too_large, overview
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.reporting.views.drawing import words
 from foundation_lab.summary.spans import breaker_spans, capacities
+from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE
 
 if TYPE_CHECKING:
@@ -262,7 +263,7 @@ def _add_workers(recording: Recording, services: list[Service], windows: Windows
         found: dict[str, Numbers] = {}
         if f"foundation.{event}" in recording.counts:
             needed = sorted({subject, *(name for each in times for name in each.meta.root_names())})
-            for batch in recording.batches(event, needed):
+            for batch in recording.batches(StoredName(event), needed):
                 names, codes = _coded(batch[subject])
                 columns = (batch.select(each).to_series().to_numpy() for each in times)
                 sums = np.stack([_passed(each, codes, len(names), windows) for each in columns], 1)
@@ -356,7 +357,7 @@ def _add_queues(recording: Recording, found: Activity, windows: Windows) -> None
     for consumer in consumers.values():
         consumer.busy = np.zeros(windows.count)
     for event in answers:
-        for batch in recording.batches(event, ["consumer", "time", "duration"]):
+        for batch in recording.batches(StoredName(event), ["consumer", "time", "duration"]):
             names, codes = _coded(batch["consumer"])
             end = batch["time"].to_numpy()
             began = _passed(end - batch["duration"].to_numpy(), codes, len(names), windows)
@@ -375,7 +376,9 @@ def _fill(service: Service, busy: Numbers, waiting: Numbers, capacity: Numbers) 
 def _workers(recording: Recording, windows: Windows) -> dict[str, Numbers]:
     """Return the workers of each server; a window without calls has those of its neighbours."""
     most: dict[str, Numbers] = {}
-    for batch in recording.batches("server.finished", ["service_id", "time", "workers"]):
+    for batch in recording.batches(
+        StoredName("foundation.server.finished"), ["service_id", "time", "workers"]
+    ):
         names, codes = _coded(batch["service_id"])
         found = np.full((len(names), windows.count), -1)
         np.maximum.at(found, (codes, windows.of(batch["time"])), batch["workers"].to_numpy())

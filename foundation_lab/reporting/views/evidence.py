@@ -30,6 +30,7 @@ from foundation_lab.analytics.usage.reading import is_too_large
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.excerpt import between, excerpt, is_in_sample
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.declared.span_tree import span_tree
 from foundation_lab.recording.work.kinds import (
     MESSAGES,
     REQUESTS,
@@ -38,9 +39,11 @@ from foundation_lab.recording.work.kinds import (
     has_entities,
     main_work,
     work_named,
+    work_of,
 )
 from foundation_lab.reporting.impact.report_data import Faults, faults_of
 from foundation_lab.reporting.views.examples import EXAMPLES, Example, chosen, examples, windows_of
+from foundation_lab.telemetry.pattern import StoredName
 
 MOST_EVENTS = 1_000_000
 """Above this many events, the calls of a simulation are sampled, which bounds a report's memory."""
@@ -104,7 +107,9 @@ class Evidence:
             return max(imported_calls(run) // SAMPLED_CALLS, 2)
         if len(run) <= MOST_EVENTS or self.is_searched:
             return 1
-        ids = pl.concat(run.batches("request.finished", ["correlation_id"]))["correlation_id"]
+        ids = pl.concat(run.batches(StoredName("foundation.request.finished"), ["correlation_id"]))[
+            "correlation_id"
+        ]
         wanted = min(len(run) // SAMPLED_EVENTS, len(ids) // LEAST_SAMPLE)
         return 1 if ids.has_nulls() else max(wanted, 1)
 
@@ -115,7 +120,7 @@ class Evidence:
         if self._is_large_import:
             return finished_requests(run, _COLUMNS)
         if self.weight > 1:
-            return pl.concat(run.batches("request.finished", _COLUMNS))
+            return pl.concat(run.batches(StoredName("foundation.request.finished"), _COLUMNS))
         has_clients = "foundation.request.finished" in run.counts and not self.is_searched
         return run._requests if has_clients else analytics.requests(run.calls)
 
@@ -134,6 +139,15 @@ class Evidence:
         streams = [*leading_streams(run), *journey_streams(run)] if has_entities(run) else []
         return any(not stream.pieces.is_open.all() for stream in streams)
 
+    @cached_property
+    def has_inner_spans(self) -> bool:
+        """Whether the recording is of an application whose spans wait for other spans."""
+        tree = span_tree(self.recording)
+        if tree is None:
+            return False
+        own = {work.kind.name for work in work_of(self.recording) if len(work.ended)}
+        return not own.isdisjoint(tree.with_children)
+
     def analysis(self, analyse: Callable[[Recording], Analysis]) -> Analysis:
         """Return the result of a function such as `lab.trends`, which is computed only once."""
         if analyse not in self._analyses:
@@ -142,12 +156,12 @@ class Evidence:
 
     @cached_property
     def breakdown(self) -> Analysis | None:
-        """The stages of SimPy entities, or of the journeys that outlast their responses."""
+        """The stages of nested spans, SimPy entities, or journeys that outlast their responses."""
         run = self.recording
         shown = journey_streams if self.has_entities else longer_journeys
         # A declared entity replaces the inferred ones, which would only repeat or contradict it.
         names = [] if is_too_large(run) else [one.name for one in leading_spans(run) or shown(run)]
-        result = breakdown(run, stream=names) if names else None
+        result = breakdown(run, stream=names) if names or self.has_inner_spans else None
         return result if result is not None and len(result.frame) else None
 
     @property

@@ -21,6 +21,7 @@ from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.traces.routes import OTHER
 from foundation_lab.recording.traces.trees import find_parents, or_null
 from foundation_lab.reporting.views.drawing import Windows
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -192,7 +193,7 @@ def _with_queues(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     waits = [
         batch.filter(is_own)
         for event in ("backend.served", "server.finished")
-        for batch in recording.batches(event, ["sequence", "wait"])
+        for batch in recording.batches(StoredName(event), ["sequence", "wait"])
     ]
     in_queues = pl.concat(waits).rename({"wait": "in_queue"})
     with_waits = calls.join(in_queues, on="sequence", how="left")
@@ -273,7 +274,9 @@ def _admissions(recording: Recording, ids: pl.Series) -> dict[str | None, list[R
     found: dict[str | None, list[Row]] = defaultdict(list)
     is_own_wait = _is_in("correlation_id", ids) & (pl.col("wait") > 0)
     for event in ends_of_waits(recording):
-        for batch in recording.batches(event, ["correlation_id", "time", "wait", "service_id"]):
+        for batch in recording.batches(
+            StoredName(event), ["correlation_id", "time", "wait", "service_id"]
+        ):
             for row in batch.filter(is_own_wait).to_dicts():
                 found[row["correlation_id"]].append(row)
     return found

@@ -16,6 +16,7 @@ from foundation_lab.recording.metrics.rows import Wanted
 from foundation_lab.reporting.views.drawing import Windows, area, stretched
 from foundation_lab.reporting.views.view import View
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -195,7 +196,7 @@ class RecentRequests:
         count = self._windows.count
         finished, successes, p99 = np.zeros(count), np.zeros(count), np.full(count, np.nan)
         if _FINISHED in recording.counts:
-            requests = recording.frame(_FINISHED, ["time", "outcome", "duration"])
+            requests = recording.frame(StoredName(_FINISHED), ["time", "outcome", "duration"])
             requests = requests.filter(requests["time"].is_between(begin, now))
             window = self._windows.of(requests["time"])
             is_ok, latencies = (requests["outcome"] == "ok").to_numpy(), requests["duration"]

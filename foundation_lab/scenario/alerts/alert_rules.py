@@ -19,6 +19,7 @@ from foundation_lab.alerting.on_events.rules import (
     PatternRule,
     Severity,
     ThresholdRule,
+    check_against_classes,
     unique,
 )
 from foundation_lab.alerting.on_series.rules import EVERY, alert_rules, series_rules
@@ -69,6 +70,7 @@ class RuleSpec(Derived):
             ValueError: The event or a field does not exist, or the values contradict each other.
         """
         rule: ThresholdRule | PatternRule = self.origins[0](**self.arguments())
+        check_against_classes(rule, in_scenario=True)
         return rule
 
 

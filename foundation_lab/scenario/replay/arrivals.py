@@ -18,6 +18,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.traces.requests import NANO, Request, Traces, traces_of
 from foundation_lab.scenario.schema.coarse_times import spread_of
 from foundation_lab.telemetry import events
+from foundation_lab.telemetry.pattern import StoredName
 
 _WITH_KEYS: Final = (
     "queue.published", "rate_limiter.denied", "rate_limiter.allowed", "cache.miss", "cache.hit",
@@ -112,7 +113,7 @@ def _simulated(recording: Recording) -> tuple[list[Arrival], dict[int, Arrival]]
     """Return the arrivals, and the arrival that each call belongs to."""
     keys: dict[str, str] = {}
     for event in _WITH_KEYS:
-        keys |= recording.frame(event, ["correlation_id", "key"]).reverse().iter_rows()
+        keys |= recording.frame(StoredName(event), ["correlation_id", "key"]).reverse().iter_rows()
     started = recording.frame(events.request.Started, ["correlation_id", "time", "client"])
     begin = recording.horizon[0]
     arrivals = [

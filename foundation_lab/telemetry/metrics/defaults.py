@@ -12,7 +12,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS, catalogue, fields_of
-from foundation_lab.telemetry.metrics.metric import Counter, Gauge, Histogram, is_label, label_name
+from foundation_lab.telemetry.metrics.metric import (
+    COLUMNS,
+    Counter,
+    Gauge,
+    Histogram,
+    is_label,
+    label_name,
+)
+from foundation_lab.telemetry.pattern import stored_names
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -48,7 +56,7 @@ def default_metrics(event: str, fields: Sequence[Field] | None = None) -> Iterat
     if fields is None:
         fields = fields_of(catalogue[event])
     base = base_name(event)
-    by = [each.name for each in fields if is_group(each)]
+    by = list({label_name(each.name): each.name for each in fields if is_group(each)}.values())
     yield Counter(f"{base}_total", event, by=by)
     for each in fields:
         if each.unit is not None:
@@ -63,18 +71,24 @@ def find_default(name: str, others: Events | None = None) -> Metric | None:
 
     The name includes the suffix, as ``request_finished_duration_seconds_bucket`` does.
     """
-    events: dict[str, Sequence[Field] | None] = {**dict.fromkeys(catalogue), **(others or {})}
-    for event, fields in events.items():
-        if name.startswith(f"{base_name(event)}_"):
-            for metric in default_metrics(event, fields):
-                if name in metric.names:
-                    return metric
-    return None
+    return next((each for each in all_defaults(others or {}, name) if name in each.names), None)
+
+
+def all_defaults(others: Events, name: str | None = None) -> Iterator[Metric]:
+    """Yield the default metrics of all events, or of those that can have a metric called `name`.
+
+    If an application reuses a built-in name, the metrics have the fields of both events.
+    """
+    for event in (*catalogue, *(each for each in others if each not in catalogue)):
+        if name is None or name.startswith(f"{base_name(event)}_"):
+            declared = fields_of(catalogue[event]) if event in catalogue else ()
+            custom = [field for table in stored_names(event, others) for field in others[table]]
+            yield from default_metrics(event, [*declared, *custom])
 
 
 def is_group(field: Field) -> bool:
     """Return whether a default metric has a field as a label."""
-    if field.unit is not None or not is_label(field):
+    if field.unit is not None or not is_label(field) or field.name in COLUMNS:
         return False
     return field.name in SUBJECT_FIELDS or not (field.name in ITEMS or field.name.endswith("_id"))
 
@@ -85,4 +99,5 @@ def base_name(event: str) -> str:
     >>> base_name("foundation.request.finished"), base_name("shop.order.placed")
     ('request_finished', 'shop_order_placed')
     """
-    return label_name(event.removeprefix(f"{NAMESPACE}."))
+    name = label_name(event.removeprefix(f"{NAMESPACE}."))
+    return f"_{name}" if name[:1].isdigit() else name

@@ -18,7 +18,7 @@ from foundation_lab.telemetry.event import Event, Field, catalogue, fields_of
 from foundation_lab.telemetry.metrics.expression import Call, Names, Operators
 from foundation_lab.telemetry.metrics.notation import METRIC_NAME, Duration
 from foundation_lab.telemetry.metrics.selector import Selector, Window, selector
-from foundation_lab.telemetry.pattern import resolve
+from foundation_lab.telemetry.pattern import declared_class, full_name
 
 
 class Operand(Operators):
@@ -70,7 +70,7 @@ class Metric(Operand):
     Args:
         name: The name in queries and rules: letters, digits and underscores.
         event: The event's class or name.
-        value: The measurement to collect.
+        value: The numeric field to collect. A `Decimal` works too, and a `timedelta` is in seconds.
         by: The fields that become labels: texts, flags and whole numbers. Each combination of their
             values is a series of its own.
         where: Only events with these field values count; a list allows several values.
@@ -80,6 +80,8 @@ class Metric(Operand):
 
     Raises:
         UnknownName: The event or a field does not exist; the message lists the nearest names.
+            An application may emit any fields under a name, so only an event class is checked here.
+            Other mistakes are reported when the metric is computed.
         ValueError: The name is invalid, or a field has the wrong type for its use.
     """
 
@@ -103,7 +105,7 @@ class Metric(Operand):
             )
         by = (self.by,) if isinstance(self.by, str) else tuple(self.by)
         for name, value in (
-            ("event", resolve(self.event)),
+            ("event", full_name(self.event)),
             ("by", by),
             ("where", dict(self.where)),
             ("selected", dict(self.selected)),
@@ -116,17 +118,15 @@ class Metric(Operand):
                     f"{self._title}: by={list(by)!r} gives a label {label!r}, the name of another "
                     "column; leave it out"
                 )
-        cls = catalogue.get(self.event)
-        if cls is not None:
+        if self.needs_value and self.value is None:
+            raise ValueError(f"{self._title} needs value=, {_wanted_value(self.event)}")
+        if (cls := declared_class(self.event)) is not None:
             self._check_fields(cls)
-        elif self.needs_value and self.value is None:
-            message = f"{self._title} needs value=, the name of a measurement of {self.event}"
-            raise ValueError(message)
 
     def __hash__(self) -> int:
         return hash((type(self), self.name))
 
-    def __call__(self, **labels: str) -> Self:
+    def __call__(self, **labels: str | int) -> Self:
         """Return the same metric with only the series that have these label values.
 
         Raises:
@@ -140,7 +140,8 @@ class Metric(Operand):
         for label in labels:
             if label not in self.labels:
                 raise UnknownName.among(f"label of {self.name}", label, self.labels)
-        return replace(self, selected={**self.selected, **labels})
+        texts = {label: label_value(value) or "" for label, value in labels.items()}
+        return replace(self, selected={**self.selected, **texts})
 
     def __str__(self) -> str:
         """Return the metric as a selector of PromQL."""
@@ -176,11 +177,6 @@ class Metric(Operand):
                     f"{self._title}: field {name!r} of {self.event} is a {known[name].type_name}; "
                     "labels and conditions are texts, flags or whole numbers"
                 )
-        if self.value is None and self.needs_value:
-            raise ValueError(
-                f"{self._title} needs value=, a measurement of {self.event}: "
-                f"{', '.join(measurements) or 'it has none'}"
-            )
         if self.value is not None and self.value not in measurements:
             raise UnknownName.among(f"measurement of {self.event}", self.value, measurements)
 
@@ -191,10 +187,9 @@ class Counter(Metric):
     Args: see `Metric`. Without `value`, events are counted.
 
     Examples:
-        >>> Counter("requests_total", "request.finished", by=["client", "outcom"])
-        Traceback (most recent call last):
-        foundation_lab.errors.UnknownName: unknown field of foundation.request.finished 'outcom'; did you mean 'outcome'?
-    """  # noqa: E501  (the error is one line)
+        >>> Counter("requests_total", "request.finished", by=["client", "outcome"]).labels
+        ('client', 'outcome')
+    """
 
     needs_value: ClassVar[bool] = False
 
@@ -308,6 +303,22 @@ def is_label(field: Field) -> bool:
     return field.type in {str, bool, int}
 
 
+def label_value(value: Any) -> str | None:
+    """Return a value as the text of a label, or ``None`` for a missing or empty one.
+
+    >>> label_value(502.0), label_value(True), label_value("")
+    ('502', 'true', None)
+    """
+    if value is None:
+        return None
+    if isinstance(value, str):
+        return str.__str__(value) or None  # an enumeration is recorded by its value
+    if isinstance(value, bool):
+        return str(value).lower()
+    is_whole = isinstance(value, int) or (isinstance(value, float) and value.is_integer())
+    return str(int(value) if is_whole else value)
+
+
 def label_name(field: str) -> str:
     """Return the name of a field as a label; labels have no dots.
 
@@ -315,3 +326,11 @@ def label_name(field: str) -> str:
     'http_status'
     """
     return re.sub(r"[^a-zA-Z0-9_]", "_", field)
+
+
+def _wanted_value(event: str) -> str:
+    cls = catalogue.get(event)
+    if cls is None:
+        return f"the name of a measurement of {event}"
+    measurements = ", ".join(each.name for each in fields_of(cls) if each.unit is not None)
+    return f"a measurement of {event}: {measurements or 'it has none'}"

@@ -14,7 +14,14 @@ from foundation_lab.telemetry.application import receiver
 from foundation_lab.telemetry.context import CONTEXT_FIELDS
 from foundation_lab.telemetry.event import NAMESPACE, RESERVED_FIELDS, Event, catalogue, fields_of
 from foundation_lab.telemetry.near_names import family_of
-from foundation_lab.telemetry.pattern import EventName, OwnName, as_own_name, dotted, matcher
+from foundation_lab.telemetry.pattern import (
+    EventName,
+    OwnName,
+    as_own_name,
+    declared_class,
+    dotted,
+    matcher,
+)
 from foundation_lab.telemetry.record import Record, stamped_fields
 from foundation_lab.testing.formatting import describe_got, describe_record, describe_wanted
 from foundation_lab.testing.matching import agrees, holds
@@ -167,6 +174,7 @@ class Wanted(msgspec.Struct, frozen=True):
         where: A predicate on the whole record, if any.
         matches_name: Returns whether an event name matches.
         spelt: The name as it was given, for the event bus.
+        doubt: The error to raise unless an application emits the event; see `wanted_later`.
     """
 
     pattern: str
@@ -174,6 +182,7 @@ class Wanted(msgspec.Struct, frozen=True):
     where: Callable[[Record], object] | None
     matches_name: Callable[[str], bool]
     spelt: EventName
+    doubt: str | None = None
 
     def difference(
         self, record: Record, bound: Mapping[str, Any] | None = None
@@ -269,7 +278,7 @@ def wanted_event(
         raise TypeError(
             f"where={where!r} is not a predicate; give wanted fields by keyword or as a mapping"
         )
-    if _may_be_own(name, sim):
+    if may_be_own(name, sim):
         name = as_own_name(name)
     text, matches_name = str(dotted(name)), matcher(name)
     exact = catalogue.get(text)
@@ -288,7 +297,22 @@ def wanted_event(
     return Wanted(pattern, wanted, where, matches_name, name)
 
 
-def _may_be_own(name: EventName, sim: Any) -> bool:
+def wanted_later(
+    name: EventName,
+    fields: Mapping[str, Any] | None = None,
+    where: Callable[[Record], object] | None = None,
+) -> Wanted:
+    """Return `wanted_event` for a property, which does not know yet whose events it will check."""
+    try:
+        return wanted_event(name, fields, where)
+    except UnknownName as error:
+        if declared_class(name) is not None:
+            raise
+        doubt = str(error)
+    return msgspec.structs.replace(wanted_event(as_own_name(name), fields, where), doubt=doubt)
+
+
+def may_be_own(name: EventName, sim: Any) -> bool:
     """Return whether an application, and not a simulated component, would emit such an event."""
     from foundation_lab.testing.vacuity.subject import Subject, families_of_components  # noqa: PLC0415  (imports all services)
 
@@ -303,8 +327,10 @@ def _may_be_own(name: EventName, sim: Any) -> bool:
     if not components:
         return True
     # Beside a model, only an event that its components cannot emit is not taken for a mistake.
-    family = None if declared is None else family_of(declared.event_name)
+    family = dotted(name).split(".")[0] if declared is None else family_of(declared.event_name)
     is_short = not dotted(name).startswith(f"{NAMESPACE}.")
+    if is_short and dotted(name) in sim.recorder.tables:
+        return True  # the application has emitted it already
     is_of_a_kind = is_short and family in families_of_components()
     return is_of_a_kind and not any(part.can_emit(str(family)) for part in Subject(sim).parts)
 

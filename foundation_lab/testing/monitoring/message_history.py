@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.recording.replay import records
+from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.testing.configuration import current
 from foundation_lab.testing.past_events import causes, past_records
 
@@ -56,7 +57,7 @@ class Traffic(NamedTuple):
         """Return the traffic of a recorded run."""
         if _SENT not in recording.counts:
             return cls([], {})
-        events = list(records(recording, filter(recording.counts.__contains__, _NAMES)))
+        events = list(records(recording, [StoredName(n) for n in _NAMES if n in recording.counts]))
         return cls(events, dict(recording.events.select("sequence", "cause").iter_rows()))
 
 

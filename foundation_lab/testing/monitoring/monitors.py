@@ -5,12 +5,16 @@ from __future__ import annotations
 import math
 import sys
 import warnings
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, Any, Self
 
+from foundation_lab.errors import UnknownName
 from foundation_lab.quantities import seconds as length_of_time
 from foundation_lab.recording.replay import records
 from foundation_lab.telemetry.application import EMITTING, receiver, receiving
+from foundation_lab.telemetry.pattern import StoredName, class_of_table
+from foundation_lab.testing.expecting.expected_event import Wanted, may_be_own
 from foundation_lab.testing.expecting.failure_message import compose, describe_simulation
 from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.expecting.pending import attempt, gather, is_kept, keep
@@ -133,6 +137,7 @@ class Monitor:
         """
         if self._machines:
             raise RuntimeError("this monitor has been attached before; make a new one for each run")
+        _settle_doubts(self._properties, lambda wanted: may_be_own(wanted.spelt, self._sim))
         if any(one.begin(0.0).time_limit < math.inf for one in self._properties):
             self._stopwatch = Stopwatch(self._sim)
         self._machines = [one.begin(now_in_test(self._sim)) for one in self._properties]
@@ -438,9 +443,12 @@ def judge(recording: Recording, *properties: Property | Invariant, start: float 
     """
     _some(properties)
     checked = [as_property(one) for one in properties]
+    custom = [name for name in recording.counts if class_of_table(name) is None]
+    if not recording.facts.is_of_application:
+        _settle_doubts(checked, lambda wanted: any(map(wanted.matches_name, custom)))
     machines = [one.begin(length_of_time(start, "start")) for one in checked]
     tests = [wanted.matches_name for one in checked for wanted in one.wanted]
-    names = [name for name in recording.counts if any(test(name) for test in tests)]
+    names = [StoredName(name) for name in recording.counts if any(test(name) for test in tests)]
     for record in records(recording, names):
         for machine in machines:
             machine.take(record)
@@ -460,6 +468,13 @@ def judge(recording: Recording, *properties: Property | Invariant, start: float 
 def explained(verdict: Verdict) -> list[str]:
     """Return a violated property with its counterexample, as lines."""
     return [f"{verdict.name}: {verdict.why}", *record_lines(verdict.counterexample)]
+
+
+def _settle_doubts(properties: Iterable[Property], is_custom: Callable[[Wanted], bool]) -> None:
+    """Raise `UnknownName` for a misspelt built-in name or field, unless the event is custom."""
+    for wanted in (wanted for one in properties for wanted in one.wanted):
+        if wanted.doubt is not None and not is_custom(wanted):
+            raise UnknownName(wanted.doubt)
 
 
 def _some(properties: tuple[Property | Invariant, ...]) -> None:

@@ -13,7 +13,7 @@ from typing import Any
 from foundation_lab.quantities import Seconds
 from foundation_lab.telemetry.pattern import EventName
 from foundation_lab.telemetry.record import Invariant, Record
-from foundation_lab.testing.expecting.expected_event import wanted_event
+from foundation_lab.testing.expecting.expected_event import wanted_later
 from foundation_lab.testing.expecting.steps import Step, as_step
 from foundation_lab.testing.following.run_until import require_seconds
 from foundation_lab.testing.monitoring.machines import (
@@ -59,7 +59,7 @@ def always(
     """
     if callable(what) and not isinstance(what, type):
         return always("**", where=what)
-    sought = wanted_event(what, {**(wanted or {}), **fields}, where)
+    sought = wanted_later(what, {**(wanted or {}), **fields}, where)
     if not sought.fields and sought.where is None:
         message = f"always({sought.pattern!r}) wants nothing of the event; name a field or where="
         raise ValueError(message)
@@ -85,7 +85,7 @@ def never(
         >>> verdict.holds
         False
     """
-    sought = wanted_event(name, {**(wanted or {}), **fields}, where)
+    sought = wanted_later(name, {**(wanted or {}), **fields}, where)
     return Property(f"never {sought}", (sought,), Never)
 
 
@@ -116,7 +116,7 @@ def eventually(
         >>> verdict.holds
         True
     """
-    sought = wanted_event(name, {**(wanted or {}), **fields}, where)
+    sought = wanted_later(name, {**(wanted or {}), **fields}, where)
     return Property(
         f"eventually {sought}{_within(within)}",
         (sought,),
@@ -213,7 +213,7 @@ def sometimes(
         >>> verdict.holds, verdict.hits
         (True, 0)
     """
-    sought = wanted_event(name, {**(wanted or {}), **fields}, where)
+    sought = wanted_later(name, {**(wanted or {}), **fields}, where)
     return Property(f"sometimes {sought}", (sought,), Sometimes)
 
 
@@ -223,7 +223,7 @@ def as_property(given: Property | Invariant) -> Property:
         return given
     return Property(
         given.name,
-        (wanted_event(given.event),),
+        (wanted_later(given.event),),
         lambda property_, start: NoPair(property_, start, given),
     )
 

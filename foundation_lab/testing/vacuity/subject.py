@@ -10,6 +10,7 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import NAMESPACE, Event, catalogue
 from foundation_lab.telemetry.near_names import family_of
+from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.record import Record, stamped_fields
 from foundation_lab.testing.past_events import (
     counts_since,
@@ -150,7 +151,9 @@ class Subject:
             return list({field: None for record in records for field in stamped_fields(record)})
         if self._rows:
             return [field for name in names for field in self._rows.fields(name)]
-        return [field for name in names for field in self._recording.frame(name).columns]
+        return [
+            field for name in names for field in self._recording.frame(StoredName(name)).columns
+        ]
 
     def values(self, names: list[str], field: str) -> list[Any]:
         """Return the distinct values that a field had in the events with these names."""
@@ -160,7 +163,7 @@ class Subject:
         having = [name for name in names if field in self.fields([name])]
         if self._rows:
             return [value for name in having for value in self._rows.distinct(name, field)]
-        columns = [self._recording.frame(name)[field] for name in having]
+        columns = [self._recording.frame(StoredName(name))[field] for name in having]
         return [value for each in columns for value in each.unique(maintain_order=True).to_list()]
 
     def _records_of_one_test(self, names: list[str]) -> list[Record] | None:

@@ -5,9 +5,14 @@ import pytest
 from foundation_lab.alerting import PatternRule, ThresholdRule, rule_from
 from foundation_lab.errors import UnknownName
 from foundation_lab.telemetry import events
-from tests.alerting.driving import BREAKER, REQUEST
+from tests.alerting.driving import BREAKER
 
-THRESHOLD: dict[str, Any] = {"name": "r", "event": REQUEST, "window": 60, "threshold": 3}
+THRESHOLD: dict[str, Any] = {
+    "name": "r",
+    "event": events.request.Finished,
+    "window": 60,
+    "threshold": 3,
+}
 PATTERN: dict[str, Any] = {"name": "r", "event": BREAKER, "quiet_period": 60}
 
 
@@ -130,7 +135,7 @@ def test_invalid_pattern_rule_is_rejected(change: dict[str, Any], message: str) 
 @pytest.mark.parametrize(
     "change",
     [
-        {"event": "request.finishd"},
+        {"event": "foundation.request.finishd"},
         {"where": {"outcom": "ok"}},
         {"by": "clients"},
         {"metric": "ratio", "matching": {"outcom": "ok"}},

@@ -11,3 +11,10 @@ def wall(monkeypatch):
     clock = SimpleNamespace(now=500.0)
     monkeypatch.setattr(bus, "_real_time", lambda: clock.now)
     return clock
+
+
+@pytest.fixture
+def no_warnings(recwarn):
+    """Fail on any warning, including those that a filter cannot turn into an error."""
+    yield
+    assert [str(each.message) for each in recwarn if each.category is UserWarning] == []

@@ -4,7 +4,7 @@ from typing import Any
 import pytest
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.telemetry import catalogue, fields_of
+from foundation_lab.telemetry import catalogue, events, fields_of
 from foundation_lab.telemetry.metrics import (
     Counter,
     Gauge,
@@ -14,13 +14,16 @@ from foundation_lab.telemetry.metrics import (
     default_metrics,
 )
 
-FINISHED = "request.finished"
+FINISHED: Any = events.request.Finished
 
 
 @pytest.mark.parametrize(
     ("declare", "message"),
     [
-        (lambda: Counter("n", "request.finishd"), "unknown event 'request.finishd'; did you mean"),
+        (
+            lambda: Counter("n", "foundation.request.finishd"),
+            "unknown event .*finishd'; did you mean",
+        ),
         (lambda: Counter("n", FINISHED, by=["clint"]), "unknown field .* 'clint'; .* 'client'"),
         (
             lambda: Counter("n", FINISHED, where={"outcom": "ok"}),

@@ -1,0 +1,100 @@
+"""Warns about metrics, rules and handlers that missed the events they were meant for.
+
+When a counter on ``cache.hits`` is declared, nobody can tell whether that is a typo or an event of
+the application. The recorded events can: it is a typo if ``cache.hit`` occurred and ``cache.hits``
+did not. If neither occurred, zero is the right answer, and there is no warning.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.errors import nearest, warn_without_failing
+from foundation_lab.telemetry.event import NAMESPACE, attributes_of, catalogue
+from foundation_lab.telemetry.near_names import resembles
+from foundation_lab.telemetry.pattern import are_alike, name_matcher, stored_names
+from foundation_lab.telemetry.spelling import is_misspelt
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterable
+
+    FieldsOf = Callable[[str], Iterable[str]]
+    """Returns the field names of a stored table."""
+
+_PREFIX: Final = f"{NAMESPACE}."
+
+
+class Selection(NamedTuple):
+    """The events and fields that a metric, rule or handler reads.
+
+    Attributes:
+        reader: The start of a warning, such as ``Rule 'Cold'``.
+        event: The event name or pattern.
+        required: Fields without which the result is wrong.
+        optional: Fields that a custom event may lack, as in the filter ``{"reason": None}``.
+        is_pattern: Whether `event` also selects the names below it.
+    """
+
+    reader: str
+    event: str
+    required: tuple[str, ...] = ()
+    optional: tuple[str, ...] = ()
+    is_pattern: bool = True
+
+
+class Doubts:
+    """Selections to check against the recorded events. Each problem is reported once."""
+
+    def __init__(self, selections: Iterable[Selection] = ()) -> None:
+        self.selections = list(selections)
+        self._reported: set[str] = set()
+
+    def warn(self, stored: Collection[str], fields_of: FieldsOf) -> None:
+        """Warn about the selections that do not fit the `stored` tables; never raise."""
+        for selection in self.selections:
+            reason = why_unmatched(selection, stored, fields_of)
+            if reason is not None and reason not in self._reported:
+                self._reported.add(reason)
+                warn_without_failing(f"{selection.reader} {reason}")
+
+
+def why_unmatched(selection: Selection, stored: Collection[str], fields_of: FieldsOf) -> str | None:
+    """Return the rest of a warning if a selection has a wrong name or field, or else ``None``."""
+    if selection.is_pattern:
+        tables = list(filter(name_matcher(selection.event), stored))
+    else:
+        tables = stored_names(selection.event, stored)
+    event = selection.event.removeprefix(_PREFIX)
+    if not tables:
+        meant = _meant_name(event, stored)
+        return meant and f"found no events named {event!r}. Did you mean {meant!r}?"
+    fields = {field for table in tables for field in fields_of(table)}
+    are_fixed = all(name.startswith(_PREFIX) and name in catalogue for name in tables)
+    if are_fixed and selection.is_pattern:  # the field may be one of an event that did not occur
+        if selection.event.startswith("*"):
+            return None
+        for name in filter(name_matcher(selection.event), catalogue):
+            fields.update(attributes_of(catalogue[name]))
+    known = sorted(fields - {"sequence"})
+    for field in (*selection.required, *selection.optional):
+        if field in known or (field == "error" and not are_fixed):  # only failures have an error
+            continue
+        if are_fixed or field in selection.required or any(is_misspelt(field, f) for f in known):
+            near = nearest(field, known, most=1)
+            hint = f"Did you mean {near[0]!r}?" if near else f"Their fields are {known}."
+            return f"uses the field {field!r}, which {event!r} events do not have. {hint}"
+    return None
+
+
+def _meant_name(event: str, stored: Collection[str]) -> str | None:
+    """Return the recorded name that was probably meant by a name without events."""
+    if f"{event}.start" in stored:  # a span
+        return f"{event}.stop"
+    similar = [name for name in stored if not name.startswith(_PREFIX) and resembles(event, name)]
+    # A valid built-in name is no typo of another, but a metric cannot read a whole family.
+    matches = name_matcher(event)
+    if not any(map(matches, catalogue)) or any(map(matches, stored)):
+        words = event.rstrip("*.").split(".")
+        built_in = (name.removeprefix(_PREFIX) for name in stored if name.startswith(_PREFIX))
+        similar += [name for name in built_in if are_alike(words, name.split(".")[: len(words)])]
+    return next(iter(nearest(event, similar, most=1) or similar), None)
