@@ -35,6 +35,7 @@ from foundation_lab.presentation.prose import Note
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
+from foundation_lab.tables.frame_table import parse_dates
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -67,7 +68,6 @@ _GIVEN = "__given_"
 _SUBSTITUTES = ("start", "timestamp")
 _MICROSECONDS = 1e6
 _HOUR, _DAY = 3_600, 86_400
-_WITH_OFFSET = r"(:\d\d(?:\.\d+)?) ?(?:Z|[-+]\d\d(?::?\d\d)?)$"
 
 _SMALLER_UNIT = re.compile(r"(?i)(^|[\W_])[mµun]s(ec)?\W?$|milli|micro|nano")
 
@@ -478,10 +478,7 @@ def time_column(rows: pl.DataFrame, time: str, given: object = None) -> pl.Serie
     Raises:
         ValueError: The column is unknown, or holds text that is not a date.
     """
-    time = time_name(rows, dataframes.column_name(time))
-    if time == "time" and time not in rows.columns:
-        dates = [name for name, dtype in rows.schema.items() if dtype in (pl.Datetime, pl.Date)]
-        time = time_index(rows, given) or (dates[0] if len(dates) == 1 else time)
+    time = default_time(rows, given) if time == "time" else dataframes.column_name(time)
     if time == "time" and time not in rows.columns and dataframes.is_pandas(given):
         raise ValueError(
             f"time='time' is not a column of the frame, which has {rows.columns}, and its index "
@@ -489,6 +486,14 @@ def time_column(rows: pl.DataFrame, time: str, given: object = None) -> pl.Serie
         )
     require_columns(rows, "time", [time])
     return _parsed(rows[time])
+
+
+def default_time(rows: pl.DataFrame, given: object) -> str:
+    """Return the column that `Timed.of` uses by default, or ``time`` if there is none."""
+    if has_time(rows):
+        return time_name(rows)
+    dates = [name for name, dtype in rows.schema.items() if dtype in (pl.Datetime, pl.Date)]
+    return time_index(rows, given) or (dates[0] if len(dates) == 1 else "time")
 
 
 def time_index(rows: pl.DataFrame, given: object) -> str | None:
@@ -558,21 +563,12 @@ def _parsed(values: pl.Series) -> pl.Series:
         values = values.cast(pl.String)
     if values.dtype != pl.String:
         return values.cast(pl.Datetime("us")) if values.dtype == pl.Date else values
-    zone = "UTC" if values.drop_nulls().head(1).str.contains(_WITH_OFFSET).any() else None
-    try:
-        dates = values.str.to_datetime(time_unit="us", time_zone=zone, strict=False)
-    except pl.exceptions.ComputeError:  # there is no date at all
-        dates = pl.Series(values.name, [None] * len(values), dtype=pl.Datetime("us"))
-    unread = values.filter(dates.is_null() & values.is_not_null())
-    if len(unread):
-        message = f"column {values.name!r} holds {unread[0]!r}, which is not a date; parse it first"
-        raise ValueError(message)
-    return dates
+    return parse_dates(values).instants
 
 
 def _local(text: pl.Series, instants: pl.Series) -> pl.Series:
     """Return dates as they are written, unless their offsets are those of several time zones."""
-    written = _parsed(text.str.replace(_WITH_OFFSET, "${1}"))
+    written = parse_dates(text).written
     offsets = (written.dt.epoch("s") - instants.dt.epoch("s")).drop_nulls().to_numpy()
     return written if len(offsets) and offsets.max() - offsets.min() <= 3600 else instants
 

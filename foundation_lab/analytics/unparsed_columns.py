@@ -1,8 +1,8 @@
-"""Columns that `read_csv` leaves unparsed: Unix timestamps, and numbers such as ``4.6%``."""
+"""Cautions about columns that `read_csv` leaves unparsed, such as ``3/5/2026`` and ``4.6%``."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+import re
 from typing import Any, Final
 
 import polars as pl
@@ -11,26 +11,11 @@ from foundation_lab.analytics.frames import time_name
 from foundation_lab.formatting import first_few
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording import dataframes
+from foundation_lab.tables.frame_table import parse_dates
 from foundation_lab.tables.timestamps import ticks_per_second
 
 _SAMPLE: Final = 100
-_PERCENTAGE: Final = r"^\s*(-?\d+(?:\.\d+)?)\s*%\s*$"
 _MEASUREMENT: Final = r"^\s*-?\d[\d.,]*\s*(?:%|[mµun]?s|[kKMG]i?B)\s*$"
-
-
-def parsed(frame: Any, time: str, groups: Collection[str]) -> Any:
-    """Convert Unix timestamps to dates and percentage strings to numbers."""
-    rows = dataframes.to_polars(frame)
-    columns = []
-    for name in dict.fromkeys([time_name(rows, time), "start"]):
-        if ticks := _resolution(rows, name):
-            microseconds = (rows[name].cast(pl.Float64) * (1e6 / ticks)).round().cast(pl.Int64)
-            columns.append(microseconds.cast(pl.Datetime("us", "UTC")))
-    for name in _measurements_as_text(rows.drop(groups, strict=False)):
-        numbers = rows[name].str.extract(_PERCENTAGE).cast(pl.Float64)
-        if numbers.count() == rows[name].str.contains(r"\d").sum():
-            columns.append(numbers)
-    return rows.with_columns(columns) if columns else frame
 
 
 def cautions_on_columns(frame: Any, time: str | None, *, are_all_used: bool) -> list[str]:
@@ -42,10 +27,43 @@ def cautions_on_columns(frame: Any, time: str | None, *, are_all_used: bool) -> 
     if time and (_resolution(rows, name := time_name(rows, time)) or 1) > 1:
         statement = f"{code(name)} was read as seconds, but looks like finer Unix timestamps"
         cautions.append(Note(statement, "convert it to dates"))
-    if are_all_used and (names := _measurements_as_text(rows)):
+    if time and _is_ambiguous(rows, name := time_name(rows, time)):
+        whole = dataframes.to_polars(frame)  # a later row may settle the order
+        if _is_ambiguous(whole, name):
+            cautions.append(on_date_order(whole[name], "df", is_pandas=dataframes.is_pandas(frame)))
+    if are_all_used and (names := measurements_as_text(rows)):
         statement = f"text is not analysed as numbers: {first_few(map(code, names), 3)}"
         cautions.append(Note(statement, "convert it, or use `lab.read`"))
     return cautions
+
+
+def on_date_order(text: pl.Series, variable: str, *, is_pandas: bool) -> str:
+    """Return the caution for ambiguous dates, with code that rewrites them in ISO order.
+
+    The code only moves the three numbers, so it works whichever time format follows them.
+    """
+    name, text = repr(text.name), text.cast(pl.String)
+    example = text.str.extract(r"(\d+[-/.]\d+[-/.]\d+)").drop_nulls()[0]
+    century = "" if re.search(r"\d{4}", example) else "20"
+    pattern = r"r'(\d+)[-/](\d+)[-/](\d+)'"
+    if is_pandas:
+        column = f"{variable}[{name}]"
+        remedy = rf"{column} = {column}.str.replace({pattern}, r'{century}\3-\1-\2', regex=True)"
+    else:
+        column = f"pl.col({name}).str.replace({pattern}, '{century}$3-$1-$2')"
+        remedy = f"{variable} = {variable}.with_columns({column})"
+    return Note(
+        f"dates such as {code(example)} in {code(text.name)} are ambiguous, and were read as "
+        "day/month/year",
+        f"if the month comes first, run {code(remedy)}",
+    )
+
+
+def _is_ambiguous(rows: pl.DataFrame, name: str) -> bool:
+    try:
+        return rows.schema.get(name) == pl.String and parse_dates(rows[name]).is_ambiguous
+    except ValueError:  # the analysis did not need the times
+        return False
 
 
 def _resolution(rows: pl.DataFrame, name: str) -> int | None:
@@ -55,7 +73,8 @@ def _resolution(rows: pl.DataFrame, name: str) -> int | None:
     return ticks_per_second(rows[name].drop_nulls().to_numpy())
 
 
-def _measurements_as_text(rows: pl.DataFrame) -> list[str]:
+def measurements_as_text(rows: pl.DataFrame) -> list[str]:
+    """Return the columns that mostly hold numbers with units."""
     texts = rows.head(_SAMPLE).select(pl.col(pl.String))
     return [
         column.name

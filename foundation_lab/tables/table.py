@@ -190,11 +190,9 @@ class Table:
         others = [column for n, column in enumerate(self.frame) if n != index]
         words = [column for column in others if column.dtype == pl.String]
         for column in words:
-            for row, word in enumerate(column.tail(LAST), max(height - LAST, 0)):
-                sums_up = word is not None and plain(word).rstrip(":") in SUMMARIES
-                if sums_up and (column == word).sum() == 1:
-                    message = f"{word!r} stands beside a value in {name!r}, which looks like a sum"
-                    self.refuse(row, f"{message}; leave the row out")
+            for row in summary_words(column):
+                found = f"{column[row]!r} stands beside a value in {name!r}"
+                self.refuse(row, f"{found}, which looks like a sum; leave the row out")
         if height > 2 and all(column[-1] is None for column in others):
             self._check_last(numbers, apart=any(column.null_count() == 1 for column in others))
 
@@ -207,17 +205,26 @@ class Table:
         if not math.isclose(last, above.sum(), rel_tol=1e-6) or last <= extremes(above)[1]:
             return
         found = f"{last:g} in {numbers.name!r} is the sum of the rows above"
-        if apart or not _sum_by_chance(numbers):
+        if apart or not sum_by_chance(numbers):
             self.refuse(len(above), f"{found}; leave the row out, or move it up if it is a value")
         self.note(f"{found}, and was read as a value (leave it out if it is a total)")
 
 
+def summary_words(column: pl.Series) -> list[int]:
+    """Return the last rows in which a text column has a word such as Total, and only there."""
+    return [
+        row
+        for row, word in enumerate(column.tail(LAST), max(len(column) - LAST, 0))
+        if word is not None and plain(word).rstrip(":") in SUMMARIES and (column == word).sum() == 1
+    ]
+
+
 _VERY_FEW_VALUES = 4  # among these, one may equal the sum of the others whatever their digits
-_FEW_VALUES = 10  # among these, it may if the numbers are coarse
+FEW_VALUES = 10  # among these, it may if the numbers are coarse
 _COARSE_DIGITS = 200  # the significant digits of a coarse number are below this
 
 
-def _sum_by_chance(numbers: pl.Series) -> bool:
+def sum_by_chance(numbers: pl.Series) -> bool:
     """Return whether the last number may equal the sum of the others without being their total.
 
     That happens with few values of about two significant digits, and with delays that double.
@@ -226,5 +233,5 @@ def _sum_by_chance(numbers: pl.Series) -> bool:
     while (digits % 10 == 0).all() and digits[-1] > 0:
         digits = digits // 10
     doubles = math.isclose(numbers[-1], 2 * numbers[-2])
-    are_few_and_coarse = len(numbers) <= _FEW_VALUES and digits[-1] < _COARSE_DIGITS
+    are_few_and_coarse = len(numbers) <= FEW_VALUES and digits[-1] < _COARSE_DIGITS
     return len(numbers) <= _VERY_FEW_VALUES or doubles or are_few_and_coarse

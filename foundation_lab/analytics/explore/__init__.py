@@ -8,6 +8,7 @@ with one replication, so sweeps need no separate code path. Start with `api`.
 - `query`: the arguments of an analysis, and the scope of its data.
 - `source`: wraps one run or dataframe and applies the user's filters.
 - `frame_source`: reads a dataframe as requests or as time series.
+- `user_call`: writes code for cautions, with the user's own names and library.
 - `subjects`: splits a source into the streams, groups or series that get one row each.
 - `study`: collects the summaries of all runs.
 - `result`: the `Analysis` class.

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any, TypeAlias
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any, Literal, TypeAlias
+
+import polars as pl
+from numpy.typing import ArrayLike
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.analytics.explore import (
@@ -22,6 +26,7 @@ from foundation_lab.clock import Moment
 
 Data: TypeAlias = Rows[Any] | Runs[Any] | Sweep
 Names: TypeAlias = str | Sequence[str] | None
+Failed: TypeAlias = str | pl.Expr | ArrayLike | Callable[[Any], Any] | None
 
 
 @explains_keywords
@@ -35,6 +40,8 @@ def percentiles(
     end: Moment | None = None,
     column: str | None = None,
     time: str = "time",
+    kind: Literal["requests"] | None = None,
+    failed: Failed = None,
     q: float | NumberList = (0.5, 0.95, 0.99),
 ) -> Analysis:
     """Compute latency percentiles, error rate and throughput for each stream.
@@ -55,7 +62,11 @@ def percentiles(
             ``"2m"`` or ``"12:05"``.
         end: Include only work that started before this time.
         column: Column to analyse, such as ``wait``. Defaults to `duration`.
-        time: Name of the time column in a dataframe.
+        time: Name of the time column in a dataframe. By default, it is detected as in `lab.read`.
+        kind: Pass ``"requests"`` if each row of a dataframe is a request. `column` is then its
+            latency, in the unit given by its name (``latency_ms``), its dtype or a known tool.
+        failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
+            expression, or a function of the dataframe. Implies ``kind="requests"``.
         q: Quantiles to compute, from 0 to 1. Defaults to p50, p95 and p99.
 
     Returns:
@@ -77,6 +88,7 @@ def percentiles(
     quantiles = tuple(as_quantiles(q))
     quantile_names(quantiles)  # rejects invalid ones before a sweep is rerun
     query = Query(_names(stream), _names(by), start, end, column, time, quantiles, _names(series))
+    query = replace(query, kind=kind, failed=failed)
     return _percentiles.conclude(study_of(data, query, _percentiles.examine))
 
 
@@ -91,6 +103,8 @@ def trends(
     end: Moment | None = None,
     column: str | None = None,
     time: str = "time",
+    kind: Literal["requests"] | None = None,
+    failed: Failed = None,
 ) -> Analysis:
     """Detect how each stream's latency and error rate change over time.
 
@@ -111,7 +125,11 @@ def trends(
             ``"2m"`` or ``"12:05"``.
         end: Include only work that started before this time.
         column: Column to analyse, such as ``wait``. Defaults to `duration`.
-        time: Name of the time column in a dataframe.
+        time: Name of the time column in a dataframe. By default, it is detected as in `lab.read`.
+        kind: Pass ``"requests"`` if each row of a dataframe is a request. `column` is then its
+            latency, in the unit given by its name (``latency_ms``), its dtype or a known tool.
+        failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
+            expression, or a function of the dataframe. Implies ``kind="requests"``.
 
     Returns:
         An `Analysis` whose frame has the columns `stream`, `metric`, `shape`, `start`, `end`,
@@ -133,6 +151,7 @@ def trends(
         `anomalies` finds individual incidents.
     """
     query = Query(_names(stream), _names(by), start, end, column, time, series=_names(series))
+    query = replace(query, kind=kind, failed=failed)
     return _trends.conclude(study_of(data, query, _trends.examine))
 
 
@@ -147,6 +166,8 @@ def correlations(
     end: Moment | None = None,
     column: str | None = None,
     time: str = "time",
+    kind: Literal["requests"] | None = None,
+    failed: Failed = None,
 ) -> Analysis:
     """Find the services whose behaviour correlates with each stream's errors and latency.
 
@@ -170,7 +191,11 @@ def correlations(
             ``"2m"`` or ``"12:05"``.
         end: Include only work that started before this time.
         column: Column to analyse, such as ``wait``. Defaults to `duration`.
-        time: Name of the time column in a dataframe.
+        time: Name of the time column in a dataframe. By default, it is detected as in `lab.read`.
+        kind: Pass ``"requests"`` if each row of a dataframe is a request. `column` is then its
+            latency, in the unit given by its name (``latency_ms``), its dtype or a known tool.
+        failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
+            expression, or a function of the dataframe. Implies ``kind="requests"``.
 
     Returns:
         An `Analysis` whose frame has the columns `stream`, `metric`, `related`, `related_metric`,
@@ -191,6 +216,7 @@ def correlations(
         `impact` measures the effect of injected faults by rerunning without them.
     """
     query = Query(_names(stream), _names(by), start, end, column, time, offered=_names(series))
+    query = replace(query, kind=kind, failed=failed)
     return _correlations.conclude(study_of(data, query, _correlations.examine))
 
 
@@ -205,6 +231,8 @@ def anomalies(
     end: Moment | None = None,
     column: str | None = None,
     time: str = "time",
+    kind: Literal["requests"] | None = None,
+    failed: Failed = None,
 ) -> Analysis:
     """Find the intervals in which a stream or time series deviates from its baseline.
 
@@ -226,7 +254,11 @@ def anomalies(
             ``"2m"`` or ``"12:05"``.
         end: Include only work that started before this time.
         column: Column to analyse, such as ``wait``. Defaults to `duration`.
-        time: Name of the time column in a dataframe.
+        time: Name of the time column in a dataframe. By default, it is detected as in `lab.read`.
+        kind: Pass ``"requests"`` if each row of a dataframe is a request. `column` is then its
+            latency, in the unit given by its name (``latency_ms``), its dtype or a known tool.
+        failed: Which rows are failed requests: a boolean column's name, Series or array, a polars
+            expression, or a function of the dataframe. Implies ``kind="requests"``.
 
     Returns:
         An `Analysis` whose frame has the columns `stream`, `metric` (the one that changed most),
@@ -247,6 +279,7 @@ def anomalies(
         `investigate` looks for the root cause of an incident.
     """
     query = Query(_names(stream), _names(by), start, end, column, time, series=_names(series))
+    query = replace(query, kind=kind, failed=failed)
     return _anomalies.conclude(study_of(data, query, _anomalies.examine))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
@@ -11,8 +12,10 @@ from foundation_lab.analytics.explore import anomalies, correlations, percentile
 from foundation_lab.analytics.explore.query import Query, Scope
 from foundation_lab.analytics.explore.source import Source
 from foundation_lab.analytics.explore.study import Study, Variant
+from foundation_lab.analytics.explore.user_call import UserCall
 from foundation_lab.analytics.runs import RUN, Sweep, key_column, require_runs
 from foundation_lab.presentation.prose import code
+from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.explore.study import Summary
@@ -28,9 +31,12 @@ EXAMINERS: Final[tuple[Callable[[Source], Any], ...]] = (
 
 def study_of(data: Any, query: Query, examine: Callable[[Source], Summary]) -> Study[Summary]:
     """Apply one of the `EXAMINERS` to each run in `data`, and return the summaries as a study."""
+    _require_valid_kind(data, query)
     if isinstance(data, Sweep):
         study: Study[Summary] = data._study(query, examine)
         return study
+    # An analysis has the name of its module.
+    query = replace(query, call=UserCall(examine.__module__.rpartition(".")[2], data))
     if not isinstance(data, Mapping):
         source = Source.of(data, query)
         return Study(query, [Variant(0, "", "", source.scope, [examine(source)])], pl.DataFrame())
@@ -47,6 +53,25 @@ def study_of(data: Any, query: Query, examine: Callable[[Source], Summary]) -> S
         variants.append(Variant(index, str(name), f"in run {code(name)}", source.scope, [summary]))
     _require_alike([variant.scope for variant in variants])
     return Study(query, variants, key_column(list(data)).alias(RUN).to_frame())
+
+
+def _require_valid_kind(data: Any, query: Query) -> None:
+    if not query.is_request_log:
+        return
+    if query.kind not in {None, "requests"}:
+        raise ValueError(f'unknown kind {query.kind!r}; pass kind="requests", or omit it')
+    runs = data.values() if isinstance(data, Mapping) else [data]
+    if any(isinstance(run, Recording | Sweep) for run in runs):
+        raise TypeError(
+            "kind= and failed= apply only to dataframes, because a run records its own requests "
+            "and outcomes; omit them, or pass a dataframe such as run.requests"
+        )
+    is_rule = isinstance(query.failed, str | pl.Expr | None) or callable(query.failed)
+    if len(runs) > 1 and not is_rule:
+        raise TypeError(
+            "one mask cannot mark the failures in several dataframes; pass a column name, a polars "
+            'expression or a function, such as failed=lambda df: df["status"] >= 500'
+        )
 
 
 def _require_alike(scopes: list[Scope]) -> None:

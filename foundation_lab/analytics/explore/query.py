@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Final
+from typing import Any, Final
 
 from foundation_lab.analytics.explore.subjects import Label
+from foundation_lab.analytics.explore.user_call import UserCall
 from foundation_lab.clock import Moment
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording import dataframes
@@ -21,6 +22,7 @@ class Query:
     """The arguments of an analysis, as documented in `api.percentiles`.
 
     `series` are event fields to analyse, whereas `offered` ones are possible explanations.
+    `failed` and `call` apply only to dataframes, so they are not part of a sweep's cache key.
     """
 
     streams: tuple[str, ...] = ()
@@ -32,6 +34,14 @@ class Query:
     quantiles: tuple[float, ...] = (0.5, 0.95, 0.99)
     series: tuple[str, ...] = ()
     offered: tuple[str, ...] = ()
+    kind: str | None = None
+    failed: Any = field(default=None, compare=False, repr=False)
+    call: UserCall = field(default=UserCall(), compare=False, repr=False)
+
+    @property
+    def is_request_log(self) -> bool:
+        """Whether the user has declared that each row is a request. Only requests can fail."""
+        return self.kind is not None or self.failed is not None
 
     @property
     def groups(self) -> list[str]:
@@ -56,6 +66,8 @@ class Scope:
         omits_stuck_work: Whether the run has stuck work that cannot be assigned to a subject.
         leading: The streams that a SimPy model declares as its entities.
         doubts: Pairs of a SimPy entity that may be misread, and the caveat on it.
+        notes: Footer clauses that say how a dataframe was read.
+        peers: The series that are groups of a dataframe's main column, and hence comparable.
     """
 
     keys: tuple[str, ...]
@@ -70,6 +82,8 @@ class Scope:
     omits_stuck_work: bool = False
     leading: tuple[str, ...] = ()
     doubts: tuple[tuple[str, str], ...] = ()
+    notes: tuple[str, ...] = ()
+    peers: tuple[str, ...] = ()
 
     def leads(self, label: Label) -> bool:
         """Return whether a subject ranks before others with the same outcome."""

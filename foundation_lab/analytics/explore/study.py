@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 import polars as pl
 
 from foundation_lab.analytics.explore.result import Analysis, Curve, PlotData
+from foundation_lab.analytics.explore.subjects import key_text
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.wording.phrases import column_label, with_variant
 from foundation_lab.analytics.wording.scope import scope_notes
@@ -159,6 +160,9 @@ class Study(Generic[Summary]):
             values = [row.label.key[place] for row in rows]
             keys.append(pl.Series(name, values, None if rows else pl.String, strict=False))
         frame = pl.DataFrame([_column(name, unit, rows, scope) for name, unit in columns.items()])
+        if "related" in columns:  # the text says 502, but the frame keeps the key's own form
+            stored = {row.label.name: " ".join(map(str, row.label.key)) for row in rows}
+            frame = frame.with_columns(pl.col("related").replace(stored))
         for key in reversed(keys):
             name = key.name
             while name in frame.columns:  # a parameter may also be named `error_rate`
@@ -186,7 +190,11 @@ def _table(frame: pl.DataFrame, columns: Mapping[str, str], rows: Sequence[Row])
     headings = {name: column_label(name) for name in columns}
     cells = [
         [
-            *(MISSING if value is None else str(value) for value in key),
+            *(
+                MISSING if value is None else str(value)
+                for value in key[: len(key) - len(row.variant.scope.keys)]
+            ),
+            *(MISSING if value is None else key_text(value) for value in row.label.key),
             *(_cell(row, name, unit) for name, unit in columns.items()),
         ]
         for key, row in zip(keys.iter_rows(), rows, strict=False)

@@ -42,7 +42,16 @@ class Label(NamedTuple):
     @property
     def name(self) -> str:
         """The key as one string."""
-        return " ".join(map(str, self.key))
+        return " ".join(map(key_text, self.key))
+
+
+def key_text(value: object) -> str:
+    """Format a group key. Whole numbers are often stored as floats, to allow missing values.
+
+    >>> key_text(502.0), key_text(0.5), key_text("1.0")
+    ('502', '0.5', '1.0')
+    """
+    return str(value).removesuffix(".0") if isinstance(value, float) else str(value)
 
 
 @dataclass(frozen=True)

@@ -37,7 +37,7 @@ _PER_EVENT: Final = (LATENCY, FAILURES, OWN_TIME, ERRORS, OWN_ERRORS, LOSSES)
 
 _TEXT: Final = (pl.String, pl.Categorical, pl.Enum)
 
-_FEWEST_VALUES: Final = 3
+FEWEST_VALUES: Final = 3
 """A column of text names series only if it has this many rows for each of its values, on average.
 Otherwise it holds identifiers or messages."""
 
@@ -88,7 +88,7 @@ def values_of_columns(
 def keys_of(rows: pl.DataFrame, columns: Sequence[str]) -> list[str]:
     """Return the columns of text that tell the series of a frame apart."""
     texts = [name for name, dtype in rows.schema.items() if dtype in _TEXT and name[:2] != "__"]
-    keys = [name for name in texts if 1 < rows[name].n_unique() <= len(rows) / _FEWEST_VALUES]
+    keys = [name for name in texts if 1 < rows[name].n_unique() <= len(rows) / FEWEST_VALUES]
     if list(columns) == ["value"]:
         return keys
     # A wide frame has a row for each time, unless it holds the same columns for several subjects.

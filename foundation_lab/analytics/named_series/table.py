@@ -353,14 +353,14 @@ def values_in(
         return rows.with_columns(pl.col(frame_series.LABELS).cast(pl.String))
     if column is None and keys is None and are_samples(rows):
         return frame_series.values_of_samples(rows)
-    names = _measures(timed, frame, column, keys or [])
+    names = measures_in(timed, frame, column, keys or [])
     rows = timed.with_numbers(frame, "column", *names).rows
     units = {name: SECONDS if holds_seconds(rows, frame, name) else NUMBER for name in names}
     keys = frame_series.keys_of(rows, names) if keys is None else keys
     return frame_series.values_of_columns(rows, units, keys)
 
 
-def _measures(
+def measures_in(
     timed: Timed[Any], frame: object, column: str | Sequence[str] | None, keys: Sequence[str]
 ) -> list[str]:
     """Return the columns that are named, or else all that measure something."""

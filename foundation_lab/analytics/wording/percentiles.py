@@ -19,7 +19,11 @@ if TYPE_CHECKING:
 
 
 def headline(rows: Sequence[Row], tail: str, typical: str) -> str:
-    """Summarise the first row with its highest and lowest percentiles."""
+    """Summarise the first row, or the worst group of a column, with two of its percentiles."""
+    peers = [row for row in rows if row.label.name in row.variant.scope.peers]
+    peers = [row for row in peers if row.values["count"]]
+    has_groups = len({row.label for row in peers}) > 1
+    rows = [max(peers, key=lambda row: row.values[tail])] if has_groups else peers or rows
     if not rows or not rows[0].values["count"]:
         return "no work finished in this interval"
     variant, label, values, unit = rows[0]
@@ -29,6 +33,8 @@ def headline(rows: Sequence[Row], tail: str, typical: str) -> str:
         clause = f"no {name} {_noun(label)} succeeded"
     elif math.isnan(values[tail]):
         clause = f"{name} has no {label.quantity} values"
+    elif has_groups:
+        clause = f"{name} is the highest: {numbers}"
     elif len(rows) > 1 and label.quantity and not variant.scope.leads(label):
         quantity = "tail latency" if label.quantity == LATENCY else code(label.quantity)
         clause = f"{name} has the highest {quantity}: {numbers}"

@@ -20,7 +20,7 @@ def scope_notes(study: Study[Any]) -> list[str]:
         notes.append(f"only the dataframe's rows were examined{unfinished}")
     if scopes[0].write.in_model_time:
         notes.append("times are in the model's unit")
-    return notes
+    return [*notes, *dict.fromkeys(note for scope in scopes for note in scope.notes)]
 
 
 def _runs(study: Study[Any]) -> str:

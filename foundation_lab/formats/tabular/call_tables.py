@@ -34,6 +34,7 @@ from foundation_lab.tables.numbers import in_unit
 from foundation_lab.tables.roles import jmeter_samples
 from foundation_lab.tables.roles.columns import HEADINGS, NO_COLUMN, TIMES, choose, find, letters
 from foundation_lab.tables.roles.dialects import JMETER, TABLE
+from foundation_lab.tables.roles.statuses import STATUS_HEADING
 from foundation_lab.tables.times.seconds import Times
 
 if TYPE_CHECKING:
@@ -216,9 +217,8 @@ def _outcome_by_value(table: Table, found: Mapping[str, str]) -> dict[str, str]:
 
 def _http_statuses(table: Table) -> str | None:
     """Return the heading of a column such as ``code`` that has only statuses of HTTP."""
-    names = r"(.*(http|res\w*|reply|return|status))?code|.*status"
     for heading in table.headings:
-        if re.fullmatch(names, letters(heading)) and table.headings.count(heading) == 1:
+        if re.fullmatch(STATUS_HEADING, letters(heading)) and table.headings.count(heading) == 1:
             texts = texts_of(table, heading, "outcome").drop_nulls()
             are_codes = agreed(("codes", heading), texts.str.contains(_HTTP_CODE).all(), all)
             if agreed(("has 200", heading), (texts == "200").any(), any) and are_codes:

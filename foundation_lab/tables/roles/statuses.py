@@ -29,6 +29,9 @@ TEXTS: Final = {
 }
 """Outcomes by text in lower case, with underscores between words."""
 
+STATUS_HEADING: Final = r"(.*(http|res\w*|reply|return|status))?code|.*status"
+"""The `letters` of headings that may have HTTP statuses below them."""
+
 HTTP_STATUS = re.compile(r"(?:HTTP\S*\s+)?([1-5]\d\d)(?:\.\d+)?(?:\s.*)?", re.IGNORECASE)
 NO_ERROR: Final = (
     "", "-", "0", "0.0", "none", "null", "false", "no", "ok", "nil", "<nil>", "%!s(<nil>)",

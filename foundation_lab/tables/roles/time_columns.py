@@ -19,7 +19,7 @@ TIME_HEADINGS: Final = (*HEADINGS["time"], "date", "time (utc)", "timebucket")
 
 _DATE: Final = r"^\s*(?:\d{4}[-/.]\d\d?[-/.]\d\d?|\d\d?[-/.]\d\d?[-/.]\d{4})(?:$|[ T,])"
 
-_ELAPSED: Final = re.compile(
+ELAPSED: Final = re.compile(
     r"(?i)t|elapsed|offset|(sim|model)[ _]?time|(second|sec|minute|hour|day|step|tick)s?"
 )
 """The headings of a first column that counts the time since a beginning, in whatever order."""
@@ -40,7 +40,7 @@ def time_heading(table: Table) -> str:
     """
     named = find(table.headings, TIME_HEADINGS)
     candidate = named or table.headings[0]
-    numbers = _numbers(table.column(candidate, "time"))
+    numbers = numbers_in(table.column(candidate, "time"))
     if numbers is None:
         first = table.column(candidate, "time")
         # Times have many other forms, which only their reader knows; all begin with a digit or
@@ -51,7 +51,7 @@ def time_heading(table: Table) -> str:
         return candidate
     if ticks_per_second(numbers) or (named and _count_time(numbers)):
         return candidate
-    if not named and _ELAPSED.fullmatch(candidate.strip()):
+    if not named and ELAPSED.fullmatch(candidate.strip()):
         # A date in each row tells the time better, but one that lasts for many rows is a label.
         dated = dated_heading(table)
         is_finer = dated and table.column(dated, "time").n_unique() >= len(np.unique(numbers))
@@ -80,7 +80,7 @@ def dated_heading(table: Table) -> str | None:
 def _timestamp_heading(table: Table) -> str | None:
     """Return the heading of a column of Unix timestamps; a size in bytes may be as large."""
     for heading, column in zip(table.headings, table.frame, strict=True):
-        numbers = _numbers(column)
+        numbers = numbers_in(column)
         if numbers is not None and ticks_per_second(numbers) and _are_regular(numbers):
             return heading
     return None
@@ -92,7 +92,7 @@ def _are_dates(column: pl.Series) -> bool:
     return column.dtype == pl.String and column.str.contains(_DATE).sum() > _MOSTLY * len(column)
 
 
-def _numbers(column: pl.Series) -> np.ndarray | None:
+def numbers_in(column: pl.Series) -> np.ndarray | None:
     """Return the values of a column of plain numbers; ``None`` for any other column."""
     if not (column.dtype.is_numeric() or column.dtype == pl.String):
         return None
@@ -103,10 +103,15 @@ def _numbers(column: pl.Series) -> np.ndarray | None:
 
 def _count_time(numbers: np.ndarray) -> bool:
     """Return whether numbers are mostly in order, or else are the times of regular samples."""
+    return mostly_ordered(numbers) or _are_regular(numbers)
+
+
+def mostly_ordered(numbers: np.ndarray) -> bool:
+    """Return whether numbers mostly rise or mostly fall."""
     steps = np.diff(numbers)
     steps = steps[steps != 0]
     rising = np.mean(steps > 0) if len(steps) else 1.0
-    return bool(max(rising, 1 - rising) >= _MOSTLY) or _are_regular(numbers)
+    return bool(max(rising, 1 - rising) >= _MOSTLY)
 
 
 def _are_regular(numbers: np.ndarray) -> bool:

@@ -91,7 +91,7 @@ def seconds_of(table: Table, numbers: pl.Series, scale: float) -> NumberTimes:
         unit = _unit(table, numbers, scale)
     if unit == "days":
         seconds = _days_as_seconds(numbers.cast(pl.Float64))
-        return NumberTimes(seconds, dated=True, local=_may_be_days(numbers))
+        return NumberTimes(seconds, dated=True, local=may_be_days(numbers))
     if unit == "ns" and numbers.dtype.is_integer():  # floats cannot represent them exactly
         numbers, unit = numbers // 1000, "us"
     seconds = divided(numbers, round(1 / SECONDS[unit]))
@@ -128,7 +128,7 @@ def _are_periods(numbers: pl.Series, unit: float) -> bool:
     """Return whether a heading such as ``hour`` stands above the dates of hours, not a count."""
     if unit == 1 and words(numbers.name) != ["second"]:
         return False
-    if _may_be_days(numbers):
+    if may_be_days(numbers):
         singular = words(numbers.name)[-1] in {"hour", "minute"}
         fractions = singular and (numbers % 1 != 0).any()
         return unit == DAY or fractions or _must_be_days(numbers.cast(pl.Float64))
@@ -185,7 +185,7 @@ def _unit(table: Table, numbers: pl.Series, scale: float) -> TimeUnit:
                 )
                 table.refuse_first(wrong, message)
             return unit
-    if _may_be_days(numbers):
+    if may_be_days(numbers):
         return _days_or_seconds(table, numbers.cast(pl.Float64))
     return "s"
 
@@ -235,7 +235,7 @@ LONGEST_MONTH, LONGEST_SPAN_WITH_TIMES = 31, 2 * 365
 times finer than a second rarely span over two years. Both limits are judgements, in days."""
 
 
-def _may_be_days(numbers: pl.Series) -> bool:
+def may_be_days(numbers: pl.Series) -> bool:
     """Return whether all numbers are those of days from 1970 to 2099."""
     low, high = extremes(numbers)
     return agreed(("may be days", numbers.name), low >= YEAR_1970 and high < YEAR_2100, all)

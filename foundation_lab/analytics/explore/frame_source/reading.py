@@ -1,0 +1,392 @@
+"""Reads a dataframe as requests or as time series."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from typing import Any, Final
+
+import polars as pl
+
+from foundation_lab.analytics.arguments import group_columns, require_columns
+from foundation_lab.analytics.display import about_of
+from foundation_lab.analytics.explore import subjects
+from foundation_lab.analytics.explore.frame_source import event_logs, layout, request_logs
+from foundation_lab.analytics.explore.frame_source.suggestions import suggested_call
+from foundation_lab.analytics.explore.frame_source.text_numbers import with_numbers
+from foundation_lab.analytics.explore.frame_source.time_choice import (
+    TimeChoice,
+    choose_time,
+    holds_instants,
+)
+from foundation_lab.analytics.explore.frame_source.time_values import parse_times
+from foundation_lab.analytics.explore.query import SERIES, STREAM, Query, Scope
+from foundation_lab.analytics.explore.subjects import Label, Subject
+from foundation_lab.analytics.frames import Timed, as_polars, holds_seconds
+from foundation_lab.analytics.metrics.definitions import LATENCY
+from foundation_lab.analytics.named_series.frame_series import keys_of
+from foundation_lab.analytics.named_series.table import measures_in, values_in
+from foundation_lab.analytics.subjects import (
+    are_named_series,
+    are_samples,
+    refuse_several,
+    require_calls,
+)
+from foundation_lab.analytics.unparsed_columns import cautions_on_columns
+from foundation_lab.clock import Clock
+from foundation_lab.formatting import count_text
+from foundation_lab.presentation.prose import Note, code, sentence
+from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
+from foundation_lab.recording import dataframes
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
+
+_FAILED: Final = "__failed"
+_SAVED_INDEX: Final = ("Unnamed: 0", "")
+"""What pandas and polars call the row numbers that `to_csv` writes by default."""
+
+_NEED_NO_TIMES: Final = ("percentiles", "correlations")
+
+
+def read_frame(data: Any, query: Query) -> tuple[Query, Scope, list[Subject]]:
+    """Return the query as it applies to a dataframe, its scope and its subjects."""
+    frame = data
+    if isinstance(data, Recording):
+        frame = dataframes.with_facts_of(data, data.frame(SAMPLE))
+    require_calls(frame)
+    refuse_several(frame)
+    rows = as_polars(frame)[0]
+    if rows.is_empty():
+        raise ValueError("the dataframe has no rows")
+    layout.require_split_columns(rows)
+    reader = _Reader(frame, query, given=rows, rows=rows)
+    try:
+        return query, *reader.read()
+    except ValueError as error:
+        if type(error) is ValueError and (advice := reader.advice()):
+            raise ValueError(f"{error}.\n{advice}") from None
+        raise
+
+
+@dataclass
+class _Reader:
+    """Cleans the `given` rows step by step, and collects what the user must know about that.
+
+    Attributes:
+        frame: The user's dataframe.
+        query: The arguments of the analysis.
+        given: The dataframe in polars.
+        rows: The rows after the steps so far.
+        time: The time column, if there is a usable one.
+        latency: The latencies, if the query declares a request log.
+        notes: Clauses for the footer.
+        cautions: Caveats.
+    """
+
+    frame: Any
+    query: Query
+    given: pl.DataFrame
+    rows: pl.DataFrame
+    time: TimeChoice | None = None
+    latency: request_logs.Latency | None = None
+    notes: list[str] = field(default_factory=list)
+    cautions: list[str] = field(default_factory=list)
+
+    @property
+    def is_work(self) -> bool:
+        """Whether each row is a request or other work item, rather than a sample."""
+        names, query = self.given.columns, self.query
+        has_outcomes = bool(query.column) and "outcome" in names
+        return query.is_request_log or "duration" in names or has_outcomes
+
+    @property
+    def is_recorded(self) -> bool:
+        """Whether the rows come from a recording, so that they need no cleaning."""
+        return {"sequence", "time"} <= set(self.given.columns)
+
+    def read(self) -> tuple[Scope, list[Subject]]:
+        """Return the scope and the subjects."""
+        self._clean()
+        query, rows = self.query, self.rows
+        is_default = self.time is None or (query.time == "time" and self.time.is_stated)
+        has_starts = self.is_work and is_default and "start" in rows.columns
+        if self.time is None:
+            rows = rows.with_columns(time=pl.int_range(pl.len()))
+        # Only the user's own object knows its index, its recording and the units of a result.
+        frame = self.frame if rows is self.given else dataframes.with_facts_of(self.frame, rows)
+        name = self.time.name if self.time else "time"
+        timed: Timed[Any] = Timed.of(frame, name, also=["start"] * has_starts).in_time_order()
+        peers: tuple[str, ...] = ()
+        if self.is_work:
+            keys, found = self._work_in(timed, frame, has_starts=has_starts)
+        else:
+            keys, (found, peers) = (SERIES,), self._series_in(timed, frame)
+
+        starts = timed.rows["start" if has_starts else "time"].fill_null(timed.rows["time"])
+        period = float(starts.to_numpy().min()), float(starts.to_numpy().max())
+        clock = Clock.of(timed.origin or dataframes.start_of(self.frame), period[1])
+        scope = Scope(
+            keys,
+            period,
+            Formatter(clock, timed.about.in_model_time),
+            has_times=self.time is not None,
+            origin=timed.origin,
+            cautions=(*self._cautions_on_kind(), *self.cautions),
+            notes=tuple(self.notes),
+            peers=peers,
+        )
+        return scope, found
+
+    def advice(self) -> str | None:
+        """Return what to try after an error, if the kind of dataframe is recognisable."""
+        if header := layout.cautions_on_header(self.given):
+            return sentence(header[0])
+        if self.is_recorded or self.query.failed is not None:
+            return None
+        if call := self._suggested_call():
+            return f"To analyse this dataframe as a request log, use {code(call)}"
+        if self.is_work or self.query.column or not self.time or self.time.name not in self.rows:
+            return None
+        recipe = event_logs.duration_recipe(self.rows, self.time.name, self.query.call)
+        return recipe and f"If this is an event log, convert it to durations first:\n{recipe}"
+
+    # -- Cleaning ----------------------------------------------------------------------------------
+
+    def _clean(self) -> None:
+        if self.query.is_request_log:
+            self._select_requests()
+        self.time = choose_time(self.rows, self.frame, self.query)
+        if not self.is_recorded:
+            self._parse_numbers()
+            self._drop_totals()
+        if self.query.is_request_log:
+            self._read_latency()
+        if self.time:
+            require_columns(self.rows, "time", [self.time.name])
+            if not (self.is_recorded and self.rows[self.time.name].dtype.is_numeric()):
+                self._parse_times(self.time)
+        if not self.is_recorded:
+            self._drop_other_times()
+            self._protect_measured_time()
+
+    def _select_requests(self) -> None:
+        if names := layout.percentile_columns(self.rows):
+            raise ValueError(
+                f'kind="requests" needs one row per request, but the column {names[0]!r} shows '
+                "that these rows are summaries; omit kind= and failed="
+            )
+        rows = request_logs.flattened(self.rows)
+        if self.query.failed is not None:
+            with_nested = rows.with_columns(self.given)
+            failed = request_logs.failures_in(with_nested, self.frame, self.query.failed)
+            rows = rows.with_columns(failed.alias(_FAILED))
+        self.rows, self.notes = request_logs.only_requests(rows)
+        if self.rows.is_empty():
+            raise ValueError("no row is an HTTP or gRPC request; filter the rows to one metric")
+
+    def _parse_numbers(self) -> None:
+        query = self.query
+        needed = [query.column or "duration"]
+        if query.is_request_log:  # a latency may have units, which `_read_latency` handles
+            latencies = [query.column] if query.column else request_logs.latency_columns(self.rows)
+            needed = [name for name in latencies if name in self.rows]
+        are_all_used = query.call.analysis == "correlations" or not (self.is_work or query.column)
+        taken = {*query.groups, self.time and self.time.name}
+        others = [name for name in self.rows.columns if name not in taken]
+        self.rows, cautions = with_numbers(self.rows, needed, others if are_all_used else ())
+        self.cautions += cautions
+        if not are_all_used:  # other measurements must not be mistaken for labels
+            self.rows = self.rows if self.is_work else with_numbers(self.rows, (), others)[0]
+
+    def _drop_totals(self) -> None:
+        totals, cautions = layout.find_totals(self.rows, self.query.groups)
+        self.cautions += cautions
+        if totals:
+            self.rows = self.rows.filter(~pl.int_range(pl.len()).is_in(totals))
+
+    def _read_latency(self) -> None:
+        latency = request_logs.latency_of(self.rows, self.frame, self.query)
+        self.latency, self.rows = latency, self.rows.with_columns(duration=latency.values)
+        self.notes += latency.notes
+        self.cautions += [
+            *latency.cautions,
+            *filter(None, [request_logs.roles_in(self.given)[0].remark]),
+        ]
+
+    def _parse_times(self, time: TimeChoice) -> None:
+        """Parse the time column, and drop the rows that have no time."""
+        query, name = self.query, time.name
+        has_interval = query.start is not None or query.end is not None
+        is_optional = query.call.analysis in _NEED_NO_TIMES and query.time == "time"
+        is_optional &= not has_interval
+        keeps_scale = time.is_stated and not query.is_request_log
+        try:
+            times, cautions = parse_times(self.rows, name, query.call, keeps_scale=keeps_scale)
+        except ValueError as error:
+            if not is_optional:
+                raise
+            self._ignore_time(name, str(error))
+            return
+        has_data = pl.any_horizontal(pl.exclude(_FAILED).is_not_null())  # blank lines do not count
+        lost = self.rows.filter(times.is_null()).filter(has_data)[name]
+        if len(lost):
+            example = f", such as {code(str(lost.drop_nulls()[0])[:40])}" if lost.count() else ""
+            rows = f"{count_text(len(lost), 'row')} with no valid time in {code(name)}{example}"
+            if is_optional and not (time.is_stated or query.is_request_log):
+                self._ignore_time(name, f"drop the {rows}")
+                return
+            self.cautions.append(f"excluded {rows}")
+        if about_of(self.frame) is None and dataframes.backdrop_of(self.frame) is None:
+            self.cautions += cautions
+        if times.null_count() or not times.equals(self.rows[name], check_dtypes=True):
+            columns = [times]
+            if self.is_work and query.time == name == "time" and "start" in self.rows.columns:
+                starts = parse_times(self.rows, "start", query.call, keeps_scale=keeps_scale)
+                columns.append(starts.values)
+            self.rows = self.rows.with_columns(columns).drop_nulls(name)
+
+    def _ignore_time(self, name: str, remedy: str) -> None:
+        """Continue without times, for an analysis that is still right without them."""
+        if self.is_work or self.rows[name].dtype.is_numeric():
+            self.cautions.append(Note(f"{code(name)} could not be used as the time", remedy))
+        self.rows, self.time = self.rows.drop({name} - {*self.query.groups}), None
+
+    def _drop_other_times(self) -> None:
+        """Drop further timestamps and row numbers, which would be analysed as measurements."""
+        query, rows = self.query, self.rows
+        index = dataframes.index_columns(self.frame) if rows is not self.given else []
+        kept = {query.column, *query.groups, "duration", self.time and self.time.name}
+        kept |= {"start"} if self.is_work else set()
+        unwanted = [
+            column.name
+            for column in rows
+            if column.dtype.is_numeric() and column.name not in kept and rows.width > 1
+            if column.name in {*index, *_SAVED_INDEX} or holds_instants(column)
+        ]
+        self.rows = rows.drop(unwanted) if unwanted else rows
+
+    def _protect_measured_time(self) -> None:
+        """Rename a measurement called `time`, which `Timed` would overwrite with the clock."""
+        query, time = self.query, self.time
+        if self.latency or time is None or time.name == "time" or "time" not in self.rows.columns:
+            return
+        if query.column == "time":
+            self.query = replace(query, column="time_")
+        if query.column == "time" or not time.is_stated:
+            self.rows = self.rows.rename({"time": "time_"})
+
+    # -- Subjects ----------------------------------------------------------------------------------
+
+    def _work_in(
+        self, timed: Timed[Any], frame: Any, *, has_starts: bool
+    ) -> tuple[tuple[str, ...], list[Subject]]:
+        """Return the key columns and subjects for a dataframe of requests or other work."""
+        if self.latency is None:
+            column = self.query.column or "duration"
+            rows = timed.with_numbers(frame, "column", column).rows
+            is_seconds = holds_seconds(as_polars(frame)[0], frame, column)
+        else:
+            column, is_seconds = "duration", self.latency.is_seconds
+            rows = self._as_requests(timed.rows, self.latency)
+        rows = rows.drop({timed.name} - {"time", "start", column, *self.query.groups})
+        kind = kind_of_rows(rows) or REQUESTS
+        label = Label(
+            key=(),
+            noun=kind.noun,
+            quantity=LATENCY if column == "duration" else column,
+            unit=SECONDS if is_seconds else NUMBER,
+            has_outcomes="outcome" in rows.columns,
+        )
+        groups = group_columns(rows, self.query.groups)
+        # Nested calls share a client, so they can only be told apart by service. In an access log,
+        # `client` is an address rather than a workload.
+        are_nested = "parent" in rows.columns and kind == REQUESTS and rows["parent"].count()
+        is_log = self.latency is not None and "duration" not in self.given.columns
+        candidates = [STREAM, "service" if are_nested or is_log else kind.group, "service"]
+        naming = next((name for name in candidates if name in rows and rows[name].count()), None)
+        if naming not in groups and (naming or not groups):
+            names = pl.col(naming).cast(pl.String) if naming else pl.lit(None, pl.String)
+            rows, groups = rows.with_columns(stream=names.fill_null(kind.name)), [STREAM, *groups]
+        rows = rows if has_starts else rows.with_columns(start="time")
+        return tuple(groups), subjects.of_rows(rows, column, groups, label)
+
+    def _as_requests(self, rows: pl.DataFrame, latency: request_logs.Latency) -> pl.DataFrame:
+        """Return one row per request, with an `outcome` if failures were declared."""
+        if (
+            self.time
+            and latency.is_seconds
+            and (repeats := request_logs.repeated_samples(rows)).any()
+        ):
+            rows, count = rows.filter(~repeats), count_text(int(repeats.sum()), "row")
+            self.notes.append(f"excludes {count} of JMeter sub-samples and transaction totals")
+        # These columns would trivially explain the latency and errors that are derived from them.
+        roles = request_logs.roles_in(rows)[1]
+        used = {*latency.columns, *(roles.get(role, "") for role in ("outcome", "success"))}
+        if _FAILED in rows.columns:
+            used |= {self.query.failed} if isinstance(self.query.failed, str) else set()
+            if unknown := rows[_FAILED].null_count():
+                statement = (
+                    f"counted {count_text(unknown, 'row')} with a null `failed` as successful"
+                )
+                self.cautions.append(Note(statement, "fill the nulls to choose their outcome"))
+            outcome = pl.when(_FAILED).then(pl.lit("error")).otherwise(pl.lit("ok"))
+            rows = rows.with_columns(outcome=outcome)
+        return rows.drop(used - {"time", "duration", "outcome", *self.query.groups}, strict=False)
+
+    def _series_in(self, timed: Timed[Any], frame: Any) -> tuple[list[Subject], tuple[str, ...]]:
+        """Return the series, and the names of those that the headline compares."""
+        column, keys = self.query.column, group_columns(timed.rows, self.query.groups) or None
+        is_table = are_named_series(timed.rows) or (are_samples(timed.rows) and column is None)
+        if keys is None and not is_table:
+            keys = self._keys(timed, measures_in(timed, frame, column, []))
+        values = values_in(timed, frame, column, keys)
+        found = [
+            subject
+            for (name, unit), rows in values.group_by(SERIES, "unit", maintain_order=True)
+            for subject in subjects.of_rows(
+                rows.with_columns(start="time"), "value", (), Label((name,), "", "", str(unit))
+            )
+        ]
+        if is_table:
+            return found, ()
+        # Only the groups of one column share a unit. In a long frame, `by` says that they do.
+        if not (self.query.groups and values["subject"].is_null().all()):
+            measures = values["measure"].unique(maintain_order=True).to_list()
+            latencies = request_logs.latency_columns(self.rows) if self._suggested_call() else []
+            leading = next(name for name in (*latencies, *measures) if name in measures)
+            values = values.filter(measure=leading)
+        return found, tuple(values[SERIES].unique(maintain_order=True))
+
+    def _keys(self, timed: Timed[Any], measures: list[str]) -> list[str]:
+        """Return the text columns that separate the series, if the user has named none."""
+        # Percentiles do not depend on times, so recognising a time column must not split them.
+        is_recognised = self.time is not None and not self.time.is_stated
+        if is_recognised and self.query.call.analysis == "percentiles" and measures != ["value"]:
+            return []
+        keys = keys_of(timed.rows, measures)
+        event_logs.require_long_series(timed.rows, keys)
+        return keys
+
+    # -- Cautions ----------------------------------------------------------------------------------
+
+    def _cautions_on_kind(self) -> list[str]:
+        """Return cautions if the rows may be something other than they were read as."""
+        query = self.query
+        if self.is_work:
+            if query.failed is not None or "outcome" in self.rows.columns:
+                return []
+            advice = "pass `failed=`, or add an `outcome` column with 'ok' or 'error'"
+            call = self._suggested_call()
+            return [Note("failures are unknown", f"use {code(call)}" if call else advice)]
+        cautions = cautions_on_columns(self.rows, None, are_all_used=not query.column)
+        cautions += layout.cautions_on_summary(self.rows, query, has_times=self.time is not None)
+        cautions += [] if query.column else layout.cautions_on_header(self.given)
+        if call := self._suggested_call():
+            statement = "this looks like a request log, but was analysed as time series"
+            cautions.insert(0, Note(statement, f"use {code(call)}"))
+        return cautions
+
+    def _suggested_call(self) -> str | None:
+        if self.is_recorded or not all(map(dataframes.is_frame, self.query.call.frames)):
+            return None
+        return suggested_call(self.given, self.query, self.time.name if self.time else None)

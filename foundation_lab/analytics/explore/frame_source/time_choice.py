@@ -1,0 +1,117 @@
+"""Finds the time column of a dataframe, using the headings that `lab.read` knows.
+
+A file of metrics must have times, so `lab.read` falls back on its first column. A dataframe may
+hold measurements alone, so here both a column's name and its values must fit.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+import polars as pl
+
+from foundation_lab.analytics.explore.frame_source.request_logs import roles_in
+from foundation_lab.analytics.explore.frame_source.time_values import are_unix_times, is_ordered
+from foundation_lab.analytics.explore.query import Query
+from foundation_lab.analytics.frames import default_time
+from foundation_lab.recording import dataframes
+from foundation_lab.tables.frame_table import FrameTable
+from foundation_lab.tables.headings import DATES, named_unit, words
+from foundation_lab.tables.roles.columns import find, letters
+from foundation_lab.tables.roles.time_columns import (
+    ELAPSED,
+    TIME_HEADINGS,
+    dated_heading,
+    numbers_in,
+)
+from foundation_lab.tables.table import FEW_VALUES
+from foundation_lab.tables.times.clocks import CLOCK
+from foundation_lab.tables.times.number_times import SINCE_2001
+
+_INSTANT: Final = re.compile(
+    r"stamp|epoch|unix|\b(t|ts|at|when|date|datetime|time|zeit|created|sent|received|"
+    r"(start|end|finish)(ed|time)?)\b"
+)
+_SIZE: Final = re.compile(r"(?i)byte|size|mem|rss|heap|disk|used|free|total|count")
+"""Names of quantities that often lie between 1 and 2 billion and grow, as Unix times do."""
+
+_UNNAMED: Final = re.compile(r"|[\d.]+|column_\d+|Unnamed: \d+|.*_duplicated_\d+")
+
+
+class TimeChoice(NamedTuple):
+    """A time column. It `is_stated` by `time=` or by a convention that all analyses follow."""
+
+    name: str
+    is_stated: bool = False
+
+
+def choose_time(rows: pl.DataFrame, frame: object, query: Query) -> TimeChoice | None:
+    """Return the time column of `rows`, which were converted from `frame`."""
+    if query.time != "time":
+        return TimeChoice(dataframes.column_name(query.time), is_stated=True)
+    stated = default_time(rows, frame)
+    if stated in rows.columns:
+        if better := _instead_of(rows, stated, query):
+            return TimeChoice(better)
+        is_latency = query.is_request_log and stated == query.column
+        return None if is_latency else TimeChoice(stated, is_stated=True)
+    if rows.width == 1:
+        return None
+    names = (name for name in _candidates(rows) if name not in {query.column, *query.groups})
+    return next((TimeChoice(name) for name in names if name is not None), None)
+
+
+def holds_instants(column: pl.Series) -> bool:
+    """Return whether both the name and the values of a column suggest Unix timestamps."""
+    is_named = is_unnamed(column.name) or _INSTANT.search(" ".join(words(column.name)))
+    if not (is_named and are_unix_times(column)):
+        return False
+    # `gc_time_ns` may be 1.5e9 too, but in its own unit that is no date.
+    numbers = numbers_in(column)
+    return numbers is not None and ((named_unit(column.name) or 1) * numbers.max() > SINCE_2001)
+
+
+def is_unnamed(name: str) -> bool:
+    """Return whether `read_csv` made a name up, or took it from a row of numbers."""
+    return _UNNAMED.fullmatch(name) is not None
+
+
+def _instead_of(rows: pl.DataFrame, stated: str, query: Query) -> str | None:
+    """Return the true time column if the conventional one holds only days, or a measurement."""
+    if rows.schema[stated].is_temporal() and find([stated], DATES):
+        clock = find(rows.columns, ["time"])
+        return clock if clock and rows[clock].cast(pl.String).str.contains(CLOCK).all() else None
+    if stated != "time" or "duration" in rows.columns or not rows[stated].dtype.is_numeric():
+        return None
+    # A ping log has `timestamp` and `time`, the round trip. If `time` were a clock too, sorting by
+    # the other column would put it in order.
+    other = find(rows.drop(stated).columns, TIME_HEADINGS)
+    if other is None or query.column == stated:
+        return other
+    is_clock = is_ordered(rows[stated]) or is_ordered(rows.sort(other, stated)[stated])
+    return None if is_clock or are_unix_times(rows[stated]) else other
+
+
+def _candidates(rows: pl.DataFrame) -> Iterator[str | None]:
+    """Yield the columns that may hold the times, starting with the best evidence."""
+    dialect, roles = roles_in(rows)
+    for name in filter(
+        None, [roles.get("start"), roles.get("time"), find(rows.columns, TIME_HEADINGS)]
+    ):
+        # `Time` alone often means the time taken, and then its numbers rise and fall.
+        is_clear = dialect.marks or letters(name) != "time" or "duration" in roles
+        has_clocks = (
+            rows[name].head(FEW_VALUES).cast(pl.String).str.contains(r"\d[:/]\d|\d-\d").any()
+        )
+        if is_clear or has_clocks or are_unix_times(rows[name]) or is_ordered(rows[name]):
+            yield name
+    yield dated_heading(FrameTable.of(rows))
+    yield from (column.name for column in rows if holds_instants(column))
+    first = rows.to_series(0)
+    stem = " ".join(word for word in words(first.name) if named_unit(word) is None)
+    is_named = ELAPSED.fullmatch(stem or first.name.strip()) or stem in {"time", "timestamp"}
+    is_plausible = is_named or (are_unix_times(first) and not _SIZE.search(first.name))
+    if is_plausible and len(rows) > FEW_VALUES and is_ordered(first):
+        yield first.name

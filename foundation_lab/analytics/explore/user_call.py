@@ -1,0 +1,60 @@
+"""The user's call, so that a message can show a corrected one that runs as pasted."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from foundation_lab.recording import dataframes
+
+
+class UserCall(NamedTuple):
+    """The name of an analysis, and its first argument."""
+
+    analysis: str = "percentiles"
+    data: Any = None
+
+    @property
+    def frames(self) -> list[Any]:
+        """The dataframe, or all the values of a dict."""
+        return list(self.data.values()) if self.is_dict else [self.data]
+
+    @property
+    def is_dict(self) -> bool:
+        """Whether several runs are compared."""
+        return isinstance(self.data, Mapping)
+
+    @property
+    def is_pandas(self) -> bool:
+        """Whether code should be written for pandas rather than polars."""
+        return all(map(dataframes.is_pandas, self.frames))
+
+    @property
+    def variable(self) -> str:
+        """The caller's name for the data, or ``df`` if it has none.
+
+        A fixed name would silently refer to another dataframe in many notebooks.
+        """
+        frame = sys._getframe()
+        while frame.f_back and frame.f_globals.get("__name__", "").startswith("foundation_lab."):
+            frame = frame.f_back
+        variables = {**frame.f_globals, **frame.f_locals}
+        names = (name for name, value in variables.items() if value is self.data)
+        return next((name for name in names if name[:1].isalpha()), "df")  # not IPython's `_`
+
+    @property
+    def frame_variable(self) -> str:
+        """The name to use for a single dataframe."""
+        return "df" if self.is_dict else self.variable
+
+    def with_arguments(self, arguments: Mapping[str, str]) -> str:
+        """Return the call with keyword arguments, whose values are source code."""
+        keywords = (f"{name}={value}" for name, value in arguments.items())
+        return f"lab.{self.analysis}({', '.join([self.variable, *keywords])})"
+
+
+def literal(value: object) -> str:
+    """Return the source code for a string, a number or a list of them."""
+    return json.dumps(value, ensure_ascii=False, default=str).replace("`", r"\x60")

@@ -1,0 +1,91 @@
+"""Applies the rules for files to the columns of a dataframe.
+
+A file's ambiguous values are refused, and an option settles them. A dataframe has no such options,
+because its owner can convert a column in one line. So its errors carry no remedy, and the caller
+adds one in pandas or polars.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import NamedTuple, NoReturn, Self
+
+import polars as pl
+
+from foundation_lab.tables.parse_options import DateOrder, ParseOptions
+from foundation_lab.tables.table import Table
+from foundation_lab.tables.times.date_texts import read_dates
+
+
+class UnreadableCell(ValueError):
+    """A value in a dataframe that is invalid or ambiguous; `row` is its position."""
+
+    row: int = 0
+
+
+class FrameTable(Table):
+    """A dataframe as a `Table` that raises `UnreadableCell`."""
+
+    @classmethod
+    def of(cls, rows: pl.DataFrame, date_order: DateOrder | None = None) -> Self:
+        """Wrap a dataframe."""
+        return cls(Path(), rows, rows.columns, ParseOptions(date_order=date_order))
+
+    def refuse(self, row: int, message: str) -> NoReturn:
+        """Raise the message without its last clause, which is the remedy for a file."""
+        error = UnreadableCell(message.rpartition("; ")[0] or message)
+        error.row = row
+        raise error
+
+
+class TextDates(NamedTuple):
+    """Dates that were parsed from text, with nulls where the text is null.
+
+    Attributes:
+        instants: The dates in UTC if any text has a time zone, and otherwise without a zone.
+        written: The dates as written, ignoring time zones.
+        is_ambiguous: Whether the day was assumed to come first, although another order fits too.
+    """
+
+    instants: pl.Series
+    written: pl.Series
+    is_ambiguous: bool = False
+
+
+def parse_dates(text: pl.Series) -> TextDates:
+    """Parse a column of text as dates.
+
+    Raises:
+        ValueError: A text is not a date.
+
+    >>> dates = parse_dates(pl.Series(["3/5/2026", None]))
+    >>> dates.instants[0].month, dates.is_ambiguous
+    (5, True)
+    """
+    known, is_ambiguous = text.drop_nulls(), False
+    if known.is_empty():
+        nulls = pl.Series(text.name, dtype=pl.Datetime("us")).clear(len(text))
+        return TextDates(nulls, nulls)
+    try:
+        dates = read_dates(FrameTable.of(known.to_frame()), known)
+    except UnreadableCell as error:
+        try:  # if stating the order is enough, then several orders fit
+            dates, is_ambiguous = read_dates(FrameTable.of(known.to_frame(), "dmy"), known), True
+        except UnreadableCell as second:
+            value = known[max(error.row, second.row)]
+            raise ValueError(
+                f"column {text.name!r} holds {value!r:.100}, which is not a date in a known and "
+                "consistent format; drop that row, or parse the column first"
+            ) from None
+    instants = dates.clock
+    if dates.offset.count():
+        instants = (instants - dates.offset).fill_null(instants).dt.replace_time_zone("UTC")
+    return TextDates(with_gaps_of(text, instants), with_gaps_of(text, dates.clock), is_ambiguous)
+
+
+def with_gaps_of(column: pl.Series, values: pl.Series) -> pl.Series:
+    """Return values that were computed from `column.drop_nulls()` at their original positions."""
+    if column.null_count():
+        positions = column.is_not_null().cum_sum().cast(pl.Int64) - 1
+        values = values.gather(positions.set(column.is_null(), None))
+    return values.alias(column.name)

@@ -1,0 +1,234 @@
+import pickle
+from datetime import timedelta
+
+import numpy as np
+import pandas as pd
+import polars as pl
+import pytest
+
+from foundation_lab import lab
+from foundation_lab.analytics.explore.query import Query
+from tests.analytics.explore.frame_source.saved_files import (
+    COUNT,
+    DATES,
+    EXPECTED,
+    FAILED,
+    MS,
+    SECONDS,
+    STATUS,
+    UNIX,
+    both,
+    followed,
+    loaded,
+    pasted,
+    summary,
+)
+
+PLAIN = {"timestamp": DATES, "latency_ms": MS}
+LOG = PLAIN | {"status": STATUS}
+JMETER = {
+    "timeStamp": UNIX * 1000,
+    "elapsed": MS,
+    "label": "home",
+    "responseCode": 200,
+    "threadName": "1-1",
+    "success": ~FAILED,
+    "Latency": MS // 2,
+}
+LOGS = {
+    "plain": LOG,
+    "JMeter": JMETER,
+    "k6": {
+        "metric_name": ["http_req_duration"] * COUNT + ["vus"] * COUNT,
+        "timestamp": [*UNIX, *UNIX],
+        "metric_value": [*MS, *SECONDS],
+        "expected_response": [*~FAILED, *[None] * COUNT],
+    },
+    "vegeta": {
+        "code": np.where(FAILED, 0, 200),
+        "timestamp": UNIX * 10**9,
+        "latency": MS * 10**6,
+        "bytes_in": 5,
+    },
+    "hey": {
+        "response-time": MS / 1000,
+        "status-code": np.where(FAILED, 404, 200),
+        "offset": SECONDS,
+    },
+    "oha": {"request-start": SECONDS, "request-duration": MS / 1000, "status": STATUS},
+    "Gatling": {
+        "start": UNIX * 1000,
+        "end": UNIX * 1000 + MS,
+        "status": np.where(FAILED, "KO", "OK"),
+    },
+    "nginx": {
+        "time_local": [f"{each:%d/%b/%Y:%H:%M:%S} +0100" for each in DATES],
+        "client": [f"host{each}" for each in MS],
+        "status": np.where(FAILED, 499, 404),
+        "request_time": MS / 1000,
+    },
+    "elapsed clock": {"elapsed_s": SECONDS, "response_ms": MS, "status": STATUS},
+    "time taken": {"ts": UNIX, "Time (s)": MS / 1000, "status": STATUS},
+    "missing status": PLAIN | {"status": np.where(FAILED, None, 200)},
+    "text status": PLAIN | {"status": np.where(FAILED, "reset", "200")},
+    "error message": PLAIN | {"error": np.where(FAILED, "reset", None)},
+    "error or dash": PLAIN | {"error": np.where(FAILED, "reset", "-")},
+    "error flag": PLAIN | {"failed": FAILED},
+    "other outcomes": {
+        "time": SECONDS,
+        "duration_s": MS / 1000,
+        "outcome": np.where(FAILED, "fail", "pass"),
+    },
+    "units in cells": {"Time": DATES, "took": [f"{each}ms" for each in MS], "ok": 1 - FAILED},
+    "decimal commas": LOG | {"latency_ms": [f"{each},0" for each in MS]},
+}
+
+
+@both
+@pytest.mark.parametrize("name", LOGS)
+def test_the_suggested_call_is_right(library, name):
+    result = followed(loaded(library, LOGS[name]))
+    assert summary(result) == EXPECTED
+    assert len(result.cautions) == (name in {"hey", "oha"})
+
+
+@both
+def test_the_suggested_call_keeps_the_arguments_and_groups_by_endpoint(library):
+    log = loaded(library, PLAIN | {"endpoint": ["/a", "/b"] * 30})
+    found = followed(log, start=timedelta(seconds=20), end="1m", q=1).frame.sort("endpoint")
+    assert found["count", "p100"].rows() == [(10, MS[n:30:2].max() / 1000) for n in (10, 11)]
+
+
+@both
+def test_the_suggested_call_fits_every_frame_of_a_dict(library):
+    second = LOG | {"status": np.where(FAILED, "reset", "201")}
+    runs = {"a": loaded(library, LOG), "b": loaded(library, second)}
+    assert followed(runs).frame["error_rate"].to_list() == [0.1, 0.1]
+
+
+@both
+def test_nested_json_is_flattened(library):
+    points = [
+        {"time": str(date), "value": float(ms), "tags": {"status": str(status)}}
+        for date, ms, status in zip(DATES, MS, STATUS, strict=True)
+    ]
+    log = library.DataFrame({"metric": ["http_req_duration"] * COUNT, "data": points})
+    assert summary(followed(log)) == EXPECTED
+
+
+@both
+def test_jmeter_sub_samples_are_not_requests(library):
+    log = loaded(library, JMETER, f"{UNIX[-1] * 1000},5,home-0,200,1-1,True,2\n")
+    assert summary(followed(log)) == EXPECTED
+
+
+@pytest.mark.parametrize("analysis", [lab.percentiles, lab.trends, lab.correlations, lab.anomalies])
+def test_a_log_is_analysed_like_durations_and_outcomes(analysis):
+    ms = np.where(SECONDS > 80, MS * 20, MS)
+    log = pd.DataFrame(LOG | {"latency_ms": ms, "size": ms + SECONDS})
+    usual = log[["timestamp", "size"]].assign(
+        duration=pd.to_timedelta(ms, "ms"), outcome=np.where(FAILED, "error", "ok")
+    )
+    found = pasted(analysis(log).cautions[0], log=log)
+    assert str(found) == str(analysis(usual))
+    assert pickle.loads(pickle.dumps(found)).frame.equals(found.frame)
+
+
+@both
+@pytest.mark.parametrize(
+    "failed",
+    [
+        "bad",
+        pl.col("status") >= 500,
+        FAILED,
+        FAILED * 1,
+        FAILED.tolist(),
+        pl.Series(FAILED),
+        pd.Series(FAILED),
+        lambda log: log["status"] >= 500,
+    ],
+)
+def test_failures_can_be_declared_in_many_forms(library, failed):
+    log = loaded(library, LOG | {"bad": FAILED, "timestamp": DATES[::-1]})
+    assert summary(lab.percentiles(log, failed=failed)) == EXPECTED
+
+
+def test_a_pandas_mask_is_aligned_by_index():
+    log = pd.DataFrame(LOG)
+    assert summary(lab.percentiles(log[::-1], failed=log["status"] >= 500)) == EXPECTED
+
+
+@pytest.mark.parametrize(
+    ("arguments", "error"),
+    [
+        ({"kind": "request"}, ValueError),
+        ({"failed": "status"}, TypeError),
+        ({"failed": True}, TypeError),
+        ({"failed": "absent"}, ValueError),
+        ({"failed": pl.col("absent")}, ValueError),
+        ({"failed": FAILED[1:]}, ValueError),
+        ({"failed": pd.Series(FAILED)[1:]}, ValueError),
+    ],
+)
+def test_invalid_declarations_are_refused(arguments, error):
+    with pytest.raises(error, match=next(iter(arguments))):
+        lab.percentiles(pd.DataFrame(LOG), **arguments)
+
+
+def test_declarations_are_refused_where_they_cannot_apply():
+    with pytest.raises(TypeError, match="kind="):
+        lab.percentiles(lab.run("first_run", until=1), kind="requests")
+    with pytest.raises(TypeError, match="failed="):
+        lab.percentiles(dict.fromkeys("ab", pd.DataFrame(LOG)), failed=FAILED)
+    with pytest.raises(ValueError, match="column="):
+        lab.percentiles(pd.DataFrame({"db_ms": MS, "app_ms": MS}), kind="requests")
+
+
+@pytest.mark.parametrize("columns", [{"elapsed": MS}, JMETER | {"elapsed": MS / 1000}])
+def test_an_unknown_unit_is_not_assumed(columns):
+    result = lab.percentiles(pd.DataFrame(columns), failed=FAILED)
+    assert result.frame["p50"][0] == pytest.approx(np.median(columns["elapsed"][~FAILED]))
+    assert "`elapsed`" in result.cautions[0]
+
+
+def test_negative_latencies_and_null_failures_are_named():
+    log = pl.DataFrame({"latency_s": [-1, 0, 4], "bad": [False, None, False]})
+    result = lab.percentiles(log, failed="bad")
+    assert (summary(result), len(result.cautions)) == ((3, 0, None, 2), 2)
+
+
+@pytest.mark.parametrize(
+    "others",
+    [
+        {"cpu": MS},
+        {"error": MS},
+        {"status": "green"},
+        {"timestamp": SECONDS // 4, "endpoint": ["a", "b"] * 30},
+    ],
+)
+def test_metrics_are_not_mistaken_for_a_log(others):
+    assert not lab.percentiles(pd.DataFrame(PLAIN | others)).cautions
+
+
+@pytest.mark.parametrize("column", ["latency_ms", "value"])
+def test_the_headline_names_the_worst_group_and_the_rows_keep_their_order(column):
+    log = pd.DataFrame({"route": ["/home", "/pay"] * 3, column: [1, 9] * 3})
+    result = lab.percentiles(log, by="route")
+    assert "/pay" in result.headline
+    assert result.frame["p50"].to_list() == [1, 9]
+
+
+def test_whole_group_keys_are_displayed_without_decimals():
+    result = lab.percentiles(pl.DataFrame({"duration": [1], "status": [502.0]}), by="status")
+    assert "502.0" not in result.headline + str(result._card.table.text(100))
+    assert list(lab.plot(result).data[0].y) == ["502"]
+    assert result.frame["status"].dtype == pl.Float64
+
+
+def test_a_query_pickled_without_the_declarations_still_loads():
+    query = Query()
+    for name in ("kind", "failed", "call"):
+        del vars(query)[name]
+    restored = pickle.loads(pickle.dumps(query))
+    assert {restored} == {Query()}
+    assert not restored.is_request_log

@@ -1,0 +1,128 @@
+from datetime import datetime
+
+import numpy as np
+import pandas as pd
+import polars as pl
+import pytest
+
+from foundation_lab import analytics, lab
+from tests.analytics.explore.frame_source.saved_files import (
+    COUNT,
+    DATES,
+    MS,
+    SECONDS,
+    UNIX,
+    both,
+    loaded,
+    pasted,
+)
+
+RAMP = {"mib": 100 + SECONDS}
+TIMES = {
+    "timeStamp": {"timeStamp": UNIX * 1000},
+    "date": {"date": DATES},
+    "any dates": {"seen": DATES},
+    "sent_at": {"host": "a", "sent_at": UNIX, "received_at": UNIX + 1},
+    "first column": {"moment": UNIX},
+    "day numbers": {"timestamp": UNIX / 86_400 + 25_569},
+    "decimal commas": {"time": [f"{each},0" for each in UNIX]},
+    "digits": {"time": [f"{each:%Y%m%d%H%M%S}" for each in DATES]},
+    "two columns": {"Date": "2026-03-05", "Time": [each.time() for each in DATES]},
+    "month names": {"time": [f"{each:%b %d, %Y %I:%M:%S %p}" for each in DATES]},
+    "saved index": {"": range(COUNT), "time": DATES},
+}
+
+
+def trend(frame, **arguments):
+    result = lab.trends(frame, **arguments)
+    ((start, slope),) = result.frame["start", "slope"].rows()
+    start = start.replace(tzinfo=None) if isinstance(start, datetime) else start
+    return start, round(slope, 4), len(result.cautions)
+
+
+@both
+@pytest.mark.parametrize("name", TIMES)
+def test_times_are_recognised_and_not_analysed(library, name):
+    assert trend(loaded(library, TIMES[name] | RAMP)) == (DATES[0], 1, 0)
+
+
+@pytest.mark.parametrize(
+    "times",
+    [
+        {"t": SECONDS},
+        {"Time": SECONDS},
+        {"time_ms": SECONDS * 1000},
+        {"time": [f"{each}s" for each in SECONDS]},
+        {"time": [f"0:{each:%M:%S}" for each in DATES]},
+    ],
+)
+def test_elapsed_times_become_seconds(times):
+    assert trend(pl.DataFrame(times | RAMP)) == (0, 1, 0)
+
+
+@pytest.mark.parametrize("first", [2000, 200_001, 6e8])
+def test_large_seconds_stay_seconds(first):
+    assert trend(pl.DataFrame({"time": first + SECONDS} | RAMP)) == (first, 1, 0)
+
+
+def test_a_named_column_keeps_its_scale_with_a_caution():
+    assert trend(pl.DataFrame({"minute": SECONDS} | RAMP), time="minute") == (0, 1, 1)
+
+
+@pytest.mark.parametrize(
+    "column", [{"rss": UNIX}, {"Time": MS}, {"elapsed": MS}, {"gc_time_ns": UNIX + MS}]
+)
+def test_measurements_are_not_mistaken_for_times(column):
+    assert lab.percentiles(pl.DataFrame(column | RAMP)).frame["series"].to_list() == [
+        *column,
+        "mib",
+    ]
+
+
+@pytest.mark.parametrize(
+    "arguments", [{}, {"column": "time"}, {"column": "time", "kind": "requests"}]
+)
+def test_time_may_be_a_round_trip(arguments):
+    pings = pl.DataFrame({"timestamp": UNIX, "time": MS})
+    assert lab.percentiles(pings, **arguments).frame["p50"].to_list() == [np.median(MS)]
+
+
+def test_recognising_times_neither_splits_nor_drops_the_rows_of_percentiles():
+    frame = pd.DataFrame(
+        {"Date": np.repeat(DATES[:20], 3).astype(str), "host": [*"abc"] * 20} | RAMP
+    )
+    for date in (frame["Date"][0], None, "week 1"):
+        frame.loc[0, "Date"] = date
+        assert lab.percentiles(frame).frame["series", "count"].rows() == [("mib", COUNT)]
+
+
+@both
+@pytest.mark.parametrize("form", ["%m/%d/%Y %H:%M:%S", "%m/%d/%y %I:%M:%S %p"])
+def test_ambiguous_dates_are_day_first_with_a_remedy(library, form):
+    frame = loaded(library, {"timestamp": [f"{each:{form}}" for each in DATES]} | RAMP)
+    assert trend(frame) == (DATES[0].replace(month=5, day=3), 1, 1)
+    assert "`timestamp`" in analytics.conclusion(analytics.trend(frame, "mib")).cautions[-1]
+    assert trend(pasted(lab.trends(frame).cautions[0], frame=frame)) == (DATES[0], 1, 0)
+
+
+@pytest.mark.parametrize("day", ["3/25/2026", "25/3/2026", "25.03.2026"])
+def test_unambiguous_dates_get_no_caution(day):
+    frame = pl.DataFrame({"time": [f"{day} {each:%H:%M:%S}" for each in DATES]} | RAMP)
+    assert trend(frame) == (DATES[0].replace(day=25), 1, 0)
+
+
+@both
+def test_possible_day_numbers_get_a_remedy(library):
+    frame = loaded(library, {"time": 46_086 + SECONDS // 2} | RAMP)
+    assert trend(frame) == (46_086, 2, 1)
+    assert trend(pasted(lab.trends(frame).cautions[0], frame=frame))[0] == DATES[0].replace(hour=0)
+
+
+def test_timestamps_rounded_by_a_spreadsheet_are_named():
+    frame = pl.DataFrame({"timeStamp": [1.7727e12] * COUNT} | RAMP)
+    assert "`timeStamp`" in lab.percentiles(frame).cautions[0]
+
+
+def test_times_of_day_that_pass_midnight_are_refused():
+    with pytest.raises(ValueError, match="00:01"):
+        lab.trends(pl.DataFrame({"time": ["23:59", "00:01"], "mib": [1, 2]}))
