@@ -289,6 +289,10 @@ class Recording:
     @property
     def counts(self) -> dict[str, int]:
         """The number of events of each name, sorted by name."""
+        return dict(self._counts)
+
+    @cached_property
+    def _counts(self) -> dict[str, int]:
         totals: dict[str, int] = {}
         for part in self._parts:
             for name, facts in part.tables.items():
@@ -298,6 +302,10 @@ class Recording:
     @property
     def tables(self) -> dict[str, TableFacts]:
         """Metadata for each event table, such as its row count and units, keyed by event name."""
+        return dict(self._tables)
+
+    @cached_property
+    def _tables(self) -> dict[str, TableFacts]:
         known: dict[str, TableFacts] = {}
         for part in self._parts:
             for name, facts in part.tables.items():
@@ -946,11 +954,11 @@ class Recording:
 
     def _tables_of(self, event: EventName) -> list[str]:
         """Return the tables that hold the events of a name."""
-        names = {name for part in self._parts for name in stored_names(event, part.tables)}
+        names = stored_names(event, self._counts)
         text = str(dotted(event))
         if text in names and class_of_table(text) and not self.facts.is_of_application:
             return [text]  # the prefix sets a model's events apart from those of the code it runs
-        return stored_names(event, names)
+        return names
 
     def _is_split(self, event: EventName) -> bool:
         """Return whether a name has both a built-in table and a custom one."""

@@ -14,7 +14,7 @@ from foundation_lab.analytics.usage.reading import Usage, is_too_large, overview
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.reporting.views.drawing import words
 from foundation_lab.summary.spans import breaker_spans, capacities
-from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.telemetry.pattern import StoredName, resolve
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE
 
 if TYPE_CHECKING:
@@ -263,7 +263,7 @@ def _add_workers(recording: Recording, services: list[Service], windows: Windows
         found: dict[str, Numbers] = {}
         if f"foundation.{event}" in recording.counts:
             needed = sorted({subject, *(name for each in times for name in each.meta.root_names())})
-            for batch in recording.batches(StoredName(event), needed):
+            for batch in recording.batches(StoredName(resolve(event)), needed):
                 names, codes = _coded(batch[subject])
                 columns = (batch.select(each).to_series().to_numpy() for each in times)
                 sums = np.stack([_passed(each, codes, len(names), windows) for each in columns], 1)

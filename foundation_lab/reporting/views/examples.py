@@ -21,7 +21,7 @@ from foundation_lab.recording.traces.call_table import served_calls
 from foundation_lab.recording.traces.routes import OTHER
 from foundation_lab.recording.traces.trees import find_parents, or_null
 from foundation_lab.reporting.views.drawing import Windows
-from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.telemetry.pattern import StoredName, resolve
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -193,7 +193,7 @@ def _with_queues(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     waits = [
         batch.filter(is_own)
         for event in ("backend.served", "server.finished")
-        for batch in recording.batches(StoredName(event), ["sequence", "wait"])
+        for batch in recording.batches(StoredName(resolve(event)), ["sequence", "wait"])
     ]
     in_queues = pl.concat(waits).rename({"wait": "in_queue"})
     with_waits = calls.join(in_queues, on="sequence", how="left")

@@ -11,7 +11,7 @@ import numpy as np
 
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import duration_text, number_text, share_text
-from foundation_lab.recording.metrics.new_rows import NewRows
+from foundation_lab.recording.metrics.new_rows import NewRows, source_of
 from foundation_lab.recording.metrics.rows import Wanted
 from foundation_lab.reporting.views.drawing import Windows, area, stretched
 from foundation_lab.reporting.views.view import View
@@ -96,11 +96,12 @@ class LiveFigure:
         self._last_latencies: Numbers = np.empty(0)
 
         self._rows = NewRows(sim.recorder)
-        self._rows.wanted = {name: Wanted(set(), set()) for name in _EVENTS}
-        self._rows.wanted[_FINISHED] = Wanted({"outcome"}, {"duration"})
+        sources = {name: source_of(StoredName(name)) for name in _EVENTS}
+        self._rows.wanted = {source: Wanted(set(), set()) for source in sources.values()}
+        self._rows.wanted[sources[_FINISHED]] = Wanted({"outcome"}, {"duration"})
         earlier = self._rows.take()
-        started = sum(len(rows.times) for rows in earlier.get(_STARTED, ()))
-        finished = sum(len(rows.times) for rows in earlier.get(_FINISHED, ()))
+        started = sum(len(rows.times) for rows in earlier.get(sources[_STARTED], ()))
+        finished = sum(len(rows.times) for rows in earlier.get(sources[_FINISHED], ()))
         self._earlier_backlog = started - finished
 
     def __enter__(self) -> Self:
@@ -161,7 +162,7 @@ class LiveFigure:
     def _read(self) -> None:
         """Count the events since the last call."""
         count = self._windows.count
-        for name, batches in self._rows.take().items():
+        for (name, _), batches in self._rows.take().items():
             for rows in batches:
                 window = self._windows.of(rows.times)
                 self._counts[name] += np.bincount(window, minlength=count)

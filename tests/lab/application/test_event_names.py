@@ -211,6 +211,24 @@ def test_typo_in_a_model_gives_one_warning(reader, event, where, meant):
     assert len(warned) == 1
 
 
+def test_report_does_not_take_custom_events_for_built_in_ones(tmp_path):
+    with lab.record() as runs, telemetry.span("shop.checkout"):
+        for name in SHORT:
+            telemetry.emit(name, shelf="top")
+    assert runs[0].open_requests().is_empty()
+    lab.report(runs[0], tmp_path / "report.html")
+    assert "shop.checkout" in (tmp_path / "report.html").read_text(encoding="utf-8")
+
+
+def test_aggregates_and_sweeps_include_both_tables():
+    sim = shop(Simulation(keep="aggregates"))
+    sim.run(until=3.75)
+    assert [sim.aggregates.quantile("request.finished", "duration", q) for q in (0, 1)] == [0.25, 7]
+    assert sim.aggregates.quantile("request.finished", "duration", 1, service="shop") == 0.25
+    results = lab.sweep(lambda seed: shop(Simulation(seed)), seeds=1, until=3.75, workers=1)
+    assert results.summary("request.finished")["estimate"].to_list() == [6]
+
+
 def test_watch_refuses_an_application():
     with lab.record() as runs:
         telemetry.emit("shop.opened")
