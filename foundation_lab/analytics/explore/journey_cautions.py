@@ -1,10 +1,11 @@
-"""Caveats for cases where journeys may differ from what the model's author would measure."""
+"""Caveats for cases where journeys or declared work may differ from what the user meant."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
 from foundation_lab.analytics.metrics.end_to_end import leading_streams
+from foundation_lab.analytics.metrics.ledger import ROUNDING
 from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording.excerpt import whole_run
@@ -24,6 +25,9 @@ if TYPE_CHECKING:
 
 def cautions_on_journeys(run: Recording, streams: Sequence[Stream]) -> Iterator[str]:
     """Yield the caveats for a run, given the streams that an analysis shows."""
+    for stream in streams:
+        if stream.kind.is_own:
+            yield from _on_declared_values(stream)
     if obstacle := kinds.obstacle_to_derived_work(run):
         if run.counts.keys() & {queue.Published.event_name, simpy.ProcessChanged.event_name}:
             yield Note("end-to-end latency is not shown", obstacle)
@@ -53,6 +57,23 @@ def doubts_about(run: Recording, streams: Sequence[Stream]) -> dict[str, str]:
         streams = [stream for stream in streams if stream.kind == kinds.JOURNEYS]
     shown = {stream.group for stream in streams if not stream.kind.is_own}
     return {**on_spans, **{name: text for name, text in doubts_of(whole).items() if name in shown}}
+
+
+def _on_declared_values(stream: Stream) -> Iterator[str]:
+    """Yield a caveat for a miscapitalised ``ok``, and for negative durations."""
+    rows, noun = stream.work.ended, f"{code(stream.kind.name)} event"
+    errors = rows["error"].drop_nulls()  # an unknown outcome has become the name of its error
+    if len(errors) and len(misspelt := errors.filter(errors.str.to_lowercase() == "ok")):
+        yield Note(
+            f"the outcome {code(misspelt[0])} counts as an error in "
+            f"{count_text(len(misspelt), noun)}",
+            'write `outcome="ok"`, in lower case',
+        )
+    if negative := int((rows["duration"].to_numpy() < -ROUNDING).sum()):
+        yield Note(
+            f"the duration is negative in {count_text(negative, noun)}",
+            "pass `duration=end - start`, with both times from the same monotonic clock",
+        )
 
 
 def _unfollowed_stores(run: Recording) -> list[str]:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, Self
+from functools import partial
+from types import FunctionType
+from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, cast
 
 from foundation_lab.telemetry.application.caller import CONTEXTS, caller_in
+from foundation_lab.telemetry.application.decorating import in_spans
 from foundation_lab.telemetry.application.listeners import (
     EMITTING,
     MODEL_FINDERS,
@@ -26,12 +29,14 @@ from foundation_lab.telemetry.pattern import OwnName, as_own_name
 from foundation_lab.telemetry.record import split_fields
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Callable, Iterable, Mapping
     from types import TracebackType
 
     from foundation_lab.telemetry.application.real_time_bus import RealTimeBus
     from foundation_lab.telemetry.bus import Telemetry
     from foundation_lab.telemetry.pattern import EventName
+
+_Function = TypeVar("_Function", bound="Callable[..., Any]")
 
 NO_SIMULATION: Final = -1
 """The return value of `emit` when nothing records the event."""
@@ -129,6 +134,11 @@ def span(name: str, /, **fields: Any) -> ApplicationSpan:
     block raises. The closing event carries the `duration` and `outcome`. Analyses treat spans with
     the same name as one stream of requests. If nothing is listening, the span does nothing.
 
+    Use it in ``with`` or ``async with``, or as a decorator that times each call of a function or
+    coroutine function. Spans nest, and `lab.breakdown` splits their time among the inner ones.
+
+    On ``name.exception``, `kind` is the exception's type and `error` is its message.
+
     In a recorded SimPy model, a span measures model time, and declares one entity's time in the
     system. `lab.breakdown` then shows the resources that its process waited for.
 
@@ -141,6 +151,7 @@ def span(name: str, /, **fields: Any) -> ApplicationSpan:
 
     Raises:
         ValueError: If a field has a reserved name, such as ``duration`` or ``time``.
+        TypeError: If it decorates a generator function or a class.
 
     Examples:
         >>> from foundation_lab import lab, telemetry
@@ -153,6 +164,8 @@ def span(name: str, /, **fields: Any) -> ApplicationSpan:
         >>> runs[0].frame("shop.card.declined")["correlation_id"].to_list()
         ['order-17']
     """
+    if isinstance(cast("object", name), FunctionType):
+        raise TypeError('A span needs a name. Write `@telemetry.span("name")`.')
     return ApplicationSpan(name, fields)
 
 
@@ -180,6 +193,22 @@ class ApplicationSpan:
         """
         check_span_fields(fields, allowed=["error"])
         self._later_fields |= fields
+
+    def __call__(self, function: _Function) -> _Function:
+        """Decorate a function. Each call gets a new span, so calls may overlap or recurse."""
+        new_span = partial(ApplicationSpan, self._name, self._fields)
+        return cast("_Function", in_spans(function, self._name, new_span))
+
+    async def __aenter__(self) -> Self:
+        return self.__enter__()
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        self.__exit__(kind, error, traceback)
 
     def __enter__(self) -> Self:
         if not (SIMULATIONS or REAL_TIME_BUSES or MODEL_FINDERS):

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 from foundation_lab.errors import MissingExtra, UnknownName
 from foundation_lab.telemetry.callbacks import start_work
 from foundation_lab.telemetry.events.telemetry import HandlerFailure
-from foundation_lab.telemetry.pattern import dotted, resolve
+from foundation_lab.telemetry.pattern import dotted, full_name
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -227,7 +227,7 @@ class TelemetryService:
         if handler_id in self._batches or self._is_attached(handler_id):
             message = f"a handler with id {handler_id!r} is attached already; detach it first"
             raise ValueError(message)
-        name = resolve(event)
+        name = full_name(event)
         self._batches[handler_id] = (name, handler)
         self._samples.collect(handler_id, name)
         health = self._health[handler_id] = HandlerHealth(handler_id, name)
@@ -269,7 +269,7 @@ class TelemetryService:
     # -- Requests ------------------------------------------------------------------------------
 
     def open_requests(self) -> pl.DataFrame:
-        """Return the requests that have started and not ended; see `Recording.open_requests`."""
+        """Return the requests or spans that are in flight; see `Recording.open_requests`."""
         return self._sim.recording.open_requests()
 
     # -- Called by the simulation --------------------------------------------------------------
