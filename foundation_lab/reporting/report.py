@@ -45,6 +45,7 @@ from foundation_lab.reporting.impact.table import fault_frame
 from foundation_lab.reporting.imported_tables import for_imports
 from foundation_lab.reporting.key_findings import answer, reasons
 from foundation_lab.reporting.key_findings.problems import timed_work
+from foundation_lab.reporting.key_findings.slow_spans import named_spans, with_short_table
 from foundation_lab.reporting.key_findings.work import USUAL_FAILURES
 from foundation_lab.reporting.tables import MAX_ROWS, cell_text, displayed_tables, table_of
 from foundation_lab.reporting.workbook import workbook
@@ -81,6 +82,9 @@ _BYTES_OF_CALL = 1500
 
 _FIRST_ROWS = 12
 """The rows that a table shows at first, outside the appendix; a click shows the others."""
+
+_CHARTED_SPANS = 4
+"""The named spans in the first chart. This leaves room for the stream that failed most."""
 
 _ON_THE_METHOD = {"Sources", "Reach", "Basis"}
 """The headings of those reasons that describe the method, and not what was found."""
@@ -169,7 +173,8 @@ def write_report(
         model function. Otherwise, the baseline is the time before the faults. A report on an import
         opens with the worst incident that `analytics.investigate` finds. Simulations and imports
         also list other problems, such as failures, stuck requests, failed agent sessions, missed
-        objectives and alerts.
+        objectives and alerts. A report on an application names and charts the inner spans that
+        slowed down, or else those in which the slowest requests spend the most time.
 
         **Layout.** The first screen also has the key metrics, and a chart of the degraded streams
         or else of the main kind of work. It is followed by further findings (a line each on
@@ -262,7 +267,7 @@ def render(
     facts = recording.facts
     title = facts.name if title is None else title
     scenario = None if facts.scenario is None else msgspec.json.encode(facts.scenario)
-    opening = answer(evidence, summary)
+    opening = with_short_table(answer(evidence, summary), evidence)
     findings_of_analyses = [
         (heading, card.without_advice().without_cautions_of(opening.card))
         for heading, card in patterns(evidence)
@@ -549,6 +554,8 @@ def _picture(evidence: Evidence, clock: Clock) -> list[Section]:
             return []
     elif work is not None and not streams:
         streams = overview.streams_of_kind(recording, *work)
+    if spans := named_spans(evidence):
+        streams = overview.with_spans_first(recording, spans[:_CHARTED_SPANS], streams)
     if not streams:
         return []
     return [_drawn("overview", overview.overview(recording, streams), evidence, clock)]

@@ -6,6 +6,7 @@ import heapq
 import math
 from collections import Counter
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
@@ -25,10 +26,11 @@ from foundation_lab.analytics.relations import compared_series
 from foundation_lab.analytics.relations.correlation_matrix import compare_all
 from foundation_lab.analytics.relations.dependencies import direct_pairs
 from foundation_lab.analytics.relations.evidence import LATENCIES, Evidence, Series
+from foundation_lab.analytics.relations.inner_spans import main_self_times, with_directions
 from foundation_lab.analytics.relations.origins import count_origins
 from foundation_lab.analytics.relations.pooling import pooled
 from foundation_lab.analytics.relations.ranking import Finding, findings_of
-from foundation_lab.analytics.relations.stream_pairs import compare_streams
+from foundation_lab.analytics.relations.stream_pairs import compare_streams, degraded_streams
 from foundation_lab.analytics.subjects import measures_of
 from foundation_lab.analytics.wording import correlations as wording
 from foundation_lab.analytics.wording.phrases import with_variant
@@ -43,6 +45,7 @@ from foundation_lab.presentation.values import (
     TEXT,
 )
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.declared.span_tree import span_tree
 from foundation_lab.recording.work.kinds import JOURNEYS, PROCESSES, RESOURCE_VISITS, STORE_ITEMS
 
 if TYPE_CHECKING:
@@ -162,7 +165,7 @@ def _of_streams(source: Source, subjects: dict[str, Subject], *, with_metrics: b
     if isinstance(data, Recording) and with_metrics:
         rows = table.with_imported_metrics(rows, data, grid)
 
-    evidence = compare_streams(rows, grid.length, selected=selected, most=most, columns=columns)
+    evidence = _compared(source, {name: subjects[name] for name in kept}, rows, columns, grid)
     origins = {
         name: count_origins(data, one.load_rows(), one.work, is_service=one.label.noun == "call")
         for name in kept
@@ -171,12 +174,38 @@ def _of_streams(source: Source, subjects: dict[str, Subject], *, with_metrics: b
     omitted = evidence.omitted + len(selected.difference(kept)) * len(LATENCIES)
     direct = direct_pairs(data, evidence, lambda name: subjects[name].label.key[0])
     return Examined(
-        replace(evidence, origins=origins, direct=direct, omitted=omitted),
+        replace(evidence, origins=origins, direct={*evidence.direct, *direct}, omitted=omitted),
         {name: subjects[name].label for name in kept if name in selected},
         (grid.edges[:-1] + grid.edges[1:]) / 2,
         grid.length,
         Counter({one.label.name: int(one.work.is_overdue.sum()) for one in source.subjects}),
     )
+
+
+def _compared(
+    source: Source,
+    subjects: dict[str, Subject],
+    rows: pl.DataFrame,
+    columns: Sequence[Series],
+    grid: Grid,
+) -> Evidence:
+    """Compare the streams with all series, and an application's degraded spans with their parts."""
+    selected = {subject.label.name for subject in source.subjects}
+    compare = partial(compare_streams, selected=selected, most=table.MOST_FOR_PAIRS)
+    tree = span_tree(source.data) if isinstance(source.data, Recording) else None
+    if tree is None or not tree.with_children or source.query.column not in {None, "duration"}:
+        return compare(rows, grid.length, columns=columns)
+    spans = {name: str(subject.label.key[0]) for name, subject in subjects.items()}
+    spans = {name: span for name, span in spans.items() if span in tree.callers}
+    degraded = {spans[name] for name in degraded_streams(rows) if name in spans}
+    affected = degraded.union(*(tree.callers[span] for span in degraded)) & tree.with_children
+    inner = [
+        series
+        for name, span in spans.items()
+        if span in affected
+        for series in main_self_times(tree, name, subjects[name].load_rows(), grid, degraded)
+    ]
+    return with_directions(compare(rows, grid.length, columns=[*columns, *inner]), tree, spans)
 
 
 def _grid(source: Source, subjects: Iterable[Subject]) -> Grid:

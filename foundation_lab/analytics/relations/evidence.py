@@ -9,7 +9,7 @@ import numpy as np
 
 from foundation_lab.analytics.floats import DURATION_DIGITS
 from foundation_lab.analytics.named_series import service_series, stream_series
-from foundation_lab.analytics.named_series.grid import METRIC
+from foundation_lab.analytics.named_series.grid import METRIC, SERVICE
 from foundation_lab.analytics.relations.best_lags import FEWEST_PAIRS
 from foundation_lab.analytics.relations.correlation_significance import deviations
 
@@ -70,6 +70,11 @@ class Series(NamedTuple):
         return cls(name, subject, metric, role, unit, values, counts)
 
     @property
+    def is_inner_span(self) -> bool:
+        """Whether it is a span's self time within the spans of its `owner`."""
+        return self.owner is not None and self.role == SERVICE
+
+    @property
     def known(self) -> Numbers:
         """The values without the gaps."""
         return np.asarray(self.values[np.isfinite(self.values)])
@@ -103,6 +108,7 @@ class Evidence:
         direct: The pairs that need no significance test; see `dependencies`.
         relays: The series that only mirror others, such as the latency of a retry.
         omitted: The number of stream metrics that were skipped because there were too many.
+        callers: For each stream of an application's spans, the streams that wait for it.
     """
 
     series: Mapping[str, Series]
@@ -112,6 +118,7 @@ class Evidence:
     direct: Collection[tuple[str, str]] = ()
     relays: Collection[str] = ()
     omitted: int = 0
+    callers: Mapping[str, Collection[str]] = field(default_factory=dict)
 
 
 def level_constant(durations: Numbers) -> Numbers:

@@ -20,7 +20,7 @@ from foundation_lab.analytics.outcomes import Outcome, is_large_correlation
 from foundation_lab.analytics.relations.stream_pairs import SEVERE, is_sustained, is_target
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
 
     from foundation_lab.analytics.relations.evidence import Evidence, Series
 
@@ -134,10 +134,15 @@ def findings_of(runs: Sequence[Evidence], pairs: pl.DataFrame) -> list[Finding]:
         return _among_all_pairs(pairs, series, list(runs[0].relays))
     by_quantity: dict[tuple[str, bool], list[Finding]] = {}
     for target in (series[name] for name in targets):
-        finding = _explain(target, _candidates(target, pairs, series), runs)
+        candidates = _candidates(target, pairs, series)
+        if target.metric != "error_rate" and runs[0].degradations.get(target.name):
+            callers = runs[0].callers.get(target.subject, ())
+            candidates = [link for link in candidates if not _is_effect(link.related, callers)]
+        finding = _explain(target, candidates, runs)
         by_quantity.setdefault((target.subject, target.metric == "error_rate"), []).append(finding)
     best = [min(findings, key=_preference) for findings in by_quantity.values()]
     best = [_before_victims(finding, best, pairs, series) for finding in best]
+    best = [_before_inner_spans(finding, best, runs[0].callers) for finding in best]
     if any(one.is_offered for one in series.values()):
         best = [_with_rejected(finding, pairs, series) for finding in best]
     return sorted(best, key=lambda finding: finding.rank)
@@ -192,6 +197,32 @@ def _before_victims(
         if link.related.name in incident and link.r > 0 and is_large_correlation(link.r)
     ]
     return finding._replace(degradation=max([finding.degradation, *victims]))
+
+
+def _is_effect(related: Series, callers: Collection[str]) -> bool:
+    """Return whether a series is the latency or error rate of a span around the slow one."""
+    return is_target(related) and related.subject in callers
+
+
+def _before_inner_spans(
+    finding: Finding, others: Sequence[Finding], callers: Mapping[str, Collection[str]]
+) -> Finding:
+    """Rank a span just above the inner spans that delayed it, although they degraded more."""
+    cause = next((one.subject for one in finding.related if one.is_inner_span), None)
+    if finding.target is None or cause is None:
+        return finding
+    stream, is_latency = finding.target.subject, finding.target.metric != "error_rate"
+    chain = {cause, *callers.get(cause, ())}
+    inner = [
+        other.degradation
+        for other in others
+        if other.target and stream in callers.get(other.target.subject, ())
+        if finding.degradation or other.target.subject in chain
+        if not (is_latency and other.target.metric == "error_rate")
+    ]
+    size = max([finding.degradation, *inner])
+    # The further out a span is, the more spans it contains, and the higher it ranks.
+    return finding._replace(degradation=size + len(inner) * math.ulp(size)) if size else finding
 
 
 def _with_rejected(finding: Finding, pairs: pl.DataFrame, series: Mapping[str, Series]) -> Finding:
@@ -256,7 +287,8 @@ def _explain(target: Series, candidates: list[Link], runs: Sequence[Evidence]) -
     direct = {first for run in runs for first, second in run.direct if second == target.name}
     candidates = [
         link._replace(outcome=Outcome.FOUND)
-        if link.outcome == Outcome.UNDECIDED and link.related.name in direct
+        if link.related.name in direct
+        and (link.outcome == Outcome.UNDECIDED or link.related.is_inner_span)
         else link
         for link in candidates
     ]
@@ -278,9 +310,12 @@ def _explain(target: Series, candidates: list[Link], runs: Sequence[Evidence]) -
             if link.outcome == Outcome.FOUND and is_large_correlation(link.r)
             if link.related.metric not in _FAILURES or link.related.subject not in counts
         ]
-    links = _likely_causes(target, notable)
-    if columns := offered or [link for link in notable if link.related.owner is not None]:
+    links = _with_inner_spans(_likely_causes(target, notable), notable)
+    owned = [link for link in notable if link.related.owner is not None]
+    if columns := offered or [link for link in owned if not link.related.is_inner_span]:
         links = sorted([*links, *columns], key=lambda link: -abs(link.r))
+    if offered:  # a span's self time says where the time went, but the user asked why
+        links = sorted(links, key=lambda link: link.related.is_inner_span)
     if not links and not origins:
         links = sorted(mirrors or notable, key=lambda link: is_target(link.related))[:1]
     tied = [link for link in notable if links and _are_tied(link, links[0])]
@@ -340,10 +375,19 @@ def _likely_causes(target: Series, links: Sequence[Link]) -> list[Link]:
     return large or sorted(best, key=lambda link: -link.r)[:1]
 
 
+def _with_inner_spans(causes: list[Link], links: Sequence[Link]) -> list[Link]:
+    """If an inner span is a cause, list all that are, by their covariance with the stream."""
+    others = [link for link in causes if not link.related.is_inner_span]
+    if len(others) == len(causes):
+        return causes
+    inner = [link for link in links if link.related.is_inner_span and link.r > 0]
+    return [*sorted(inner, key=lambda link: -link.r * link.related.known.std()), *others]
+
+
 def _are_tied(link: Link, best: Link) -> bool:
     is_alike = (link.related.role, link.related.metric) == (SERVICE, best.related.metric)
     is_as_strong = link.outcome == best.outcome and abs(link.r - best.r) < _TIE
-    return link is not best and is_alike and is_as_strong
+    return link is not best and is_alike and is_as_strong and not best.related.is_inner_span
 
 
 def _obstacle(target: Series) -> Obstacle:

@@ -86,7 +86,13 @@ def compare_streams(
         if one.name not in sizes and one.metric != "in_flight" and one.is_comparable
     ]
     if len(others) > MOST_GROUPS:
-        others.sort(key=lambda series: (not series.is_offered, -series.counts.sum()))
+        others.sort(
+            key=lambda series: (
+                not series.is_offered,
+                not series.is_inner_span,
+                -series.counts.sum(),
+            )
+        )
         others = others[:MOST_GROUPS]
     excess = sorted(targets, key=lambda one: one.subject not in selected)[most:]
     for one in excess:
@@ -94,6 +100,12 @@ def compare_streams(
     pairs = _pairs([one for one in targets if one.name in sizes], others, steps, window)
     omitted = sum(not selected or one.subject in selected for one in excess)
     return Evidence({one.name: one for one in every}, pairs, sizes, omitted=omitted)
+
+
+def degraded_streams(rows: pl.DataFrame) -> set[str]:
+    """Return the streams whose latency or error rate degraded, given a table of series."""
+    every = map(Series.of, rows.partition_by("series"))
+    return {one.subject for one in every if is_target(one) and degradation(one)}
 
 
 def degradation(series: Series) -> float:
@@ -205,7 +217,7 @@ def _at_clear_lags(values: Numbers, found: Lagged, steps: int) -> tuple[Lagged, 
 
 def _repeats(other: Series, target: Series) -> bool:
     """Return whether two series measure the same calls, and have the same values."""
-    if other.unit != target.unit or other.role == METRIC:
+    if other.unit != target.unit or other.role == METRIC or other.is_inner_span:
         return False
     if np.abs(other.counts - target.counts).sum() > _SAME_CALLS * target.counts.sum():
         return False

@@ -98,7 +98,12 @@ def _correlated(finding: Finding, name: str, quantity: str, *, in_model_time: bo
         return (
             f"{name} may correlate {manner} {related} ({strength}, not statistically significant)"
         )
-    return f"{name} correlates {manner} {related} ({strength})"
+    inner_spans = "".join(
+        f" and with {_with_metric([other.related], quantity)} (r = {other.r:.2f})"
+        for other in finding.links[1:2]
+        if other.related.is_inner_span
+    )
+    return f"{name} correlates {manner} {related} ({strength}){inner_spans}"
 
 
 def _traced(finding: Finding, stream: str) -> str:

@@ -25,7 +25,7 @@ from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.dataframes import with_facts_of
 from foundation_lab.recording.entities import items, journeys as entity_journeys, processes
-from foundation_lab.recording.entities.tables import relations_of
+from foundation_lab.recording.entities.tables import once_per_recording, relations_of
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.sessions.labels import noun_for
 from foundation_lab.recording.sessions.table import (
@@ -247,7 +247,7 @@ class Work:
     @property
     def in_seconds(self) -> bool:
         """Whether its times are in seconds. A SimPy model does not state its unit of time."""
-        return not simpy.is_simpy_model(self.recording.counts)
+        return not _is_in_model_time(self.recording)
 
     @property
     def has_outcomes(self) -> bool:
@@ -266,14 +266,7 @@ def work_of(recording: Recording) -> tuple[Work, ...]:
         >>> [work.kind.plural for work in work_of(lab.run("agents_vote", until=15))]
         ['votes', 'agent messages']
     """
-    if recording not in _KINDS_FOUND:
-        kinds = list(_kinds_in(recording))
-        if of_whole_run := kinds_of_whole_run(recording):
-            kinds = [kind for name in of_whole_run for kind in kinds if kind.name == name]
-        elif MESSAGES in kinds and kinds[0] == REQUESTS and _requests_only_publish(recording):
-            kinds.insert(0, kinds.pop(kinds.index(MESSAGES)))
-        _KINDS_FOUND[recording] = kinds
-    return tuple(Work(kind, recording) for kind in _KINDS_FOUND[recording])
+    return tuple(Work(kind, recording) for kind in _kinds_of(recording))
 
 
 def kinds_of_whole_run(period: Recording) -> tuple[str, ...]:
@@ -283,7 +276,7 @@ def kinds_of_whole_run(period: Recording) -> tuple[str, ...]:
 
 def main_work(recording: Recording) -> Work | None:
     """Return the work that a recording stands for; ``None`` if it has no work at all."""
-    return next(iter(work_of(recording)), None)
+    return next((Work(kind, recording) for kind in _kinds_of(recording)), None)
 
 
 def work_named(recording: Recording, name: str) -> Work:
@@ -292,16 +285,16 @@ def work_named(recording: Recording, name: str) -> Work:
     Raises:
         UnknownName: There is no such kind.
     """
-    found = {work.kind.name: work for work in work_of(recording)}
+    found = _kinds_by_name(recording)
     if name in found:
-        return found[name]
+        return Work(found[name], recording)
     if name in KINDS:
         return Work(KINDS[name], recording)
     if name in DERIVED:
         return Work(DERIVED[name], recording)
-    for work in found.values():
-        if name == work.kind.plural:
-            return work
+    for kind in found.values():
+        if name == kind.plural:
+            return Work(kind, recording)
     if name in recording.counts or f"{NAMESPACE}.{name}" in recording.counts:
         raise UnknownName(
             f"{name!r} is an event, but no kind of work: only spans and your own events with a "
@@ -317,8 +310,10 @@ def stream_named(recording: Recording, name: str) -> tuple[Work, str | None]:
     Raises:
         UnknownName: Nothing has that name, or streams of several kinds have it.
     """
+    if name in KINDS or name in _kinds_by_name(recording):
+        return work_named(recording, name), None
     every = work_of(recording)
-    if name in KINDS or any(name in {work.kind.name, work.kind.plural} for work in every):
+    if any(name == work.kind.plural for work in every):
         return work_named(recording, name), None
     if name in DERIVED and recording._in_memory and not recording._in_memory.has_text(name):
         return work_named(recording, name), None  # no stream has it, so none needs to be loaded
@@ -392,7 +387,7 @@ def obstacle_to_derived_work(recording: Recording, kind: Kind = JOURNEYS) -> str
     if recording.facts.files:
         return "they need a simulated run; for imported traces, use analytics.journeys"
     if recording.facts.is_of_application:
-        return "they need a simulated run; lab.percentiles shows the latency of each span"
+        return "they need a simulated run; lab.percentiles and lab.breakdown analyse spans"
     if has_entities(recording) and kind == JOURNEYS and recording.facts.entities is None:
         return "an earlier version made this recording; record the model again"
     if whole_run(recording).facts.whole_run is not None:
@@ -457,9 +452,31 @@ class _Account(NamedTuple):
 
 
 # A `Work` refers to its recording, so keeping one here would keep the recording alive.
-_KINDS_FOUND: Final[WeakKeyDictionary[Recording, list[Kind]]] = WeakKeyDictionary()
 _ROWS_FOUND: Final[WeakKeyDictionary[Recording, dict[Kind, _Rows]]] = WeakKeyDictionary()
 _ACCOUNTS: Final[WeakKeyDictionary[Recording, dict[Kind, _Account]]] = WeakKeyDictionary()
+
+
+@once_per_recording
+def _kinds_of(recording: Recording) -> list[Kind]:
+    kinds = list(_kinds_in(recording))
+    if of_whole_run := kinds_of_whole_run(recording):
+        places = {name: place for place, name in enumerate(of_whole_run)}
+        return sorted(
+            (one for one in kinds if one.name in places), key=lambda one: places[one.name]
+        )
+    if MESSAGES in kinds and kinds[0] == REQUESTS and _requests_only_publish(recording):
+        kinds.insert(0, kinds.pop(kinds.index(MESSAGES)))
+    return kinds
+
+
+@once_per_recording
+def _kinds_by_name(recording: Recording) -> dict[str, Kind]:
+    return {kind.name: kind for kind in _kinds_of(recording)}
+
+
+@once_per_recording
+def _is_in_model_time(recording: Recording) -> bool:
+    return simpy.is_simpy_model(recording.counts)
 
 
 def _names_of_stream(kind: Kind, group: str) -> set[str]:
@@ -622,7 +639,7 @@ def _rows_of(recording: Recording, kind: Kind) -> _Rows:
                 every = every.filter(pl.col("start") >= recording.facts.warm_up - rows.ROUNDING)
         # These columns survive a filter, so that an analysis can still name the work and its unit.
         every = rows.with_core(every).with_columns(work=pl.lit(name))
-        if simpy.is_simpy_model(recording.counts):
+        if _is_in_model_time(recording):
             every = every.with_columns(pl.lit("model").alias(rows.TIME_UNIT))
         has_ended = pl.col("outcome").is_not_null()
         ended = every.filter(has_ended).sort("sequence")

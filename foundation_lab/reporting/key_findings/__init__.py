@@ -2,6 +2,7 @@
 
 The faults in a simulation are known, so `simulated_runs` lists them with their effects. Imported
 telemetry has no such record, so `imported_requests` reports the incidents that a search detected.
+For an application, `slow_spans` adds the inner spans that took the time.
 """
 
 from __future__ import annotations

@@ -30,6 +30,7 @@ from foundation_lab.reporting.key_findings.problems import (
     kinds_in_fault_table,
     problems_of,
 )
+from foundation_lab.reporting.key_findings.slow_spans import slowdowns, span_lines
 from foundation_lab.reporting.key_findings.wording import LISTED, Answer, Line
 from foundation_lab.reporting.key_findings.work import described, errors
 from foundation_lab.summary import bottleneck
@@ -66,7 +67,8 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     defects += ended_twice(run)
     trouble = _lines(problems_of(evidence, summary), run.clock)
     trouble += other_trouble(evidence, summary, kinds_in_fault_table(evidence))
-    remarks = _patterns(evidence)
+    remarks, on_spans = _patterns(evidence), span_lines(evidence)
+    remarks = [*on_spans, *remarks] if slowdowns(evidence) else [*remarks, *on_spans]
     if _is_about_a_model(summary):
         finding, has_backlog = bottleneck.finding(summary, staff_of(run))
         trouble += [finding] if has_backlog else []

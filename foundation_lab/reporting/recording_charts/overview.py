@@ -100,6 +100,19 @@ def streams_of_kind(recording: Recording, kind: Kind, ended: pl.DataFrame) -> li
     ] or [Shown(kind, None, ended)]
 
 
+def with_spans_first(
+    recording: Recording, names: Sequence[str], usual: Sequence[Shown]
+) -> list[Shown]:
+    """Put the latencies of the named spans above the usual panels."""
+    by_name = {stream.kind.name: stream for stream in usual}
+    first = [
+        by_name.get(name) or Shown(work.kind, None, work.timings, has_outcomes=False)
+        for name in names
+        if len((work := work_named(recording, name)).ended)
+    ]
+    return [*first, *(stream for stream in usual if stream.kind.name not in names)]
+
+
 def _spans_of_application(recording: Recording, names: Sequence[str]) -> list[Shown]:
     every = [work_named(recording, name) for name in names]
     failed = {work.kind: int(work.timings["outcome"].ne_missing("ok").sum()) for work in every}

@@ -8,7 +8,7 @@ import polars as pl
 
 from foundation_lab.recording.calls import open_requests
 from foundation_lab.recording.work.declared.span_table import span_table
-from foundation_lab.recording.work.kinds import has_clients
+from foundation_lab.telemetry.events.request import Started
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -20,7 +20,7 @@ def open_requests_or_spans(run: Recording) -> pl.DataFrame:
     A span is part of its parent's request, unless that has ended or has another correlation id.
     """
     of_clients = open_requests(run)
-    if has_clients(run) and not run.facts.is_of_application:
+    if Started.event_name in run.counts and not run.facts.is_of_application:
         return of_clients
     spans = span_table(run).with_row_index()
     requests: list[dict[str, Any]] = []

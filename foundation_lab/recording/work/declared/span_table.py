@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.recording.entities.tables import once_per_recording
-from foundation_lab.recording.work.custom_events import own_rows, own_work_of
+from foundation_lab.recording.work.custom_events import own_work_of
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -34,10 +34,12 @@ def span_table(run: Recording) -> pl.DataFrame:
     """Return a row for each span, in the order of their starts.
 
     `opened`, `start` and `thread` are the sequence number, time and process of the start event.
-    `sequence`, `time`, `duration` and `outcome` describe the end, and are null in an open span.
+    `sequence`, `time`, `duration` and `is_ok` describe the end, and are null in an open span.
     `parent` is the row of the enclosing span, if that was recorded.
     """
-    starts, ends = [pl.DataFrame(schema=_OF_START)], [pl.DataFrame(schema=_OF_END)]
+    no_ends = pl.DataFrame(schema=_OF_END).with_columns(is_ok=False).drop("outcome")
+    starts, ends = [pl.DataFrame(schema=_OF_START)], [no_ends]
+    counts = run.counts
     for name, work in own_work_of(run).items():
         if work.start is None or run.schema(work.start).get("span_id") != pl.String:
             continue
@@ -45,7 +47,11 @@ def span_table(run: Recording) -> pl.DataFrame:
             name=pl.lit(name), opened="sequence", start="time", thread="process"
         )
         starts.append(_with_schema(events, _OF_START))
-        ends.append(_with_schema(own_rows(run, work), _OF_END))
+        for event in (work.end, work.failure):
+            if event is not None and event in counts:
+                rows = _with_schema(run.frame(event), _OF_END)
+                is_ok = (pl.col("outcome").fill_null("ok") == "ok") & (event == work.end)
+                ends.append(rows.with_columns(is_ok=is_ok).drop("outcome"))
 
     # Events that only imitate a span may repeat an id, or name a parent that starts later.
     spans = (
@@ -62,6 +68,8 @@ def span_table(run: Recording) -> pl.DataFrame:
 
 def _with_schema(rows: pl.DataFrame, schema: pl.Schema) -> pl.DataFrame:
     return rows.select(
-        (pl.col(name) if name in rows.columns else pl.lit(None).alias(name)).cast(dtype)
+        (pl.col(name) if name in rows.columns else pl.lit(None).alias(name)).cast(
+            dtype, strict=False
+        )
         for name, dtype in schema.items()
     )

@@ -67,7 +67,7 @@ class SpanTree:
         starts = (spans["time"] - spans["duration"]).fill_null(spans["start"])
         self._starts: list[float] = starts.to_list()
         self._ends: list[float] = spans["time"].fill_null(inf).to_list()
-        self._is_ok: list[bool] = spans["outcome"].eq_missing("ok").to_list()
+        self._is_ok: list[bool] = spans["is_ok"].fill_null(value=False).to_list()
         self._children: dict[int, list[int]] = defaultdict(list)
         self._outermost: dict[str, int] = {}  # rows by id, without recursive calls
         self.callers: dict[str, set[str]] = {name: set() for name in self._names}

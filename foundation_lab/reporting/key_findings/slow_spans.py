@@ -1,0 +1,192 @@
+"""Traces the slow periods of an application to the inner spans that caused them.
+
+`lab.anomalies` and `lab.trends` detect the periods, but list a slow call together with every span
+around it. Comparing the critical paths inside and outside a period shows which one added the time.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import cache
+from typing import TYPE_CHECKING, Final, NamedTuple
+from weakref import WeakKeyDictionary
+
+import polars as pl
+
+from foundation_lab.analytics.explore import api
+from foundation_lab.analytics.relations.inner_spans import self_times
+from foundation_lab.analytics.usage.bottleneck import NEGLIGIBLE
+from foundation_lab.analytics.wording.breakdown import on_largest_span
+from foundation_lab.formatting import duration_text, joined
+from foundation_lab.presentation.prose import code
+from foundation_lab.presentation.values import Formatter
+from foundation_lab.recording.work.custom_events import own_work_of
+from foundation_lab.recording.work.declared.span_tree import span_tree
+from foundation_lab.reporting.key_findings.wording import LISTED, Answer
+from foundation_lab.reporting.key_findings.work import USUAL_FAILURES
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.recording.work.declared.span_tree import SpanTree
+    from foundation_lab.reporting.views.evidence import Evidence
+
+_MOST_TRACED: Final = 20
+"""Only the largest anomalies and trends are traced, since each is compared with every caller."""
+
+
+class Slowdown(NamedTuple):
+    """A period in which some `inner` spans raised the mean latency of an `outer` one.
+
+    `added` is their part of the increase, and `spans` counts the outer spans in the period.
+    """
+
+    inner: tuple[str, ...]
+    outer: str
+    start: float
+    end: float
+    baseline: float
+    value: float
+    added: float
+    spans: int
+
+
+def slowdowns(evidence: Evidence) -> list[Slowdown]:
+    """Return the slowdowns that delayed the outermost spans most. No inner span is repeated."""
+    if evidence not in _FOUND:
+        tree = span_tree(evidence.recording) if evidence.has_inner_spans else None
+        _FOUND[evidence] = [] if tree is None else _merged(list(_traced(evidence, tree)))
+    return _FOUND[evidence]
+
+
+def span_lines(evidence: Evidence) -> list[str]:
+    """Return a clause for each slowdown, or else for where the slowest spans spend their time."""
+    write = Formatter(evidence.recording.clock)
+    return [_clause(each, write) for each in slowdowns(evidence)] or [
+        on_largest_span(stream, duration_text(mean), stage, share)
+        for stream, mean, stage, share in _largest_stages(evidence)
+    ]
+
+
+def named_spans(evidence: Evidence) -> list[str]:
+    """Return the spans that the opening of a report names, with inner ones before their callers."""
+    names = [name for each in slowdowns(evidence) for name in (*each.inner, each.outer)]
+    if evidence.has_inner_spans and not names:
+        names = [name for name, _, _ in _slow_periods(evidence)][:1]
+        names += [name for row in _largest_stages(evidence) for name in (row[2], row[0])]
+    return [name for name in dict.fromkeys(names) if name in own_work_of(evidence.recording)]
+
+
+def with_short_table(opening: Answer, evidence: Evidence) -> Answer:
+    """List only the named and the failing spans, so that their chart fits on the first screen."""
+    if not (named := named_spans(evidence)):
+        return opening
+    every = evidence.analysis(api.percentiles).frame
+    failing = every.filter(every["error_rate"] > USUAL_FAILURES).sort("error_rate", descending=True)
+    names = sorted({*named, *failing["stream"][:LISTED]} & {*every["stream"]})
+    if len(names) in {0, len(every)}:
+        return opening
+    shown = api.percentiles(evidence.recording, stream=names)._card.without_advice()
+    footer = [*shown.footer, f"{len(names)} of {len(every):,} streams"]
+    return opening._replace(card=replace(opening.card, table=shown.table, footer=footer))
+
+
+_FOUND: Final[WeakKeyDictionary[Evidence, list[Slowdown]]] = WeakKeyDictionary()
+
+
+def _clause(slowdown: Slowdown, write: Formatter) -> str:
+    inner, outer = joined([*map(code, slowdown.inner)], " and "), code(slowdown.outer)
+    change = (
+        f"from a mean of {duration_text(slowdown.baseline)} to {duration_text(slowdown.value)} "
+        f"({write.span(slowdown.start, slowdown.end)})"
+    )
+    if 2 * slowdown.added > slowdown.value - slowdown.baseline:
+        return f"{inner} slowed down {outer} {change}"
+    return f"{outer} slowed down {change}; {inner} added {duration_text(slowdown.added)} of that"
+
+
+def _largest_stages(evidence: Evidence) -> list[tuple[str, float, str, float]]:
+    """Return the slowest streams, each with its mean, its largest stage and that stage's share."""
+    if not evidence.has_inner_spans or evidence.breakdown is None:
+        return []
+    largest = pl.col("stage", "slowest_share").get(pl.col("slowest").arg_max())
+    streams = evidence.breakdown.frame.group_by("stream", maintain_order=True)
+    return streams.agg(pl.sum("slowest"), largest).head(LISTED).rows()
+
+
+def _slow_periods(evidence: Evidence) -> Iterator[tuple[str, float, float]]:
+    """Yield each stream with a period in which it degraded. Anomalies have the more exact times."""
+    has_risen = (pl.col("outcome") == "found") & (pl.col("value") > pl.col("baseline"))
+    anomalies, trends = (
+        evidence.analysis(analyse).frame.filter(has_risen).head(_MOST_TRACED)
+        for analyse in (api.anomalies, api.trends)
+    )
+    yield from anomalies["stream", "start", "end"].iter_rows()
+    for stream, start, end, shape in trends["stream", "start", "end", "shape"].iter_rows():
+        if stream not in anomalies["stream"]:
+            yield stream, (start + end) / 2 if shape == "gradual" else start, end
+
+
+def _traced(evidence: Evidence, tree: SpanTree) -> Iterator[Slowdown]:
+    """Yield a slowdown for each slow period and each outermost span that it notably delayed."""
+    run, counts = evidence.recording, evidence.recording.counts
+    times_of = cache(lambda name: self_times(tree, run.work(name)))
+    # A single span around the whole program has no baseline, so its children take its place.
+    repeated = {name for name in own_work_of(run) if counts.get(f"{name}.start", 0) > 1}
+    tops = [name for name, callers in tree.callers.items() if repeated.isdisjoint(callers)]
+    roots = repeated & {*tree.roots, *tops}
+    for stream, start, end in _slow_periods(evidence):
+        if stream not in tree.callers:
+            continue
+        if (own := _compared(*times_of(stream), start, end)) is None:
+            continue
+        inner = max(own.added, key=own.added.__getitem__)
+        if own.added[inner] < NEGLIGIBLE * own.baseline:
+            continue  # only its error rate rose
+        for outer in sorted(roots & tree.callers[inner]):
+            change = _compared(*times_of(outer), start, end)
+            if change is None:
+                continue
+            added = change.added.get(inner, 0)
+            if min(added, change.value - change.baseline) > NEGLIGIBLE * change.baseline:
+                means = change.baseline, change.value
+                yield Slowdown((inner,), outer, start, end, *means, added, change.spans)
+
+
+class _Change(NamedTuple):
+    """The mean latency outside and inside a period, and each stage's part of the difference."""
+
+    baseline: float
+    value: float
+    added: dict[str, float]
+    spans: int
+
+
+def _compared(spans: pl.DataFrame, steps: pl.DataFrame, start: float, end: float) -> _Change | None:
+    is_inside, time = pl.col("start").is_between(start, end), pl.col("self_time")
+    count = len(spans.filter(is_inside))
+    if steps.is_empty() or count in {0, len(spans)}:
+        return None
+    means = steps.group_by("stage", maintain_order=True).agg(
+        baseline=time.filter(~is_inside).sum() / (len(spans) - count),
+        value=time.filter(is_inside).sum() / count,
+    )
+    added = {stage: value - baseline for stage, baseline, value in means.iter_rows()}
+    return _Change(float(means["baseline"].sum()), float(means["value"].sum()), added, count)
+
+
+def _merged(found: list[Slowdown]) -> list[Slowdown]:
+    """Join the spans that delayed a caller together, such as a query and the wait for its pool."""
+    kept: list[Slowdown] = []
+    for new in sorted(found, key=lambda each: -each.added * each.spans):
+        if any(new.inner[0] in old.inner for old in kept):
+            continue
+        for place, old in enumerate(kept):
+            if old.outer == new.outer and new.start < old.end and old.start < new.end:
+                if len(old.inner) < LISTED:
+                    added = old.added + new.added * new.spans / old.spans
+                    kept[place] = old._replace(inner=old.inner + new.inner, added=added)
+                break
+        else:
+            kept.append(new)
+    return kept[:LISTED]
