@@ -23,6 +23,7 @@ from foundation_lab.analytics.named_series.service_series import series_of_servi
 from foundation_lab.analytics.named_series.stream_series import RATE
 from foundation_lab.analytics.outcomes import Outcome
 from foundation_lab.analytics.relations import compared_series
+from foundation_lab.analytics.relations.best_lags import FEWEST_PAIRS
 from foundation_lab.analytics.relations.correlation_matrix import compare_all
 from foundation_lab.analytics.relations.dependencies import direct_pairs
 from foundation_lab.analytics.relations.evidence import LATENCIES, Evidence, Series
@@ -295,7 +296,7 @@ def _cautions(runs: Sequence[Examined], first: Finding, *, is_sweep: bool) -> It
         yield wording.on_omitted(omitted)
     offered = {name for run in runs for name, one in run.evidence.series.items() if one.is_offered}
     if unpaired := offered.difference(*(run.evidence.pairs["first"] for run in runs)):
-        yield wording.on_unpaired(sorted(unpaired))
+        yield wording.on_unpaired(sorted(unpaired), FEWEST_PAIRS)
     if first.outcome == Outcome.UNDECIDED:
         yield wording.on_doubt(is_sweep=is_sweep)
 

@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.relations.best_lags import FEWEST_PAIRS
 from foundation_lab.analytics.wording.phrases import metric_name
 from foundation_lab.formatting import count_text, first_few, joined, share_text, window_text
 from foundation_lab.presentation.prose import Note, code, plain
@@ -60,11 +59,11 @@ def on_omitted(count: int) -> str:
     return f"{count_text(count, 'stream metric')} that degraded least could not be compared"
 
 
-def on_unpaired(names: Sequence[str]) -> str:
+def on_unpaired(names: Sequence[str], windows: int) -> str:
     """Return the caveat for offered series that could not be compared with any stream."""
     return (
         f"{first_few(map(code, names), 3)} could not be tested: a series and a stream must both "
-        f"vary, and have values in at least {FEWEST_PAIRS} common windows"
+        f"vary, and have values in at least {windows} common windows"
     )
 
 
