@@ -49,7 +49,7 @@ def time_heading(table: Table) -> str:
         if is_label and not named:
             return dated_heading(table) or _timestamp_heading(table) or candidate
         return candidate
-    if ticks_per_second(numbers) or (named and _count_time(numbers)):
+    if ticks_per_second(numbers) or (named and count_time(numbers)):
         return candidate
     if not named and ELAPSED.fullmatch(candidate.strip()):
         # A date in each row tells the time better, but one that lasts for many rows is a label.
@@ -58,7 +58,7 @@ def time_heading(table: Table) -> str:
         return dated if dated and is_finer else candidate
     if found := dated_heading(table) or named or _timestamp_heading(table):
         return found
-    if _count_time(numbers):
+    if count_time(numbers):
         return candidate
     raise InvalidFile(
         f"{table.path}: no column with times; the numbers in the first one, {candidate!r}, rise "
@@ -101,7 +101,7 @@ def numbers_in(column: pl.Series) -> np.ndarray | None:
     return numbers if len(numbers) > _MOSTLY * len(column) else None
 
 
-def _count_time(numbers: np.ndarray) -> bool:
+def count_time(numbers: np.ndarray) -> bool:
     """Return whether numbers are mostly in order, or else are the times of regular samples."""
     return mostly_ordered(numbers) or _are_regular(numbers)
 

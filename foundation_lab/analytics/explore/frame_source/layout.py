@@ -9,8 +9,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.analytics.explore.frame_source.time_choice import is_unnamed
-from foundation_lab.analytics.explore.frame_source.time_values import are_unix_times
+from foundation_lab.analytics.explore.frame_source.time_choice import holds_instants, is_unnamed
 from foundation_lab.analytics.explore.query import Query
 from foundation_lab.analytics.explore.user_call import literal
 from foundation_lab.formatting import first_few
@@ -39,7 +38,7 @@ def cautions_on_header(rows: pl.DataFrame) -> list[str]:
     unnamed = [column for column in rows if is_unnamed(column.name)]
     blank = [each for each in unnamed if each.name.startswith(("Unnamed", "_duplicated"))]
     has_title = len(unnamed) >= rows.width - 1 and any(each.dtype == pl.String for each in blank)
-    if not (has_title or (len(unnamed) > 1 and any(map(are_unix_times, unnamed)))):
+    if not (has_title or (len(unnamed) > 1 and any(map(holds_instants, unnamed)))):
         return []
     statement = "the dataframe has no column names, so its latency and status columns are unknown"
     return [Note(statement, "name the columns, or pass `lab.read(path)` instead of the dataframe")]
@@ -88,7 +87,8 @@ def find_totals(rows: pl.DataFrame, groups: Sequence[str]) -> tuple[list[int], l
     body = rows.head(min(labelled, default=len(rows) - 1))
     if len(body) <= 1:
         return [], []
-    totals, cautions = [], []
+    totals: list[int] = []
+    cautions: list[str] = []
     for row, column in labelled.items():
         among_times = body[column.name].str.contains(r"^\s*\d").all()
         has_gap = any(each[row] is None and not body[each.name].null_count() for each in rows)

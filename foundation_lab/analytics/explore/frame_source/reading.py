@@ -156,8 +156,8 @@ class _Reader:
         if self.query.is_request_log:
             self._select_requests()
         self.time = choose_time(self.rows, self.frame, self.query)
+        self._parse_numbers()
         if not self.is_recorded:
-            self._parse_numbers()
             self._drop_totals()
         if self.query.is_request_log:
             self._read_latency()
@@ -195,8 +195,8 @@ class _Reader:
         others = [name for name in self.rows.columns if name not in taken]
         self.rows, cautions = with_numbers(self.rows, needed, others if are_all_used else ())
         self.cautions += cautions
-        if not are_all_used:  # other measurements must not be mistaken for labels
-            self.rows = self.rows if self.is_work else with_numbers(self.rows, (), others)[0]
+        if not (are_all_used or self.is_work):  # other measurements must not become labels
+            self.rows = with_numbers(self.rows, (), others)[0]
 
     def _drop_totals(self) -> None:
         totals, cautions = layout.find_totals(self.rows, self.query.groups)
@@ -238,11 +238,13 @@ class _Reader:
             self.cautions.append(f"excluded {rows}")
         if about_of(self.frame) is None and dataframes.backdrop_of(self.frame) is None:
             self.cautions += cautions
-        if times.null_count() or not times.equals(self.rows[name], check_dtypes=True):
-            columns = [times]
-            if self.is_work and query.time == name == "time" and "start" in self.rows.columns:
-                starts = parse_times(self.rows, "start", query.call, keeps_scale=keeps_scale)
-                columns.append(starts.values)
+        columns = [times]
+        has_starts = "start" in self.rows.columns and self.rows["start"].count()
+        if self.is_work and query.time == name == "time" and has_starts:
+            starts = parse_times(self.rows, "start", query.call, keeps_scale=keeps_scale)
+            columns.append(starts.values)
+        are_same = all(each.equals(self.rows[each.name], check_dtypes=True) for each in columns)
+        if times.null_count() or not are_same:
             self.rows = self.rows.with_columns(columns).drop_nulls(name)
 
     def _ignore_time(self, name: str, remedy: str) -> None:

@@ -15,9 +15,8 @@ from foundation_lab.analytics.explore.frame_source.time_values import (
     parse_times,
 )
 from foundation_lab.analytics.explore.query import Query
-from foundation_lab.analytics.explore.user_call import literal
 from foundation_lab.analytics.frames import holds_seconds
-from foundation_lab.formatting import count_text, first_few
+from foundation_lab.formatting import count_text, first_few, joined
 from foundation_lab.presentation.prose import Note, code
 from foundation_lab.recording import dataframes
 from foundation_lab.tables.frame_table import FrameTable, UnreadableCell, with_gaps_of
@@ -93,7 +92,11 @@ def latency_columns(rows: pl.DataFrame) -> list[str]:
 
 
 def only_requests(rows: pl.DataFrame) -> tuple[pl.DataFrame, list[str]]:
-    """Drop the rows for a tool's other metrics, as in k6's output, and return a note on that."""
+    """Drop the rows for k6's other metrics or Gatling's users, and return a note on that."""
+    first = rows.to_series(0)
+    if first.dtype == pl.String and "REQUEST" in first and "USER" in first:
+        note = f"requests are the rows whose {code(first.name)} is `REQUEST`"
+        return rows.filter(first == "REQUEST"), [note]
     dialect, roles = roles_in(rows)
     heading, _, values = dialect.rows.partition("=")
     name = find(rows.columns, [heading])
@@ -145,7 +148,7 @@ def latency_of(rows: pl.DataFrame, frame: object, query: Query) -> Latency:
     if holds_seconds(rows, frame, names[0]):
         latency = latency._replace(is_seconds=True)
     if not latency.is_seconds:
-        latency = latency._replace(cautions=(_on_unknown_unit(names[0], query),))
+        latency = latency._replace(cautions=(_on_unknown_unit(names[0]),))
     values = latency.values.fill_nan(None)
     is_invalid = ((values < 0) | values.is_infinite()).fill_null(value=False)
     if count := int(is_invalid.sum()):  # servers log -1 if they could not measure a time
@@ -205,13 +208,12 @@ def _from_numbers(rows: pl.DataFrame, name: str) -> Latency:
     return Latency(values, unit is not None, (name,), tuple(notes))
 
 
-def _on_unknown_unit(name: str, query: Query) -> str:
+def _on_unknown_unit(name: str) -> str:
     """Return the caution for a latency column whose name and type state no unit."""
-    frame, names = query.call.frame_variable, literal({name: f"{name}_ms"})
-    renaming = f"{frame}.rename({'columns=' * query.call.is_pandas}{names})"
+    names = joined([code(f"{name}_{unit}") for unit in ("s", "ms", "us", "ns")], " or ")
     return Note(
         f"the unit of {code(name)} is unknown, so latency is shown without one",
-        f"end its name with `_s`, `_ms`, `_us` or `_ns`, as in {code(renaming)}",
+        f"to state it, rename the column to {names}",
     )
 
 

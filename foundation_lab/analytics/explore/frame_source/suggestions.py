@@ -67,7 +67,8 @@ def suggested_call(rows: pl.DataFrame, query: Query, time: str | None) -> str | 
     failed = _failure_condition(rows, query.call)
     operation = roles.get("operation") or find(rows.columns, ["label", "name", "request_name"])
     # Metrics by endpoint have a row per endpoint at each time, whereas requests arrive singly.
-    are_single = "operation" in roles and time in rows and 2 * rows[time].n_unique() > len(rows)
+    instants = rows[time].n_unique() if time and time in rows else 0
+    are_single = "operation" in roles and 2 * instants > len(rows)
     if not (failed or (not is_work and is_named and (dialect.marks or are_single))):
         return None
 
@@ -150,7 +151,8 @@ def _successes(values: pl.Series, role: str, limit: int) -> list[Any] | None:
         value: SUCCESS.get(text) if role == "success" else _is_success(text, limit)
         for value, text in texts.items()
     }
-    is_understood = any(verdict is not None for verdict in verdicts.values())
+    # Beside a known success, an unknown text is an error. Without one, it may be the success.
+    is_understood = any(verdicts.values()) or set(verdicts.values()) == {False}
     return [value for value, verdict in verdicts.items() if verdict] if is_understood else None
 
 

@@ -51,7 +51,9 @@ def with_numbers(
         if text.name in with_units:
             numbers = text.str.extract(_PERCENTAGE).cast(pl.Float64)
             columns += [numbers] * (numbers.count() == text.str.contains(r"\d").sum())
-        elif is_mostly_numeric(text) and (text.name in needed or _is_measurement(text)):
+        elif text.name in needed and _present(text).is_empty():
+            columns.append(text.cast(pl.Float64, strict=False))
+        elif _is_mostly_numeric(text) and (text.name in needed or _is_measurement(text)):
             try:
                 columns.append(parse_numbers(rows, text))
                 cautions += on_bad_cells(text, columns[-1])
@@ -62,7 +64,7 @@ def with_numbers(
     return rows.with_columns(columns) if columns else rows, cautions
 
 
-def is_mostly_numeric(text: pl.Series) -> bool:
+def _is_mostly_numeric(text: pl.Series) -> bool:
     """Return whether most values in a column of text are numbers."""
     sample = _present(text.gather_every(len(text) // SAMPLE + 1))
     return 2 * _are_numbers(sample).sum() > len(sample)

@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
+import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.explore.frame_source.request_logs import roles_in
@@ -23,6 +24,7 @@ from foundation_lab.tables.roles.columns import find, letters
 from foundation_lab.tables.roles.time_columns import (
     ELAPSED,
     TIME_HEADINGS,
+    count_time,
     dated_heading,
     numbers_in,
 )
@@ -36,6 +38,9 @@ _INSTANT: Final = re.compile(
 )
 _SIZE: Final = re.compile(r"(?i)byte|size|mem|rss|heap|disk|used|free|total|count")
 """Names of quantities that often lie between 1 and 2 billion and grow, as Unix times do."""
+
+_NARROW: Final = 1e-3
+"""Timestamps within three weeks differ by less than this fraction, and measurements by more."""
 
 _UNNAMED: Final = re.compile(r"|[\d.]+|column_\d+|Unnamed: \d+|.*_duplicated_\d+")
 
@@ -57,20 +62,24 @@ def choose_time(rows: pl.DataFrame, frame: object, query: Query) -> TimeChoice |
             return TimeChoice(better)
         is_latency = query.is_request_log and stated == query.column
         return None if is_latency else TimeChoice(stated, is_stated=True)
-    if rows.width == 1:
+    flat = pl.DataFrame([column for column in rows if not column.dtype.is_nested()])
+    if flat.width <= 1:
         return None
-    names = (name for name in _candidates(rows) if name not in {query.column, *query.groups})
+    names = (name for name in _candidates(flat) if name not in {query.column, *query.groups})
     return next((TimeChoice(name) for name in names if name is not None), None)
 
 
 def holds_instants(column: pl.Series) -> bool:
     """Return whether both the name and the values of a column suggest Unix timestamps."""
-    is_named = is_unnamed(column.name) or _INSTANT.search(" ".join(words(column.name)))
-    if not (is_named and are_unix_times(column)):
+    is_named = _INSTANT.search(" ".join(words(column.name))) and not _SIZE.search(column.name)
+    if not ((is_named or is_unnamed(column.name)) and are_unix_times(column)):
         return False
+    numbers = column.cast(pl.Float64, strict=False).drop_nans().drop_nulls().to_numpy()
+    low, high = np.quantile(numbers, [0.25, 0.75])
+    if not is_named:
+        return bool(high - low < _NARROW * high)
     # `gc_time_ns` may be 1.5e9 too, but in its own unit that is no date.
-    numbers = numbers_in(column)
-    return numbers is not None and ((named_unit(column.name) or 1) * numbers.max() > SINCE_2001)
+    return bool((named_unit(column.name) or 1) * high > SINCE_2001)
 
 
 def is_unnamed(name: str) -> bool:
@@ -90,7 +99,10 @@ def _instead_of(rows: pl.DataFrame, stated: str, query: Query) -> str | None:
     other = find(rows.drop(stated).columns, TIME_HEADINGS)
     if other is None or query.column == stated:
         return other
-    is_clock = is_ordered(rows[stated]) or is_ordered(rows.sort(other, stated)[stated])
+    numbers = numbers_in(rows[stated])
+    is_clock = (
+        numbers is None or count_time(numbers) or is_ordered(rows.sort(other, stated)[stated])
+    )
     return None if is_clock or are_unix_times(rows[stated]) else other
 
 
@@ -113,5 +125,5 @@ def _candidates(rows: pl.DataFrame) -> Iterator[str | None]:
     stem = " ".join(word for word in words(first.name) if named_unit(word) is None)
     is_named = ELAPSED.fullmatch(stem or first.name.strip()) or stem in {"time", "timestamp"}
     is_plausible = is_named or (are_unix_times(first) and not _SIZE.search(first.name))
-    if is_plausible and len(rows) > FEW_VALUES and is_ordered(first):
+    if is_plausible and first.n_unique() > FEW_VALUES and is_ordered(first):
         yield first.name

@@ -19,6 +19,7 @@ from foundation_lab.tables.times.durations import read_durations
 from foundation_lab.tables.times.number_times import (
     LARGEST_SPREAD,
     SMALLEST_DATE_WITH_DAY,
+    USUAL_STEPS,
     YEAR_1970,
     may_be_days,
     seconds_of,
@@ -118,19 +119,36 @@ def _from_numbers(column: pl.Series, call: UserCall, *, keeps_scale: bool) -> Pa
         numbers = known.alias("timestamp") if is_unix and keeps_scale else known
         seconds, is_dated, is_local = seconds_of(FrameTable.of(known.to_frame()), numbers, 1)
     except UnreadableCell:  # numbers with several meanings are seconds
-        return ParsedTimes(column, (_on_day_numbers(known, call),) * may_be_days(known))
+        return ParsedTimes(column, (_on_day_numbers(known, call),) * _resemble_days(known))
     # Other large numbers, such as 200001 or 5e8, are more often a simulation's seconds than dates.
     is_calendar = is_local and (may_be_days(known) or known[0] >= SMALLEST_DATE_WITH_DAY)
     if is_dated and (is_unix or is_calendar or not keeps_scale):
         dtype = pl.Datetime("us", None if is_local else "UTC")
         dates = (seconds * _MICROSECONDS).round().cast(pl.Int64).cast(dtype)
-        return ParsedTimes(with_gaps_of(column, dates), _on_rounding(known) if is_unix else ())
+        cautions = _on_rounding(known) if is_unix else ()
+        if column.name == "time" and may_be_days(known):  # that name usually means seconds
+            statement = "`time` was read as spreadsheet day numbers"
+            cautions = (Note(statement, "if it holds seconds, convert it to timedeltas"),)
+        return ParsedTimes(with_gaps_of(column, dates), cautions)
     if not keeps_scale:
         return ParsedTimes(with_gaps_of(column, seconds))
     if is_dated or call.analysis == "percentiles" or (seconds == known).all():
         return ParsedTimes(column)
     statement = f"times are labelled as seconds, but are in the unit of {code(column.name)}"
     return ParsedTimes(column, (Note(statement, "convert it to seconds or timedeltas"),))
+
+
+def _resemble_days(numbers: pl.Series) -> bool:
+    """Return whether numbers that fit both seconds and day numbers deserve a caution.
+
+    Any simulation's `time` passes through this range in its first day. As days, its rows must
+    therefore also have the spacing of a calendar, or be as dense as those of a log.
+    """
+    if not may_be_days(numbers):
+        return False
+    steps = numbers.unique().sort().diff().drop_nulls()
+    are_usual = steps.is_in([*map(float, USUAL_STEPS)]) | (steps < min(USUAL_STEPS))
+    return numbers.name != "time" or 2 * are_usual.sum() > len(steps)
 
 
 def _on_rounding(stamps: pl.Series) -> tuple[str, ...]:

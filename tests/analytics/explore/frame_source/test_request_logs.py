@@ -117,6 +117,17 @@ def test_nested_json_is_flattened(library):
 
 
 @both
+def test_gatling_users_are_not_requests(library):
+    log = loaded(library, {"type": "REQUEST"} | LOGS["Gatling"], f"USER,{UNIX[0] * 1000},,\n")
+    assert summary(followed(log)) == EXPECTED
+
+
+def test_no_condition_is_suggested_for_an_unknown_word_for_success():
+    log = pd.DataFrame({"duration": MS, "status": np.where(FAILED, "failed", "done")})
+    assert "lab.percentiles" not in lab.percentiles(log).cautions[0]
+
+
+@both
 def test_jmeter_sub_samples_are_not_requests(library):
     log = loaded(library, JMETER, f"{UNIX[-1] * 1000},5,home-0,200,1-1,True,2\n")
     assert summary(followed(log)) == EXPECTED

@@ -29,6 +29,7 @@ TIMES = {
     "digits": {"time": [f"{each:%Y%m%d%H%M%S}" for each in DATES]},
     "two columns": {"Date": "2026-03-05", "Time": [each.time() for each in DATES]},
     "month names": {"time": [f"{each:%b %d, %Y %I:%M:%S %p}" for each in DATES]},
+    "no colons": {"time": [f"{each:%Y/%m/%d %H%M%S}" for each in DATES]},
     "saved index": {"": range(COUNT), "time": DATES},
 }
 
@@ -60,9 +61,19 @@ def test_elapsed_times_become_seconds(times):
     assert trend(pl.DataFrame(times | RAMP)) == (0, 1, 0)
 
 
-@pytest.mark.parametrize("first", [2000, 200_001, 6e8])
+@pytest.mark.parametrize("first", [2000, 36_000, 200_001, 6e8])
 def test_large_seconds_stay_seconds(first):
     assert trend(pl.DataFrame({"time": first + SECONDS} | RAMP)) == (first, 1, 0)
+
+
+def test_starts_are_parsed_even_if_the_ends_are_already_dates():
+    ends = pd.to_datetime(UNIX + 1, unit="s", utc=True)
+    assert (
+        lab.trends(pd.DataFrame({"start": UNIX, "time": ends, "duration": 1}))
+        .frame["start"][0]
+        .timestamp()
+        == UNIX[0]
+    )
 
 
 def test_a_named_column_keeps_its_scale_with_a_caution():
@@ -70,7 +81,16 @@ def test_a_named_column_keeps_its_scale_with_a_caution():
 
 
 @pytest.mark.parametrize(
-    "column", [{"rss": UNIX}, {"Time": MS}, {"elapsed": MS}, {"gc_time_ns": UNIX + MS}]
+    "column",
+    [
+        {"rss": UNIX},
+        {"bytes_sent": UNIX},
+        {"days": 3},
+        {"0": UNIX + MS * 10**6},
+        {"Time": MS},
+        {"elapsed": MS},
+        {"gc_time_ns": UNIX + MS},
+    ],
 )
 def test_measurements_are_not_mistaken_for_times(column):
     assert lab.percentiles(pl.DataFrame(column | RAMP)).frame["series"].to_list() == [
