@@ -25,7 +25,8 @@ EXPECTED = pytest.approx((COUNT, 0.1, 54 / 118, np.median(MS[~FAILED]) / 1000), 
 
 def loaded(library, columns, below="", **options):
     text = pd.DataFrame(columns).to_csv(index=False, lineterminator="\n", **options)
-    return library.read_csv(io.BytesIO((text + below).encode()))
+    inference = {"infer_schema_length": None} if library is pl else {}
+    return library.read_csv(io.BytesIO((text + below).encode()), **inference)
 
 
 def summary(result):
