@@ -83,6 +83,12 @@ def _spans_of_application(
     remedy = 'Wrap each request, and the calls inside it, in `with telemetry.span("name"):`.'
     if not spans:
         raise ValueError(f"This recording has no spans to break down. {remedy}")
+    # A field such as `service` splits a span into streams, which its name selects together.
+    names = [
+        each
+        for name in names
+        for each in [key for key, one in spans.items() if one.kind.name == name] or [name]
+    ]
     for name in names:
         if name not in streams:
             raise UnknownName.among("stream", name, list(spans))

@@ -27,7 +27,11 @@ from foundation_lab.analytics.relations.best_lags import FEWEST_PAIRS
 from foundation_lab.analytics.relations.correlation_matrix import compare_all
 from foundation_lab.analytics.relations.dependencies import direct_pairs
 from foundation_lab.analytics.relations.evidence import LATENCIES, Evidence, Series
-from foundation_lab.analytics.relations.inner_spans import main_self_times, with_directions
+from foundation_lab.analytics.relations.inner_spans import (
+    main_self_times,
+    span_names,
+    with_directions,
+)
 from foundation_lab.analytics.relations.origins import count_origins
 from foundation_lab.analytics.relations.pooling import pooled
 from foundation_lab.analytics.relations.ranking import Finding, findings_of
@@ -196,7 +200,8 @@ def _compared(
     tree = span_tree(source.data) if isinstance(source.data, Recording) else None
     if tree is None or not tree.with_children or source.query.column not in {None, "duration"}:
         return compare(rows, grid.length, columns=columns)
-    spans = {name: str(subject.label.key[0]) for name, subject in subjects.items()}
+    span_of = span_names(source.data)
+    spans = {name: span_of.get(str(one.label.key[0]), "") for name, one in subjects.items()}
     spans = {name: span for name, span in spans.items() if span in tree.callers}
     degraded = {spans[name] for name in degraded_streams(rows) if name in spans}
     affected = degraded.union(*(tree.callers[span] for span in degraded)) & tree.with_children

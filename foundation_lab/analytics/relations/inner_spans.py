@@ -14,9 +14,11 @@ from typing import TYPE_CHECKING
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.metrics.streams import streams_of
 from foundation_lab.analytics.named_series.grid import SERVICE
 from foundation_lab.analytics.outcomes import is_large_correlation
 from foundation_lab.analytics.relations.evidence import LATENCIES, Series, level_constant
+from foundation_lab.analytics.relations.stream_pairs import is_sustained
 from foundation_lab.analytics.usage.bottleneck import NEGLIGIBLE
 from foundation_lab.presentation.values import SECONDS
 
@@ -26,7 +28,13 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
     from foundation_lab.analytics.named_series.grid import Grid
     from foundation_lab.analytics.relations.evidence import Evidence
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.declared.span_tree import SpanTree
+
+
+def span_names(run: Recording) -> dict[str, str]:
+    """Return the span or event of each stream. A field such as `service` renames a stream."""
+    return {stream.name: stream.kind.name for stream in streams_of(run)}
 
 
 def self_times(tree: SpanTree, work: pl.DataFrame) -> tuple[pl.DataFrame, pl.DataFrame]:
@@ -48,7 +56,7 @@ def main_self_times(
     """Yield the self time that accounts for most of a stream's latency changes.
 
     That may be only the queue in front of a slow call. So the largest of the other `degraded` spans
-    follows, if it changed the stream's latency notably.
+    follows, if it changed the stream's latency notably and for more than a moment.
     """
     spans, steps = self_times(tree, work)
     latency, counts = grid.means(spans["start"].to_numpy(), spans["duration"].to_numpy())
@@ -60,14 +68,16 @@ def main_self_times(
         by_stage[own["stage"][0]] = sums / np.where(counts, counts, np.nan)
     change = latency - np.nanmean(latency)
     first, *others = sorted(by_stage, key=lambda name: -np.nansum(by_stage[name] * change))
-    notable = [
-        stage
-        for stage in others
-        if stage in degraded and np.nanstd(by_stage[stage]) > NEGLIGIBLE * np.nanmedian(latency)
-    ]
-    for stage in [first, *notable[:1]]:
+
+    def series_of(stage: str) -> Series:
         name, values = f"self time of {stage} in {stream}", level_constant(by_stage[stage])
-        yield Series(name, stage, "self_time", SERVICE, SECONDS, values, counts, owner=stream)
+        return Series(name, stage, "self_time", SERVICE, SECONDS, values, counts, owner=stream)
+
+    yield series_of(first)
+    for series in (series_of(stage) for stage in others if stage in degraded):
+        if is_sustained(series) and series.known.std() > NEGLIGIBLE * np.nanmedian(latency):
+            yield series
+            return
 
 
 def with_directions(evidence: Evidence, tree: SpanTree, spans: Mapping[str, str]) -> Evidence:

@@ -14,7 +14,7 @@ from weakref import WeakKeyDictionary
 import polars as pl
 
 from foundation_lab.analytics.explore import api
-from foundation_lab.analytics.relations.inner_spans import self_times
+from foundation_lab.analytics.relations.inner_spans import self_times, span_names
 from foundation_lab.analytics.usage.bottleneck import NEGLIGIBLE
 from foundation_lab.analytics.wording.breakdown import on_largest_span
 from foundation_lab.formatting import duration_text, joined
@@ -73,7 +73,9 @@ def named_spans(evidence: Evidence) -> list[str]:
     names = [name for each in slowdowns(evidence) for name in (*each.inner, each.outer)]
     if evidence.has_inner_spans and not names:
         names = [name for name, _, _ in _slow_periods(evidence)][:1]
-        names += [name for row in _largest_stages(evidence) for name in (row[2], row[0])]
+        span_of = span_names(evidence.recording)
+        for stream, _, stage, _ in _largest_stages(evidence):
+            names += [stage, span_of[stream]]
     return [name for name in dict.fromkeys(names) if name in own_work_of(evidence.recording)]
 
 
@@ -83,7 +85,8 @@ def with_short_table(opening: Answer, evidence: Evidence) -> Answer:
         return opening
     every = evidence.analysis(api.percentiles).frame
     failing = every.filter(every["error_rate"] > USUAL_FAILURES).sort("error_rate", descending=True)
-    names = sorted({*named, *failing["stream"][:LISTED]} & {*every["stream"]})
+    streams = [name for name, span in span_names(evidence.recording).items() if span in named]
+    names = sorted({*streams, *failing["stream"][:LISTED]})
     if len(names) in {0, len(every)}:
         return opening
     shown = api.percentiles(evidence.recording, stream=names)._card.without_advice()
@@ -115,16 +118,18 @@ def _largest_stages(evidence: Evidence) -> list[tuple[str, float, str, float]]:
 
 
 def _slow_periods(evidence: Evidence) -> Iterator[tuple[str, float, float]]:
-    """Yield each stream with a period in which it degraded. Anomalies have the more exact times."""
+    """Yield each span with a period in which it degraded. Anomalies have the more exact times."""
     has_risen = (pl.col("outcome") == "found") & (pl.col("value") > pl.col("baseline"))
     anomalies, trends = (
         evidence.analysis(analyse).frame.filter(has_risen).head(_MOST_TRACED)
         for analyse in (api.anomalies, api.trends)
     )
-    yield from anomalies["stream", "start", "end"].iter_rows()
+    span_of = span_names(evidence.recording)
+    for stream, start, end in anomalies["stream", "start", "end"].iter_rows():
+        yield span_of[stream], start, end
     for stream, start, end, shape in trends["stream", "start", "end", "shape"].iter_rows():
         if stream not in anomalies["stream"]:
-            yield stream, (start + end) / 2 if shape == "gradual" else start, end
+            yield span_of[stream], (start + end) / 2 if shape == "gradual" else start, end
 
 
 def _traced(evidence: Evidence, tree: SpanTree) -> Iterator[Slowdown]:
@@ -135,10 +140,10 @@ def _traced(evidence: Evidence, tree: SpanTree) -> Iterator[Slowdown]:
     repeated = {name for name in own_work_of(run) if counts.get(f"{name}.start", 0) > 1}
     tops = [name for name, callers in tree.callers.items() if repeated.isdisjoint(callers)]
     roots = repeated & {*tree.roots, *tops}
-    for stream, start, end in _slow_periods(evidence):
-        if stream not in tree.callers:
+    for span, start, end in _slow_periods(evidence):
+        if span not in tree.callers:
             continue
-        if (own := _compared(*times_of(stream), start, end)) is None:
+        if (own := _compared(*times_of(span), start, end)) is None:
             continue
         inner = max(own.added, key=own.added.__getitem__)
         if own.added[inner] < NEGLIGIBLE * own.baseline:

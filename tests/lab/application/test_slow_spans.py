@@ -80,6 +80,20 @@ def test_slow_period_is_traced_to_the_inner_span(fault, inner):
     assert found.added == pytest.approx(added, rel=0.05)
 
 
+def test_span_with_a_service_field_is_traced_by_its_own_name():
+    async def main():
+        for number in range(150):
+            with telemetry.span("page", service="web"):
+                await call("render", 1)
+                with telemetry.span("db", service="postgres"):
+                    await asyncio.sleep(2 if 80 <= number < 110 else 0.1)
+
+    run = recorded(main)
+    assert lab.correlations(run).frame["stream", "related"].row(0) == ("web", "db")
+    assert [found.inner for found in slowdowns(Evidence(run))] == [("db",)]
+    assert lab.breakdown(run, stream="page").frame["stage"].to_list() == ["render", "db"]
+
+
 def test_steady_application_names_its_largest_stage():
     evidence = Evidence(site(None))
     assert not slowdowns(evidence)
