@@ -18,6 +18,7 @@ from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.parents import enclosing_calls, spans_of
 from foundation_lab.telemetry.call_parts import FROM_FIELDS
 from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -97,7 +98,9 @@ def calls_of(recording: Recording, all_of: dict[str, CallPart] | None = None) ->
         calls = calls.with_columns(start=start, duration=duration)
     else:
         parents = enclosing_calls(calls)
-    started = recording.frame(_STARTED, ["sequence", "correlation_id", "client"]).drop_nulls()
+    started = recording.frame(
+        StoredName(_STARTED), ["sequence", "correlation_id", "client"]
+    ).drop_nulls()
     clients = started["client"][first_with_same_id(recording, calls, started)]
     return calls.with_columns(clients, parent=parents).select(*SCHEMA)
 
@@ -156,7 +159,12 @@ def requests_of(recording: Recording) -> pl.DataFrame:
     calls = recording.calls.drop(*ROOT_COLUMNS)
     if not recording.counts.keys() & _OF_CLIENTS:
         return requests_among(calls)
-    ends = recording.lazy_frame("request.finished").select("sequence").collect().to_series()
+    ends = (
+        recording.lazy_frame(StoredName("foundation.request.finished"))
+        .select("sequence")
+        .collect()
+        .to_series()
+    )
     if len(ends) < len(calls):
         is_request = pl.col("sequence").is_in(ends.implode())
         return calls.filter(is_request, ~_is_work_on_messages(calls))
@@ -204,8 +212,8 @@ def finished_requests(
     """
     is_work = work_on_messages(recording)
     if is_work is None:
-        return recording.frame(_FINISHED, columns)
-    rows = recording.frame(_FINISHED, list(dict.fromkeys([*columns, *_SORT])))
+        return recording.frame(StoredName(_FINISHED), columns)
+    rows = recording.frame(StoredName(_FINISHED), list(dict.fromkeys([*columns, *_SORT])))
     is_kept = ~is_work if by is None else ~is_work | is_work.all().over(by)
     return rows.filter(is_kept).select(columns)
 
@@ -279,7 +287,9 @@ def _outermost_requests(recording: Recording) -> pl.DataFrame | None:
     starts = (name for name, part in parts.items() if part.place == "start")
     if not all(name.startswith(f"{NAMESPACE}.") for name in starts):
         return None  # a user's call may stay open when its request ends
-    started = recording.frame(_STARTED, ["sequence", "time", "correlation_id", "cause", "client"])
+    started = recording.frame(
+        StoredName(_STARTED), ["sequence", "time", "correlation_id", "cause", "client"]
+    )
     if not _begin_their_ids(started, recording):
         return None
 
@@ -315,7 +325,9 @@ def _begin_their_ids(events: pl.DataFrame, recording: Recording) -> bool:
 
 def _completed_by(recording: Recording, event: str, part: CallPart) -> list[pl.DataFrame]:
     """Return the calls that the events of one name completed, in batches."""
-    batches = recording.batches(event, ["time", "correlation_id", *recording.schema(event)])
+    batches = recording.batches(
+        StoredName(event), ["time", "correlation_id", *recording.schema(event)]
+    )
     return [_completed(batch.lazy(), part).collect() for batch in batches]
 
 
@@ -394,9 +406,9 @@ def _typed() -> list[pl.Expr]:
 
 def open_requests(recording: Recording) -> pl.DataFrame:
     """Return the open requests; see `Recording.open_requests`."""
-    ended = recording.lazy_frame("request.finished").select("correlation_id")
+    ended = recording.lazy_frame(StoredName("foundation.request.finished")).select("correlation_id")
     started = (
-        recording.lazy_frame("request.started")
+        recording.lazy_frame(StoredName("foundation.request.started"))
         .join(ended, on="correlation_id", how="anti")
         .select("correlation_id", "client", since="time")
     )

@@ -27,6 +27,7 @@ from foundation_lab.analytics.breakdowns.nodes import MESSAGE, SESSION, Node
 from foundation_lab.recording.call_roles import call_parts
 from foundation_lab.recording.work.journeys.origins import origins_of
 from foundation_lab.telemetry.events import coordination, fault
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -111,7 +112,9 @@ class Scopes:
             sequence: attempt
             for name, part in parts.items()
             if part.kind.overlapping and part.place == "start"
-            for sequence, attempt in recording.frame(name, ["sequence", "attempt"]).iter_rows()
+            for sequence, attempt in recording.frame(
+                StoredName(name), ["sequence", "attempt"]
+            ).iter_rows()
         }
         for event in self.events.values():
             sequence, part = event.sequence, parts.get(event.event)

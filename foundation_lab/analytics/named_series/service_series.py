@@ -23,6 +23,7 @@ from foundation_lab.recording.traces.trees import NO_ROW, find_parents, rows_of
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES, SESSIONS, work_of
 from foundation_lab.telemetry import store_facts
 from foundation_lab.telemetry.events import backend, cache, custom_service, event_loop, rate_limiter
+from foundation_lab.telemetry.pattern import StoredName
 from foundation_lab.telemetry.resource_facts import CUSTOM_SERVICE, HOLDING
 
 if TYPE_CHECKING:
@@ -156,7 +157,7 @@ def _passed_on(recording: Recording) -> pl.Expr:
 def _never_started(recording: Recording) -> pl.Expr:
     """Return whether a service answered a call without passing it on, other than from a cache."""
     sequences = [
-        recording.frame(name, ["sequence"])["sequence"]
+        recording.frame(StoredName(name), ["sequence"])["sequence"]
         for name, part in call_parts(recording).items()
         if part.place == "whole" and part.kind.role != "server" and name != cache.Hit.event_name
     ]

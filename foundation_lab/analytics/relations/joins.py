@@ -31,6 +31,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.telemetry.events import coordination
 from foundation_lab.telemetry.events.simpy import is_simpy_model
+from foundation_lab.telemetry.pattern import StoredName
 
 _STARTED = "foundation.request.started"
 _KEY = "correlation_id"
@@ -109,7 +110,9 @@ def affected(events: Rows[Frame], struck: Any, fault_id: str | Iterable[str]) ->
         [1.0, 2.0]
     """
     is_recording = isinstance(struck, Recording)
-    strikes, _ = as_polars(struck.frame("fault.struck") if is_recording else struck)
+    strikes, _ = as_polars(
+        struck.frame(StoredName("foundation.fault.struck")) if is_recording else struck
+    )
     require_columns(strikes, "struck", [_KEY, "fault_id"])
     ids = [fault_id] if isinstance(fault_id, str) else list(fault_id)
     return correlate(events_of(events), strikes.filter(pl.col("fault_id").is_in(ids)), how="semi")

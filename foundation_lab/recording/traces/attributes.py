@@ -14,6 +14,7 @@ from foundation_lab.recording.calls import IMPORTED, SCHEMA, requests_of, work_o
 from foundation_lab.recording.texts.redaction import each_shown, shown_errors, shown_operation
 from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attribute_names import key_in
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -101,7 +102,7 @@ def imported_requests(recording: Recording) -> pl.DataFrame:
     is_work, batches = work_on_messages(recording), []
     if is_work is not None:
         optional.append("kind")
-    for every in recording.batches(_REQUEST, [*own, *optional]):
+    for every in recording.batches(StoredName(_REQUEST), [*own, *optional]):
         batch = every if is_work is None else every.filter(~is_work).drop("kind")
         rows = batch.drop("attributes", strict=False)
         if "attributes" in batch and _names_routes(batch["attributes"]):
@@ -140,7 +141,7 @@ def _lazy_texts(recording: Recording) -> pl.LazyFrame:
         if name in recording.counts and "attributes" in recording.schema(name)
     ]
     if _DESCRIBED in recording.counts:  # all calls of a simulated request have its attributes
-        described = recording.lazy_frame(_DESCRIBED, ["correlation_id", "attributes"])
+        described = recording.lazy_frame(StoredName(_DESCRIBED), ["correlation_id", "attributes"])
         calls = recording.calls.lazy().select("sequence", "correlation_id")
         own = described.unique("correlation_id", keep="last")
         frames.append(calls.join(own, on="correlation_id").drop("correlation_id"))

@@ -25,6 +25,6 @@ def balanced_hosts(recording: Recording) -> pl.DataFrame:
 
     A host of several balancers belongs to none, because its calls do not say which one sent them.
     """
-    batches = recording.batches(load_balancer.Picked.event_name, ["service_id", "host"])
+    batches = recording.batches(load_balancer.Picked, ["service_id", "host"])
     hosts = pl.concat(batch.select("service_id", "host").unique() for batch in batches).unique()
     return hosts.unique("host", keep="none")

@@ -16,6 +16,7 @@ from foundation_lab.recording.work.rows import CORE, TIME_UNIT
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.telemetry.context import OUTCOME_OF_EXCEPTION
 from foundation_lab.telemetry.event import NAMESPACE, SUBJECT_FIELDS
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -99,7 +100,7 @@ def is_nested(recording: Recording, work: OwnWork) -> bool:
     """Return whether most spans of a name are inside other spans."""
     if work.start is None or "parent_span_id" not in recording.schema(work.start):
         return False
-    parents = recording.frame(work.start, ["parent_span_id"]).to_series()
+    parents = recording.frame(StoredName(work.start), ["parent_span_id"]).to_series()
     return parents.count() > parents.null_count()
 
 
@@ -107,7 +108,7 @@ def states_outcomes(recording: Recording, work: OwnWork) -> bool:
     """Return whether the events distinguish successes from failures."""
     if work.failure is not None:
         return True
-    events = recording.frame(work.end)
+    events = recording.frame(StoredName(work.end))
     return _has_outcomes(events) or events.schema.get("error") == pl.String
 
 
@@ -130,7 +131,9 @@ def own_rows(recording: Recording, work: OwnWork) -> pl.DataFrame:
     rows = pl.concat(frames or [none_ended], how="diagonal_relaxed")
     if work.start is None or "span_id" not in rows.columns:
         return rows
-    started = _renamed(recording.frame(work.start)).drop("sequence", "duration", strict=False)
+    started = _renamed(recording.frame(StoredName(work.start))).drop(
+        "sequence", "duration", strict=False
+    )
     if "span_id" not in started.columns:
         return rows
     still_open = started.join(rows, on="span_id", how="anti", maintain_order="left")
@@ -141,7 +144,7 @@ def own_rows(recording: Recording, work: OwnWork) -> pl.DataFrame:
 
 
 def _ended(recording: Recording, event: str) -> pl.DataFrame:
-    events = recording.frame(event).drop_nulls("duration")
+    events = recording.frame(StoredName(event)).drop_nulls("duration")
     unit = recording.tables[event].units.get("duration", "s")
     duration = pl.col("duration").cast(pl.Float64) * SECONDS_IN.get(unit, 1.0)
     has_errors = events.schema.get("error") == pl.String

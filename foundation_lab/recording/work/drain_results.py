@@ -34,6 +34,7 @@ from foundation_lab.recording.aggregates.tally import OTHER
 from foundation_lab.recording.schema import Estimate, LaterWork
 from foundation_lab.recording.work import from_aggregates, item_times, kinds, overdue
 from foundation_lab.telemetry.events import fault
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -275,7 +276,7 @@ def _faults(run: Recording | Aggregates, event: str) -> list[tuple[str, float]]:
             for kind in Counter(service.labels.get("kind", {})).elements()
         ]
     if (rows := run._in_memory) is None:
-        return run.frame(event).select("kind", "time").rows()
+        return run.frame(StoredName(event)).select("kind", "time").rows()
     codes, times = (rows.numbers(event, column).tolist() for column in ("kind", "time"))
     return list(zip(map(rows.text, codes), times, strict=True))
 

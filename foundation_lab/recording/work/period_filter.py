@@ -22,6 +22,7 @@ from foundation_lab.recording.sessions.table import sessions_of, starts_of_sessi
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.custom_events import own_work_of
 from foundation_lab.telemetry.events import circuit_breaker, model, queue, request, simpy
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -86,7 +87,7 @@ def _starts_of_named_work(run: Recording) -> Iterator[pl.DataFrame]:
         yield _starts_of_outermost_calls(run)
     for prefix, field in _IDS.items():
         frames = [
-            run.frame(name, ["sequence", "time", field])
+            run.frame(StoredName(name), ["sequence", "time", field])
             for name in run.counts
             if name.startswith(prefix) and field in run.schema(name)
         ]
@@ -97,7 +98,7 @@ def _starts_of_named_work(run: Recording) -> Iterator[pl.DataFrame]:
     for name, own in own_work_of(run).items():
         yield kinds.work_named(run, name).ended
         if own.start is not None:
-            yield run.frame(own.start, ["sequence", "time"]).rename({"time": "start"})
+            yield run.frame(StoredName(own.start), ["sequence", "time"]).rename({"time": "start"})
 
 
 def _starts_of_outermost_calls(run: Recording) -> pl.DataFrame:

@@ -11,6 +11,7 @@ from foundation_lab.recording.entities.tables import once_per_recording, relatio
 from foundation_lab.recording.excerpt import whole_run
 from foundation_lab.recording.work.custom_events import is_nested, own_work_of
 from foundation_lab.recording.work.declared.span_table import span_table
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -56,7 +57,7 @@ def _takes_time(run: Recording, work: OwnWork) -> bool:
     ends = _end_events(run, work)
     if work.start is not None and run.counts[work.start] > sum(run.counts[each] for each in ends):
         return True  # some are still open
-    return any((run.frame(event, ["duration"]).to_series() > 0).any() for event in ends)
+    return any((run.frame(StoredName(event), ["duration"]).to_series() > 0).any() for event in ends)
 
 
 def _end_events(run: Recording, work: OwnWork) -> list[str]:

@@ -8,6 +8,7 @@ import polars as pl
 
 from foundation_lab.recording.entities.tables import once_per_recording
 from foundation_lab.recording.work.custom_events import own_work_of
+from foundation_lab.telemetry.pattern import StoredName
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -43,13 +44,13 @@ def span_table(run: Recording) -> pl.DataFrame:
     for name, work in own_work_of(run).items():
         if work.start is None or run.schema(work.start).get("span_id") != pl.String:
             continue
-        events = run.frame(work.start).with_columns(
+        events = run.frame(StoredName(work.start)).with_columns(
             name=pl.lit(name), opened="sequence", start="time", thread="process"
         )
         starts.append(_with_schema(events, _OF_START))
         for event in (work.end, work.failure):
             if event is not None and event in counts:
-                rows = _with_schema(run.frame(event), _OF_END)
+                rows = _with_schema(run.frame(StoredName(event)), _OF_END)
                 is_ok = (pl.col("outcome").fill_null("ok") == "ok") & (event == work.end)
                 ends.append(rows.with_columns(is_ok=is_ok).drop("outcome"))
 

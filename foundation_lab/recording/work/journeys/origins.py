@@ -16,6 +16,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.telemetry.events import coordination, queue, request
+from foundation_lab.telemetry.pattern import StoredName, dotted
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -41,7 +42,10 @@ def origins_of(recording: Recording) -> Origins:
 
 def sequences(recording: Recording, *events: EventName) -> Numbers:
     """Return the sequence numbers of the events with the given names."""
-    columns = (recording.frame(event, ["sequence"])["sequence"].to_numpy() for event in events)
+    columns = (
+        recording.frame(StoredName(dotted(event)), ["sequence"])["sequence"].to_numpy()
+        for event in events
+    )
     return np.concatenate([np.empty(0, np.int64), *columns])
 
 
@@ -50,7 +54,7 @@ def publications_of(recording: Recording, *events: EventName) -> tuple[Numbers, 
     if queue.Published.event_name not in recording.counts:
         return sequences(recording), sequences(recording)
     columns = ["sequence", "message_id"]
-    later = pl.concat(recording.frame(event, columns) for event in events)
+    later = pl.concat(recording.frame(StoredName(dotted(event)), columns) for event in events)
     pairs = later.join(recording.frame(queue.Published, columns), on="message_id")
     return pairs["sequence"].to_numpy(), pairs["sequence_right"].to_numpy()
 
