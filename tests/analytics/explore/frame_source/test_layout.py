@@ -95,3 +95,8 @@ def test_an_event_log_is_refused_with_code_for_its_durations(library, others):
     scope = {"lab": lab, "log": log}
     exec("\n".join(steps), scope)
     assert eval(call, scope).frame["count", "p99"].rows() == [(30, 5)]
+
+
+def test_a_title_above_the_header_is_named():
+    frame = loaded(pd, {"Results": ["route", *"a" * COUNT], "": ["size", *MS]})
+    assert "lab.read" in lab.percentiles(frame).cautions[0]

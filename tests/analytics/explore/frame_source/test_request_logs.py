@@ -243,3 +243,8 @@ def test_a_query_pickled_without_the_declarations_still_loads():
     restored = pickle.loads(pickle.dumps(query))
     assert {restored} == {Query()}
     assert not restored.is_request_log
+
+
+def test_a_lazy_frame_takes_a_mask():
+    log = pl.DataFrame(LOG).lazy()
+    assert summary(lab.percentiles(log, failed=pl.Series(FAILED))) == EXPECTED

@@ -1,4 +1,4 @@
-from datetime import datetime
+from datetime import datetime, timedelta
 
 import numpy as np
 import pandas as pd
@@ -146,3 +146,9 @@ def test_timestamps_rounded_by_a_spreadsheet_are_named():
 def test_times_of_day_that_pass_midnight_are_refused():
     with pytest.raises(ValueError, match="00:01"):
         lab.trends(pl.DataFrame({"time": ["23:59", "00:01"], "mib": [1, 2]}))
+
+
+def test_parsed_times_of_day_get_their_dates():
+    dates = pl.Series([DATES[0] + timedelta(hours=hour) for hour in range(COUNT)])
+    frame = pl.DataFrame({"Date": dates.dt.date(), "Time": dates.dt.time(), "mib": SECONDS * 1800})
+    assert trend(frame) == (DATES[0], 1, 0)
