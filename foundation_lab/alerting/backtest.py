@@ -26,7 +26,7 @@ from foundation_lab.alerting.on_series.rules import (
 )
 from foundation_lab.alerting.promql import PROMETHEUS, checked_version
 from foundation_lab.clock import Clock
-from foundation_lab.errors import UnknownName
+from foundation_lab.errors import UnknownName, warn
 from foundation_lab.instants import passed
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import seconds
@@ -37,6 +37,7 @@ from foundation_lab.telemetry.metrics.expression import as_expression, walk
 from foundation_lab.telemetry.metrics.selector import LOOKBACK, Selector, reach
 from foundation_lab.telemetry.metrics.series import source_of
 from foundation_lab.telemetry.pattern import StoredName
+from foundation_lab.telemetry.spelling import is_misspelt
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -492,6 +493,7 @@ def query(
     parsed: Expression = RecordingRule("query", expression).expr  # type: ignore[assignment]
     ticks = np.arange(round(start * 1000), round(until * 1000) + 1, round(every * 1000))
     names = sorted({part.name for part in walk(parsed) if isinstance(part, Selector)} - {""})
+    _warn_of_typos(names, source)
     step = default_interval(EVERY, prometheus)
     imported = _is_imported(source)
     store = Store(
@@ -514,3 +516,13 @@ def query(
     }
     found = pl.Series(values[order][rows, places], dtype=pl.Float64)
     return pl.DataFrame({"time": ticks[places] / 1000, **columns, "value": found})
+
+
+def _warn_of_typos(names: Iterable[str], source: SeriesSource | Sequence[Series]) -> None:
+    """Warn about misspelt metrics of events. Other unknown names are valid, as in `absent(up)`."""
+    from foundation_lab.recording.metrics.samples import Samples  # noqa: PLC0415  (slow to import)
+
+    if isinstance(source, Samples):
+        for name in filter(source.unknown, names):
+            if meant := next((each for each in source.names if is_misspelt(name, each)), None):
+                warn(f"Unknown metric {name!r}. Did you mean {meant!r}?")

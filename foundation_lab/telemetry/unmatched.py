@@ -7,6 +7,7 @@ did not. If neither occurred, zero is the right answer, and there is no warning.
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.errors import nearest, warn_without_failing
@@ -47,10 +48,15 @@ class Doubts:
 
     def __init__(self, selections: Iterable[Selection] = ()) -> None:
         self.selections = list(selections)
+        self._checked = (0, 0)
         self._reported: set[str] = set()
 
     def warn(self, stored: Collection[str], fields_of: FieldsOf) -> None:
         """Warn about the selections that do not fit the `stored` tables; never raise."""
+        state = len(self.selections), len(stored)
+        if state == self._checked:  # tables only gain fields, so there is no new problem
+            return
+        self._checked = state
         for selection in self.selections:
             reason = why_unmatched(selection, stored, fields_of)
             if reason is not None and reason not in self._reported:
@@ -66,7 +72,7 @@ def why_unmatched(selection: Selection, stored: Collection[str], fields_of: Fiel
         tables = stored_names(selection.event, stored)
     event = selection.event.removeprefix(_PREFIX)
     if not tables:
-        meant = _meant_name(event, stored)
+        meant = _meant_name(event, tuple(stored))
         return meant and f"found no events named {event!r}. Did you mean {meant!r}?"
     fields = {field for table in tables for field in fields_of(table)}
     are_fixed = all(name.startswith(_PREFIX) and name in catalogue for name in tables)
@@ -86,7 +92,8 @@ def why_unmatched(selection: Selection, stored: Collection[str], fields_of: Fiel
     return None
 
 
-def _meant_name(event: str, stored: Collection[str]) -> str | None:
+@lru_cache(maxsize=256)  # a simulation that runs in steps asks after each
+def _meant_name(event: str, stored: tuple[str, ...]) -> str | None:
     """Return the recorded name that was probably meant by a name without events."""
     if f"{event}.start" in stored:  # a span
         return f"{event}.stop"

@@ -72,8 +72,9 @@ class LiveSamples(Samples):
 
     def warn_of_problems(self) -> None:
         """Warn about the metrics and batch handlers that have missed events."""
-        self._update()
-        self._feed()
+        if not self._may_raise:  # an application may end before its first sample
+            self._update()
+            self._feed()
         for track in self.tracks.values():
             if track not in self._defaults and not isinstance(track, ProbeTrack):
                 self._warn(track)

@@ -46,6 +46,12 @@ class RecordedSamples(Samples):
         if self.last is not None and self._first is not None:
             if self._recording.facts.is_of_application:  # it may still be running
                 track.skips_negatives = isinstance(track.metric, Counter)
+                if self.last < self._first:
+                    track.problems.add(
+                        f"has no samples, because the recording lasts only "
+                        f"{self._recording.facts.until:.3g} s. Pass every= with less than "
+                        f"{self.every:g} s."
+                    )
             else:
                 self._require_fields(track.metric)
             feed(track, self._recording)

@@ -10,7 +10,7 @@ import pandas as pd
 import pytest
 
 from foundation_lab import Counter, lab, telemetry
-from foundation_lab.alerting import ThresholdRule, backtest
+from foundation_lab.alerting import ThresholdRule, backtest, query
 
 pytestmark = pytest.mark.usefixtures("no_warnings")
 
@@ -103,6 +103,34 @@ def test_warning_is_no_exception_even_if_warnings_are_errors(totals):
 )
 def test_true_zero_gives_no_warning(totals, metric):
     assert totals(metric, [200]) == [(0,)]
+
+
+def test_recording_that_ends_before_the_first_sample_gives_a_warning(wall):
+    with lab.record() as runs:
+        wall.now += 1
+        telemetry.emit("shop.paid")
+        wall.now += 1.5
+    with pytest.warns(UserWarning, match="every="):
+        assert runs[0].series(paid()).is_empty()
+    assert runs[0].series(paid(), every=2).rows() == [(2, 1)]
+
+
+def test_application_that_ends_before_the_first_sample_still_warns():
+    def record():
+        with lab.record() as runs:
+            runs.observe(paid(value="amount"), every=1000)
+            telemetry.emit("shop.paid", amount="free")
+
+    with pytest.warns(UserWarning, match="'amount'"):
+        record()
+
+
+def test_query_warns_only_about_a_misspelt_metric():
+    with lab.record() as runs:
+        telemetry.emit("shop.paid")
+    with pytest.warns(UserWarning, match="'shop_paid_total'") as warned:
+        query("shop_piad_total or absent(up)", runs[0].samples(), until=0)
+    assert len(warned) == 1
 
 
 def fired_values(amount, **options):
