@@ -1,3 +1,4 @@
+import pandas as pd
 import polars as pl
 import pytest
 
