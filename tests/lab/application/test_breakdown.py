@@ -81,6 +81,16 @@ def test_winner_of_a_race_counts_instead_of_the_cancelled_loser():
     assert stages(recorded(main)) == {"winner": 2}
 
 
+def test_span_that_is_mostly_nested_is_only_a_stage():
+    async def main():
+        await call("db", 9)
+        for _ in range(2):
+            with telemetry.span("page"):
+                await call("db", 1)
+
+    assert lab.breakdown(recorded(main)).frame["stream", "stage"].rows() == [("page", "db")]
+
+
 def test_deep_recursion_is_one_journey():
     async def main():
         with ExitStack() as stack:
