@@ -14,7 +14,7 @@ from typing import Literal, NamedTuple
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, lab
+from foundation_lab import Recording, analytics, lab
 from tests.twins.cautions import doubts_stream, doubts_waits, mentions_backlog, mentions_slowdown
 from tests.twins.truth import BANDS, is_clearly_slower, truth_of
 from tests.twins.ways import Way
@@ -62,7 +62,7 @@ class Twin:
 
     @cached_property
     def percentiles(self):
-        return _call(lab.percentiles, self.run)
+        return _call(lab.percentiles, self.run, **self.way.options)
 
     @cached_property
     def breakdown(self):
@@ -170,7 +170,7 @@ def anomaly(twin: Twin) -> Iterator[Answer]:
     A small stream may show it only when pooled with others, or at a stage, so any row may have it.
     Whether a few dozen slow jobs are significant is a matter of chance, so it may be undecided.
     """
-    result = _call(lab.anomalies, twin.run)
+    result = _call(lab.anomalies, twin.run, **twin.way.options)
     slowdowns = result.frame.filter(pl.col("metric").str.contains(r"^p\d+$"))
     for stream, clients in twin.streams.items():
         names = [row["stream"] for row in twin.rows(twin.percentiles.frame, stream)]
@@ -179,7 +179,7 @@ def anomaly(twin: Twin) -> Iterator[Answer]:
                 yield Answer("declined", str(result.cautions))
                 continue
             rank = int(row["metric"].removeprefix("p"))
-            true = twin.truth.percentile_between(clients, rank, row["start"], row["end"])
+            true = twin.truth.percentile_between(clients, rank, row["start"], _end_of(twin, row))
             yield _compare(str(row), {"value": row["value"]}, {"value": true})
 
     if not is_clearly_slower(twin.healthy_truth, twin.truth, twin.system.routes):
@@ -246,6 +246,13 @@ QUESTIONS = {
         *(anomaly, change, gate),
     )
 }
+
+
+def _end_of(twin: Twin, anomaly: Mapping) -> float:
+    """Return the exclusive end of an anomaly. A log ends at its last arrival, which it includes."""
+    last = max(trip.start for trip in twin.truth.finished(twin.system.routes))
+    ends_log = not isinstance(twin.run, Recording) and anomaly["end"] == pytest.approx(last)
+    return twin.system.until if ends_log else anomaly["end"]
 
 
 def _call(analysis, *arguments, **options):

@@ -1,19 +1,21 @@
 """The ways of writing a system, and the questions that each of them must answer.
 
 To add a way, write a function that builds it, and list it in `WAYS`. If it is no model function,
-such as an application or a log, subclass `Way`, override `record` and `stopwatch`, and put the
-questions that make no sense for it in `skips`.
+such as an application or a log, use `Application`, and put the questions that make no sense for it
+in `skips`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
+import polars as pl
+
 from foundation_lab import lab
-from tests.twins import with_services, with_simpy
+from tests.twins import with_applications, with_services, with_simpy
 from tests.twins.systems import Job, System, draw_system
 
 ON_ENTITIES = frozenset({"counts", "latency", "backlog", "anomaly", "change", "gate"})
@@ -53,6 +55,7 @@ class Way:
         needs: The traits without which a system cannot be written in this way.
         blurred_by: The traits that let it decline the questions about entities and stages.
         skips: The questions that are not asked.
+        options: The keyword arguments that tell the analyses how to read the data.
     """
 
     build: Callable[[System, dict[Job, float]], Any]
@@ -62,6 +65,7 @@ class Way:
     needs: frozenset[str] = frozenset()
     blurred_by: frozenset[str] = frozenset()
     skips: frozenset[str] = frozenset()
+    options: dict[str, Any] = field(default_factory=dict)
 
     def must_answer(self, system: System) -> frozenset[str]:
         return self.answers & ON_STATIONS if self.blurred_by & system.traits else self.answers
@@ -86,6 +90,21 @@ class Way:
         self.build(system, ends).run(until=system.until)
         return ends
 
+
+class Application(Way):
+    """Not a model: `build` runs the system, and returns its recording or its log."""
+
+    def record(self, seed: int, *, slow: bool) -> Any:
+        return self.build(draw_system(seed, slow=slow), {})
+
+    def stopwatch(self, system: System) -> dict[Job, float]:
+        ends: dict[Job, float] = {}
+        self.build(system, ends)
+        return ends
+
+
+_NOT_IN_A_LOG = ON_STAGES | ON_STATIONS | {"backlog", "change", "gate"}
+"""A log has only the finished jobs, and is not a recording."""
 
 WAYS = {
     "backends": Way(with_services.backends, EVERYTHING),
@@ -126,5 +145,18 @@ WAYS = {
     ),
     "loops_with_spans": Way(
         partial(with_simpy.loops, declared=True), EVERYTHING, is_declared=True, needs=CLOSED
+    ),
+    "application": Application(
+        with_applications.coroutines,
+        ON_ENTITIES | ON_STAGES,
+        is_declared=True,
+        skips=frozenset({"gate"}),
+    ),
+    "log": Application(with_applications.log, ON_ENTITIES, skips=_NOT_IN_A_LOG),
+    "access_log": Application(
+        with_applications.access_log,
+        ON_ENTITIES,
+        skips=_NOT_IN_A_LOG,
+        options={"kind": "requests", "column": "latency_ms", "failed": pl.col("status") >= 500},
     ),
 }
