@@ -99,9 +99,9 @@ def _selected(source: Source) -> Source:
     if query.streams:
         names = list(dict.fromkeys(str(subject.label.key[0]) for subject in found))
         for name in query.streams:
-            if name not in names:
+            if not any(name in _spellings(subject) for subject in found):
                 raise _unknown_stream(source, name, names)
-        found = [subject for subject in found if str(subject.label.key[0]) in query.streams]
+        found = [subject for subject in found if _spellings(subject).intersection(query.streams)]
     if query.start is None and query.end is None:
         return replace(source, subjects=found)
 
@@ -116,6 +116,11 @@ def _selected(source: Source) -> Source:
         )
     found = [subject.between(scope.period, start, end) for subject in found]
     return replace(source, scope=replace(scope, period=(start, end)), subjects=found)
+
+
+def _spellings(subject: Subject) -> set[str]:
+    """Return the names that select a subject, such as ``502.0`` and ``502``."""
+    return {str(subject.label.key[0]), subjects.key_text(subject.label.key[0])}
 
 
 def _unknown_stream(source: Source, name: str, known: list[str]) -> UnknownName:

@@ -15,7 +15,7 @@ from foundation_lab.presentation.values import NUMBER, SECONDS
 from foundation_lab.recording.storage.numbers import are_durations, numbers_of
 from foundation_lab.recording.work.custom_events import own_work_of
 from foundation_lab.telemetry.event import NAMESPACE
-from foundation_lab.telemetry.pattern import stored_names
+from foundation_lab.telemetry.pattern import StoredName, stored_names
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -121,7 +121,9 @@ def _rows(run: Recording, event: str) -> pl.DataFrame:
     if stored_names(event, run.counts):
         return run.frame(event)
     # Only the end of a span has all of its fields. They are dated by its start, as latency is.
-    ends = pl.concat([run.frame(end) for end in _tables(run, event)], how="diagonal_relaxed")
+    ends = pl.concat(
+        [run.frame(StoredName(end)) for end in _tables(run, event)], how="diagonal_relaxed"
+    )
     return ends.with_columns((pl.col("time") - pl.col("duration")).round(9))
 
 

@@ -176,10 +176,21 @@ def _among_all_pairs(
 
 
 def _preference(finding: Finding) -> tuple[float, ...]:
-    """Return a sort key that prefers a latency metric that degraded most and is explained."""
+    """Return a sort key that prefers a latency metric that degraded most and is explained.
+
+    An offered series is judged by the metric that it explains, whichever that is.
+    """
     size, outcome = finding.degradation, _ORDER.index(finding.outcome)
     strength = abs(finding.links[0].r) if finding.links else 0
-    return size < SEVERE, outcome, bool(finding.obstacle), -size, -strength
+    offered = [_ORDER.index(link.outcome) for link in finding.links if link.related.is_offered]
+    return (
+        min(offered, default=len(_ORDER)),
+        size < SEVERE,
+        outcome,
+        bool(finding.obstacle),
+        -size,
+        -strength,
+    )
 
 
 def _before_victims(
@@ -229,7 +240,9 @@ def _with_rejected(finding: Finding, pairs: pl.DataFrame, series: Mapping[str, S
     """Add the offered series that explain nothing, because the user asked about each of them."""
     shown = {link.related.name for link in finding.links}
     rejected = [
-        link._replace(outcome=Outcome.NOT_FOUND)
+        link._replace(
+            outcome=Outcome.of(is_significant=False, is_large=is_large_correlation(link.r))
+        )
         for link in (_links_of(finding.target, pairs, series) if finding.target else ())
         if link.related.is_offered and link.related.name not in shown
     ]

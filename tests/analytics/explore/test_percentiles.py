@@ -255,3 +255,9 @@ def test_mistakes_are_rejected(run):
         lab.percentiles(pl.DataFrame({"duration": [1, 2]}), start=1)
     with pytest.raises(ValueError, match="differ"):
         lab.percentiles({"a": run, "b": pl.DataFrame({"cpu": [1]})})
+
+
+@pytest.mark.parametrize("name", ["502", "502.0"])
+def test_a_whole_number_selects_its_group_in_either_spelling(name):
+    rows = pl.DataFrame({"duration": [1.0, 2.0], "status": [200.0, 502.0]})
+    assert lab.percentiles(rows, by="status", stream=name).frame["p50"].to_list() == [2]

@@ -9,7 +9,7 @@ import polars as pl
 import pytest
 import simpy
 
-from foundation_lab import Simulation, Workload, lab, poisson, telemetry
+from foundation_lab import Simulation, Workload, lab, poisson, telemetry, timestamps
 from foundation_lab.analytics.named_series.event_series import event_series
 from foundation_lab.errors import UnknownName
 
@@ -82,6 +82,23 @@ def test_each_offered_series_gets_a_verdict_or_a_caution(run):
     (caution,) = result.cautions
     assert "gpu.batch.limit" in caution
     assert SIZE not in caution
+
+
+def test_an_offered_series_is_judged_by_the_metric_that_it_explains():
+    """The median rises steadily, whereas every fifth request waits for a pause of random length."""
+    sim = Simulation()
+    pauses = np.random.default_rng(1).uniform(1, 1.5, 61)
+
+    def handle():
+        pause = pauses[int(sim.now // 5)]
+        telemetry.emit("gc.ran", pause=pause)
+        yield pause if round(sim.now * 5) % 5 == 0 else 0.001 + sim.now / 10_000
+
+    Workload(sim, "chat", timestamps(np.arange(1500) / 5), handle)
+    sim.run(until=300)
+    assert lab.correlations(sim.recording).frame["metric"][0] == "p50"
+    found = lab.correlations(sim.recording, series="gc.ran.pause").frame
+    assert found["related", "outcome"].row(0) == ("gc.ran.pause", "found")
 
 
 def test_fields_are_compared_with_each_other_if_one_is_the_stream(run):
