@@ -2,7 +2,7 @@
 
 When a counter on ``cache.hits`` is declared, nobody can tell whether that is a typo or an event of
 the application. The recorded events can: it is a typo if ``cache.hit`` occurred and ``cache.hits``
-did not. If neither occurred, zero is the right answer, and there is no warning.
+did not. If neither occurred, a rule is right to stay quiet, but a metric explains its zero.
 """
 
 from __future__ import annotations
@@ -90,6 +90,19 @@ def why_unmatched(selection: Selection, stored: Collection[str], fields_of: Fiel
             hint = f"Did you mean {near[0]!r}?" if near else f"Their fields are {known}."
             return f"uses the field {field!r}, which {event!r} events do not have. {hint}"
     return None
+
+
+def why_absent(event: str, stored: Collection[str]) -> str | None:
+    """Return the rest of a warning if neither a class nor a recorded event confirms a name."""
+    span, _, ending = event.rpartition(".")
+    ends_known_span = ending in {"stop", "exception"} and f"{span}.start" in stored
+    if ends_known_span or event in catalogue or stored_names(event, stored):
+        return None
+    near = nearest(event, (name.removeprefix(_PREFIX) for name in stored), most=1)
+    hint = (
+        f"The nearest recorded name is {near[0]!r}." if near else "See `run.counts` for the names."
+    )
+    return f"found no events named {event!r}. {hint}"
 
 
 @lru_cache(maxsize=256)  # a simulation that runs in steps asks after each

@@ -77,7 +77,7 @@ class LiveSamples(Samples):
             self._feed()
         for track in self.tracks.values():
             if track not in self._defaults and not isinstance(track, ProbeTrack):
-                self._warn(track)
+                self._warn(track, is_final=True)
         self._batch_doubts.warn(*self._tables())
 
     def probe(self, name: str, read: Callable[[], float]) -> None:

@@ -58,6 +58,9 @@ class RecordedSamples(Samples):
             track.tick = self._first
             track.advance(self.last)
 
+    def _warn(self, track: Track[Any], *, is_final: bool = True) -> None:
+        super()._warn(track, is_final=is_final)
+
     def _require_fields(self, metric: Metric) -> None:
         tables = stored_names(metric.event, self._recording.counts)
         known = [name for table in tables for name in self._recording.schema(table)]

@@ -15,7 +15,7 @@ from foundation_lab.instants import tick_number, window_number
 from foundation_lab.recording.metrics.sampling import HistogramTrack, SummaryTrack, track_of
 from foundation_lab.telemetry.metrics.defaults import all_defaults, find_default
 from foundation_lab.telemetry.metrics.series import Latest, Series
-from foundation_lab.telemetry.unmatched import Selection, why_unmatched
+from foundation_lab.telemetry.unmatched import Selection, why_absent, why_unmatched
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -240,15 +240,22 @@ class Samples(ABC):
         self._warn(track)
         return metric, track
 
-    def _warn(self, track: Track[Any]) -> None:
-        """Warn once about each reason why a metric has missed events."""
+    def _warn(self, track: Track[Any], *, is_final: bool = False) -> None:
+        """Warn once about each reason why a metric has missed events.
+
+        Unless the run has ended (`is_final`), an event that is absent may still occur.
+        """
         metric = track.metric
         # A default metric has the labels of the built-in event, which a namesake need not have.
         labels = () if track in self._defaults else sorted(metric.fields)
         fields = (*labels, *filter(None, [metric.value]))
         reader = f"{type(metric).__name__} {metric.name!r}"
         selection = Selection(reader, metric.event, fields, is_pattern=False)
-        for reason in (why_unmatched(selection, *self._tables()), *sorted(track.problems)):
+        stored, fields_of = self._tables()
+        mismatch = why_unmatched(selection, stored, fields_of)
+        if mismatch is None and is_final:
+            mismatch = why_absent(metric.event, stored)
+        for reason in (mismatch, *sorted(track.problems)):
             if reason is not None and (message := f"{reader} {reason}") not in self._reported:
                 self._reported.add(message)
                 warn_without_failing(message)

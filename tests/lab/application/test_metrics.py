@@ -74,6 +74,8 @@ def test_amounts_are_summed(totals, values, total):
         (paid(where={"amount": {">": 1}}), [2], "'amount'", [(0,)]),
         (paid(by="amount"), [0.5, 1], "'amount'", [(None, 1), ("1", 1)]),
         (paid(by="amount"), [[1]], "'amount'", [(None, 1)]),
+        (Counter("n", "shop.payment"), [2], "'shop.paid'", [(0,)]),
+        (Counter("n", "mail.sent"), [2], "'mail.sent'", [(0,)]),
         (Counter("n", "shop.piad"), [2], "'shop.paid'", [(0,)]),
         (Counter("n", "shop.checkout"), [], "'shop.checkout.stop'", [(0,)]),
         (Counter("n", "cache.hit"), [], "'cache.hits'", [(0,)]),
@@ -94,10 +96,9 @@ def test_warning_is_no_exception_even_if_warnings_are_errors(totals):
 @pytest.mark.parametrize(
     "metric",
     [
-        Counter("n", "shop.refunded", value="amount"),
         Counter("n", "shop.checkout.exception"),
         Counter("n", "shop.checkout.stop", where={"error": "Declined"}),
-        Counter("n", "cache.misses"),
+        Counter("n", "cache.miss"),
         paid(where={"amount": 500}),
     ],
 )
