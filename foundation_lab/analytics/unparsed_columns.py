@@ -45,17 +45,20 @@ def on_date_order(text: pl.Series, variable: str, *, is_pandas: bool) -> str:
     name, text = repr(text.name), text.cast(pl.String)
     example = text.str.extract(r"(\d+[-/.]\d+[-/.]\d+)").drop_nulls()[0]
     century = "" if re.search(r"\d{4}", example) else "20"
-    pattern = r"r'(\d+)[-/](\d+)[-/](\d+)'"
+    pattern = r"r'(\d+)[-/.](\d+)[-/.](\d+)'"
+    may_be_months = text.str.extract(r"(\d+)[-/.]").cast(pl.Int64).is_between(1, 12).all()
+    first, order = ("month", "$3-$1-$2") if may_be_months else ("year", "$1-$2-$3")
     if is_pandas:
         column = f"{variable}[{name}]"
-        remedy = rf"{column} = {column}.str.replace({pattern}, r'{century}\3-\1-\2', regex=True)"
+        order = order.replace("$", "\\")
+        remedy = f"{column} = {column}.str.replace({pattern}, r'{century}{order}', n=1, regex=True)"
     else:
-        column = f"pl.col({name}).str.replace({pattern}, '{century}$3-$1-$2')"
+        column = f"pl.col({name}).str.replace({pattern}, '{century}{order}')"
         remedy = f"{variable} = {variable}.with_columns({column})"
     return Note(
         f"dates such as {code(example)} in {code(text.name)} are ambiguous, and were read as "
         "day/month/year",
-        f"if the month comes first, run {code(remedy)}",
+        f"if the {first} comes first, run {code(remedy)}",
     )
 
 

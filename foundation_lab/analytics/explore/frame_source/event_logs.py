@@ -26,7 +26,8 @@ _RUNS: Final = ("run", "run_number", "run_id", "replication", "rep", "seed")
 def require_long_series(rows: pl.DataFrame, keys: Sequence[str]) -> None:
     """Raise `ValueError` if the text columns split a dataframe into many tiny series."""
     groups = rows.select(keys).n_unique() if keys else 1
-    if groups > max(_MOST_SHORT_SERIES, len(rows) / FEWEST_VALUES):
+    are_snapshots = rows["time"].n_unique() < FEWEST_VALUES  # no series could be any longer
+    if not are_snapshots and groups > max(_MOST_SHORT_SERIES, len(rows) / FEWEST_VALUES):
         coarsest = min(keys, key=lambda name: rows[name].n_unique())
         raise ValueError(
             f"the columns {joined([*map(repr, keys)])} split these {len(rows):,} rows into "

@@ -17,10 +17,12 @@ from foundation_lab.analytics.explore.frame_source.time_choice import (
     TimeChoice,
     choose_time,
     holds_instants,
+    may_be_data,
 )
 from foundation_lab.analytics.explore.frame_source.time_values import parse_times
 from foundation_lab.analytics.explore.query import SERIES, STREAM, Query, Scope
 from foundation_lab.analytics.explore.subjects import Label, Subject
+from foundation_lab.analytics.explore.user_call import literal
 from foundation_lab.analytics.frames import Timed, as_polars, holds_seconds
 from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.analytics.named_series.frame_series import keys_of
@@ -104,6 +106,13 @@ class _Reader:
         """Whether the rows come from a recording, so that they need no cleaning."""
         return {"sequence", "time"} <= set(self.given.columns)
 
+    @property
+    def needs_times(self) -> bool:
+        """Whether the analysis or its arguments require a time column."""
+        query = self.query
+        has_interval = query.start is not None or query.end is not None
+        return has_interval or query.time != "time" or query.call.analysis not in _NEED_NO_TIMES
+
     def read(self) -> tuple[Scope, list[Subject]]:
         """Return the scope and the subjects."""
         self._clean()
@@ -155,7 +164,7 @@ class _Reader:
     def _clean(self) -> None:
         if self.query.is_request_log:
             self._select_requests()
-        self.time = choose_time(self.rows, self.frame, self.query)
+        self._choose_time()
         self._parse_numbers()
         if not self.is_recorded:
             self._drop_totals()
@@ -168,6 +177,21 @@ class _Reader:
         if not self.is_recorded:
             self._drop_other_times()
             self._protect_measured_time()
+        if self.time and not self.time.is_stated:
+            self.notes.append(f"times are from {code(self.time.name)}")
+
+    def _choose_time(self) -> None:
+        time = choose_time(self.rows, self.frame, self.query)
+        if (
+            not time
+            or self.needs_times
+            or self.query.is_request_log
+            or not may_be_data(self.rows, time)
+        ):
+            self.time = time
+        elif self.query.call.analysis == "correlations" or not (self.is_work or self.query.column):
+            remedy = f"if it is the time, pass {code(f'time={literal(time.name)}')}"
+            self.cautions.append(Note(f"{code(time.name)} was analysed as data", remedy))
 
     def _select_requests(self) -> None:
         if names := layout.percentile_columns(self.rows):
@@ -216,14 +240,11 @@ class _Reader:
     def _parse_times(self, time: TimeChoice) -> None:
         """Parse the time column, and drop the rows that have no time."""
         query, name = self.query, time.name
-        has_interval = query.start is not None or query.end is not None
-        is_optional = query.call.analysis in _NEED_NO_TIMES and query.time == "time"
-        is_optional &= not has_interval
         keeps_scale = time.is_stated and not query.is_request_log
         try:
             times, cautions = parse_times(self.rows, name, query.call, keeps_scale=keeps_scale)
         except ValueError as error:
-            if not is_optional:
+            if self.needs_times:
                 raise
             self._ignore_time(name, str(error))
             return
@@ -232,7 +253,7 @@ class _Reader:
         if len(lost):
             example = f", such as {code(str(lost.drop_nulls()[0])[:40])}" if lost.count() else ""
             rows = f"{count_text(len(lost), 'row')} with no valid time in {code(name)}{example}"
-            if is_optional and not (time.is_stated or query.is_request_log):
+            if not (self.needs_times or time.is_stated or query.is_request_log):
                 self._ignore_time(name, f"drop the {rows}")
                 return
             self.cautions.append(f"excluded {rows}")

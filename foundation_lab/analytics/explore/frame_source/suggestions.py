@@ -69,7 +69,10 @@ def suggested_call(rows: pl.DataFrame, query: Query, time: str | None) -> str | 
     # Metrics by endpoint have a row per endpoint at each time, whereas requests arrive singly.
     instants = rows[time].n_unique() if time and time in rows else 0
     are_single = "operation" in roles and 2 * instants > len(rows)
-    if not (failed or (not is_work and is_named and (dialect.marks or are_single))):
+    # Rows without times are no time series, and another column would take the latency's headline.
+    is_hidden = time is None and query.column is None and measures_of(rows)[:1] != latencies[:1]
+    is_hidden &= query.call.analysis == "percentiles"
+    if not (failed or (not is_work and is_named and (dialect.marks or are_single or is_hidden))):
         return None
 
     groups: Sequence[str] = query.groups

@@ -69,6 +69,19 @@ def choose_time(rows: pl.DataFrame, frame: object, query: Query) -> TimeChoice |
     return next((TimeChoice(name) for name in names if name is not None), None)
 
 
+def may_be_data(rows: pl.DataFrame, time: TimeChoice) -> bool:
+    """Return whether a recognised time column could equally be a sorted parameter or result.
+
+    Examples are a temperature `T`, the `hours` of training, or the `Time` that each size took.
+    """
+    if time.is_stated or not rows[time.name].dtype.is_numeric() or are_unix_times(rows[time.name]):
+        return False
+    if letters(time.name) == "time":
+        return time.name != rows.columns[0]
+    is_named_as_time = time.name == "t" or "time" in letters(time.name)
+    return not is_named_as_time and ELAPSED.fullmatch(time.name.strip()) is not None
+
+
 def holds_instants(column: pl.Series) -> bool:
     """Return whether both the name and the values of a column suggest Unix timestamps."""
     is_named = _INSTANT.search(" ".join(words(column.name))) and not _SIZE.search(column.name)

@@ -101,3 +101,9 @@ def test_an_event_log_is_refused_with_code_for_its_durations(library, others):
 def test_a_title_above_the_header_is_named():
     frame = loaded(pd, {"Results": ["route", *"a" * COUNT], "": ["size", *MS]})
     assert "lab.read" in lab.percentiles(frame).cautions[0]
+
+
+def test_two_snapshots_of_many_hosts_are_not_an_event_log():
+    rows = [(time, f"h{host}", disk, 0.5) for time in (0, 9) for host in range(30) for disk in "ab"]
+    frame = pl.DataFrame(rows, ["time", "host", "disk", "used"], orient="row")
+    assert lab.percentiles(frame).frame["count"].to_list() == [2] * 60

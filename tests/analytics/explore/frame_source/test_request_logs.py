@@ -248,3 +248,10 @@ def test_a_query_pickled_without_the_declarations_still_loads():
 def test_a_lazy_frame_takes_a_mask():
     log = pl.DataFrame(LOG).lazy()
     assert summary(lab.percentiles(log, failed=pl.Series(FAILED))) == EXPECTED
+
+
+def test_a_log_without_times_or_statuses_is_recognised_if_its_latency_does_not_lead():
+    frame = pl.DataFrame({"tokens": MS * 3, "latency_ms": MS})
+    assert 'column="latency_ms"' in lab.percentiles(frame).cautions[0]
+    assert not lab.percentiles(frame["latency_ms", "tokens"]).cautions
+    assert not lab.percentiles(frame, column="latency_ms").cautions

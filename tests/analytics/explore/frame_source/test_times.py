@@ -152,3 +152,29 @@ def test_parsed_times_of_day_get_their_dates():
     dates = pl.Series([DATES[0] + timedelta(hours=hour) for hour in range(COUNT)])
     frame = pl.DataFrame({"Date": dates.dt.date(), "Time": dates.dt.time(), "mib": SECONDS * 1800})
     assert trend(frame) == (DATES[0], 1, 0)
+
+
+@pytest.mark.parametrize(
+    "columns", [{"T": SECONDS} | RAMP, {"hours": SECONDS} | RAMP, RAMP | {"Time": SECONDS}]
+)
+def test_a_sorted_column_that_may_be_a_parameter_is_data_unless_times_are_needed(columns):
+    frame, (name,) = pl.DataFrame(columns), columns.keys() - RAMP.keys()
+    result = lab.percentiles(frame)
+    assert result.frame["series"].to_list() == list(columns)
+    assert f'time="{name}"' in result.cautions[0]
+    assert lab.correlations(frame).frame["r"].to_list() == [pytest.approx(1)]
+    for timed in (lab.trends(frame), lab.percentiles(frame, start=0)):
+        assert timed.frame["series"].to_list() == ["mib"]
+        assert f"`{name}`" in timed.footer
+
+
+@pytest.mark.parametrize("name", ["t", "Time", "time_ms", "sim_time"])
+def test_a_first_column_that_is_named_as_a_time_is_never_data(name):
+    result = lab.percentiles(pl.DataFrame({name: SECONDS} | RAMP))
+    assert (result.frame["series"].to_list(), result.cautions) == (["mib"], ())
+
+
+@both
+def test_dates_that_cannot_start_with_the_month_get_the_remedy_for_the_year(library):
+    frame = loaded(library, {"timestamp": [f"{each:%y/%m/%d %H:%M:%S}" for each in DATES]} | RAMP)
+    assert trend(pasted(lab.trends(frame).cautions[0], frame=frame)) == (DATES[0], 1, 0)
