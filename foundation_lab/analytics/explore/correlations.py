@@ -128,6 +128,7 @@ def conclude(study: Study[Examined]) -> Analysis:
     quantity = rows[0].label.quantity if rows else ""
     in_model_time = variant.scope.write.in_model_time
     headline = wording.headline(first, in_model_time=in_model_time, quantity=quantity)
+    headline += wording.on_offered(first)
 
     runs = [run for variant in study.variants for run in variant.replicates]
     footer = []

@@ -155,7 +155,8 @@ def _with_event_series(run: Any, query: Query) -> Source:
         )
     found, cautions = _event_subjects(run, names, query.groups)
     scope = _scope_of(run, (SERIES,), [subject.work for subject in found])
-    scope = replace(scope, cautions=(*scope.cautions, *cautions))
+    peers = tuple(subject.label.name for subject in found if len(names) == 1)
+    scope = replace(scope, cautions=(*scope.cautions, *cautions), peers=peers)
     return Source(run, replace(query, series=tuple(names), offered=()), scope, found)
 
 

@@ -4,6 +4,10 @@ A slow call makes every span around it slow, so their latencies all correlate, i
 The span tree gives the direction. The self times on a span's critical path add up to its duration,
 so their covariances with that duration add up to its variance. The largest one is the explanation.
 A correlation alone could choose a 1 ms call that slowed down together with a 100 ms call.
+
+A slow call can also pull its unchanged neighbours onto the critical path. If `rooms` (90 ms) and
+then `rates` run beside a 100 ms call, and `rates` slows from 1 ms to 40 ms, the path gains 90 ms of
+`rooms`. So a span is blamed for at most the change in its *total* self time, on or off the path.
 """
 
 from __future__ import annotations
@@ -38,16 +42,19 @@ def span_names(run: Recording) -> dict[str, str]:
 
 
 def self_times(tree: SpanTree, work: pl.DataFrame) -> tuple[pl.DataFrame, pl.DataFrame]:
-    """Return some spans, and their steps with `stage`, `self_time` and the `start` of the span.
+    """Return some spans, and their steps with `stage` and the `start` of the span.
 
+    Summing `self_time` gives the time on the critical path, and `total` that in all branches.
     A slow failure is included, since it may be a timeout. A fast one would hide a slowdown.
     """
     is_ok, duration = pl.col("outcome") == "ok", pl.col("duration")
     is_slow = duration > duration.filter(is_ok).median().fill_null(0)
     spans = tree.without_recursion(work).filter(is_ok | is_slow)
-    steps = tree.steps(spans)
-    lengths = steps.select("stage", self_time=pl.col("time") - pl.col("start"))
-    return spans, lengths.with_columns(spans["start"].gather(steps["journey"]))
+    length = pl.col("time") - pl.col("start")
+    on_path = tree.steps(spans).select("journey", "stage", self_time=length, total=0.0)
+    anywhere = tree.all_steps(spans).select("journey", "stage", self_time=0.0, total=length)
+    steps = pl.concat([on_path, anywhere])
+    return spans, steps.with_columns(spans["start"].gather(steps["journey"]))
 
 
 def main_self_times(
@@ -63,11 +70,17 @@ def main_self_times(
     if steps.is_empty() or not counts.any():
         return
     by_stage: dict[str, Numbers] = {}
-    for own in steps.partition_by("stage"):
-        sums = grid.sums(own["start"].to_numpy(), own["self_time"].to_numpy())
-        by_stage[own["stage"][0]] = sums / np.where(counts, counts, np.nan)
     change = latency - np.nanmean(latency)
-    first, *others = sorted(by_stage, key=lambda name: -np.nansum(by_stage[name] * change))
+
+    def covariance(means: Numbers) -> float:
+        return float(np.nansum(means * change))
+
+    for own in steps.partition_by("stage"):
+        starts = own["start"].to_numpy()
+        sums = (grid.sums(starts, own[name].to_numpy()) for name in ("self_time", "total"))
+        means = [each / np.where(counts, counts, np.nan) for each in sums]
+        by_stage[own["stage"][0]] = min(means, key=covariance)
+    first, *others = sorted(by_stage, key=lambda name: -covariance(by_stage[name]))
 
     def series_of(stage: str) -> Series:
         name, values = f"self time of {stage} in {stream}", level_constant(by_stage[stage])

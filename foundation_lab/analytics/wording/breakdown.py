@@ -40,15 +40,17 @@ def headline_of_spans(rows: Sequence[Row]) -> str:
     """Name the inner span in which one stream's slowest spans spend the most time."""
     variant, label, values, unit = max(rows, key=lambda row: row.values["slowest"])
     total = variant.scope.write.value(sum(row.values["slowest"] for row in rows), unit)
-    clause = on_largest_span(label.name, total, values["stage"], values["slowest_share"])
+    clause = on_largest_spans(label.name, total, {values["stage"]: values["slowest_share"]})
     return with_variant(variant.phrase, clause)
 
 
-def on_largest_span(stream: str, mean: str, stage: str, share: float) -> str:
-    """Return the clause for the stage that has the largest share of the slowest spans."""
+def on_largest_spans(stream: str, mean: str, shares: Mapping[str, float]) -> str:
+    """Return the clause for the stages that have the largest shares of the slowest spans."""
+    (stage, share), *others = shares.items()
+    rest = "".join(f", and {share_text(round(part, 2))} in {code(name)}" for name, part in others)
     place = "outside any other span" if stage == stream else f"in {code(stage)}"
     spans = f"the slowest {code(stream)} spans (mean {mean})"
-    return f"{spans} spend {share_text(round(share, 2))} of their time {place}"
+    return f"{spans} spend {share_text(round(share, 2))} of their time {place}{rest}"
 
 
 def footer_of_spans(background: Collection[str]) -> list[str]:

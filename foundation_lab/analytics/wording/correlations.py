@@ -54,6 +54,21 @@ def series_name(series: Series, quantity: str = LATENCY) -> str:
     return f"{name} in {code(series.owner)}" if series.owner else name
 
 
+def on_offered(finding: Finding) -> str:
+    """Return the end of a headline, on the best offered series, unless that already leads."""
+    link = next(
+        (one for one in (*finding.links, *finding.rejected) if one.related.is_offered), None
+    )
+    if link is None or (finding.links and link is finding.links[0] and len(finding.origins) <= 1):
+        return ""
+    verdict = {
+        Outcome.FOUND: "also correlates",
+        Outcome.UNDECIDED: "may correlate",
+        Outcome.NOT_FOUND: "does not explain it",
+    }[link.outcome]
+    return f"; {code(link.related.name)} {verdict} (r = {link.r:.2f})"
+
+
 def on_omitted(count: int) -> str:
     """Return the caveat for stream metrics that were not compared."""
     return f"{count_text(count, 'stream metric')} that degraded least could not be compared"

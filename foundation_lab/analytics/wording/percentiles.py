@@ -22,7 +22,7 @@ def headline(rows: Sequence[Row], tail: str, typical: str) -> str:
     """Summarise the first row, or the worst group of a column, with two of its percentiles."""
     peers = [row for row in rows if row.label.name in row.variant.scope.peers]
     peers = [row for row in peers if row.values["count"]]
-    has_groups = len({row.label for row in peers}) > 1
+    has_groups = len(peers) > 1
     rows = [max(peers, key=lambda row: row.values[tail])] if has_groups else peers or rows
     if not rows or not rows[0].values["count"]:
         return "no work finished in this interval"

@@ -16,7 +16,7 @@ import polars as pl
 from foundation_lab.analytics.explore import api
 from foundation_lab.analytics.relations.inner_spans import self_times, span_names
 from foundation_lab.analytics.usage.bottleneck import NEGLIGIBLE
-from foundation_lab.analytics.wording.breakdown import on_largest_span
+from foundation_lab.analytics.wording.breakdown import on_largest_spans
 from foundation_lab.formatting import duration_text, joined
 from foundation_lab.presentation.prose import code
 from foundation_lab.presentation.values import Formatter
@@ -63,8 +63,8 @@ def span_lines(evidence: Evidence) -> list[str]:
     """Return a clause for each slowdown, or else for where the slowest spans spend their time."""
     write = Formatter(evidence.recording.clock)
     return [_clause(each, write) for each in slowdowns(evidence)] or [
-        on_largest_span(stream, duration_text(mean), stage, share)
-        for stream, mean, stage, share in _largest_stages(evidence)
+        on_largest_spans(stream, duration_text(mean), shares)
+        for stream, mean, shares in _largest_stages(evidence)
     ]
 
 
@@ -74,8 +74,8 @@ def named_spans(evidence: Evidence) -> list[str]:
     if evidence.has_inner_spans and not names:
         names = [name for name, _, _ in _slow_periods(evidence)][:1]
         span_of = span_names(evidence.recording)
-        for stream, _, stage, _ in _largest_stages(evidence):
-            names += [stage, span_of[stream]]
+        for stream, _, shares in _largest_stages(evidence):
+            names += [*reversed(shares), span_of[stream]]
     return [name for name in dict.fromkeys(names) if name in own_work_of(evidence.recording)]
 
 
@@ -108,13 +108,21 @@ def _clause(slowdown: Slowdown, write: Formatter) -> str:
     return f"{outer} slowed down {change}; {inner} added {duration_text(slowdown.added)} of that"
 
 
-def _largest_stages(evidence: Evidence) -> list[tuple[str, float, str, float]]:
-    """Return the slowest streams, each with its mean, its largest stage and that stage's share."""
+def _largest_stages(evidence: Evidence) -> Iterator[tuple[str, float, dict[str, float]]]:
+    """Yield the slowest streams, each with its mean and the share of its largest stage.
+
+    A span's own time may be a wait for its children's pool, so the next stage is then added.
+    """
     if not evidence.has_inner_spans or evidence.breakdown is None:
-        return []
-    largest = pl.col("stage", "slowest_share").get(pl.col("slowest").arg_max())
-    streams = evidence.breakdown.frame.group_by("stream", maintain_order=True)
-    return streams.agg(pl.sum("slowest"), largest).head(LISTED).rows()
+        return
+    span_of = span_names(evidence.recording)
+    for rows in evidence.breakdown.frame.partition_by("stream")[:LISTED]:
+        stream, ranked = (
+            rows["stream"][0],
+            rows.sort("slowest", descending=True, maintain_order=True),
+        )
+        largest = ranked.head(2 if ranked["stage"][0] == span_of[stream] else 1)
+        yield stream, float(rows["slowest"].sum()), dict(largest["stage", "slowest_share"].rows())
 
 
 def _slow_periods(evidence: Evidence) -> Iterator[tuple[str, float, float]]:
@@ -168,15 +176,23 @@ class _Change(NamedTuple):
 
 
 def _compared(spans: pl.DataFrame, steps: pl.DataFrame, start: float, end: float) -> _Change | None:
-    is_inside, time = pl.col("start").is_between(start, end), pl.col("self_time")
+    is_inside = pl.col("start").is_between(start, end)
     count = len(spans.filter(is_inside))
     if steps.is_empty() or count in {0, len(spans)}:
         return None
+
+    def inside(time: str) -> pl.Expr:
+        return pl.col(time).filter(is_inside).sum() / count
+
+    def outside(time: str) -> pl.Expr:
+        return pl.col(time).filter(~is_inside).sum() / (len(spans) - count)
+
     means = steps.group_by("stage", maintain_order=True).agg(
-        baseline=time.filter(~is_inside).sum() / (len(spans) - count),
-        value=time.filter(is_inside).sum() / count,
+        baseline=outside("self_time"),
+        value=inside("self_time"),
+        limit=inside("total") - outside("total"),  # see `inner_spans`
     )
-    added = {stage: value - baseline for stage, baseline, value in means.iter_rows()}
+    added = {stage: min(value - base, limit) for stage, base, value, limit in means.iter_rows()}
     return _Change(float(means["baseline"].sum()), float(means["value"].sum()), added, count)
 
 

@@ -223,3 +223,15 @@ def test_a_plot_compares_runs():
 def test_a_plot_of_several_runs_warns_about_a_name_that_it_ignores(run):
     with pytest.warns(UserWarning, match="gpu.bach"):
         lab.plot({"old": run, "new": run}, "gpu.bach.size")
+
+
+def test_the_headline_names_the_highest_run_and_group():
+    runs = {"low": with_values([1, 2]), "high": with_values([3, 4])}
+    assert "`high`" in lab.percentiles(runs, series="shop.sold.amount").headline
+    grouped = lab.percentiles(runs["low"], series="shop.sold.amount", by="twice")
+    assert "`shop.sold.amount of 4`" in grouped.headline
+
+
+def test_the_headline_mentions_an_offered_series_that_does_not_lead(run):
+    assert NOISE in lab.correlations(run, series=NOISE).headline
+    assert NOISE not in lab.correlations(run, series=[NOISE, SIZE]).headline

@@ -122,3 +122,31 @@ def test_cost_is_linear_in_the_number_of_span_names():
 
     calls(1)
     assert calls(20) < 5 * calls(4)
+
+
+def test_span_is_not_blamed_for_being_moved_onto_the_critical_path():
+    async def hotels(number):
+        with telemetry.span("rooms") as rooms:
+            await asyncio.sleep(0.9)
+            rooms.set(outcome="ok" if number % 5 else "error")
+        await call("rates", 0.7 if 80 <= number < 110 else 0.01)
+
+    async def main():
+        for number in range(150):
+            with telemetry.span("trip"):
+                await asyncio.gather(hotels(number), call("flights", 1))
+
+    run = recorded(main)
+    found = lab.correlations(run, stream="trip").frame.filter(related_metric="self_time")
+    assert found["related"].to_list() == ["rates"]
+    assert [found.inner for found in slowdowns(Evidence(run))] == [("rates",)]
+
+
+def test_largest_inner_span_is_named_beside_the_callers_own_time():
+    async def main():
+        for _ in range(20):
+            with telemetry.span("upload"):
+                await call("scan", 1, after=5)
+                await call("store", 3)
+
+    assert named_spans(Evidence(recorded(main))) == ["store", "upload"]

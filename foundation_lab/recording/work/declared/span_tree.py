@@ -90,6 +90,25 @@ class SpanTree:
         ]
         return pl.DataFrame(found, STEP_SCHEMA, orient="row")
 
+    def all_steps(self, work: pl.DataFrame) -> pl.DataFrame:
+        """Return the `steps`, and also the self times of the branches off the critical path."""
+        found = []
+        for journey, span_id in enumerate(work["span_id"]):
+            root = self._outermost[span_id]
+            pending = [(root, self._ends[root])]
+            while pending:
+                span, limit = pending.pop()
+                limit = min(limit, self._ends[span])
+                children = self._children.get(span, ())
+                pending += [(child, limit) for child in children]
+                shares = self._shares(span) if children else [(span, self._starts[span], limit)]
+                found += [
+                    (journey, self._names[span], False, start, min(end, limit))
+                    for owner, start, end in shares
+                    if owner == span and start < min(end, limit)
+                ]
+        return pl.DataFrame(found, STEP_SCHEMA, orient="row")
+
     def _link(self, spans: pl.DataFrame) -> None:
         """Attach each span to its parent, which always has an earlier row."""
         ids, sequences = spans["span_id"].to_list(), spans["sequence"].to_list()
