@@ -287,7 +287,8 @@ def _changes(
         return deque(), ()
     from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator  # noqa: PLC0415  (numpy)
 
-    source: SeriesSource = recording.samples(every)
+    samples = recording.samples(every)
+    source: SeriesSource = samples
     facts, epoch, begins = recording.facts, 0.0, None
     # Events are sampled at the multiples of `every`, but not at the very end of the recording.
     lacks_last_sample = round(facts.until * 1000) % round(every * 1000) == 0
@@ -317,6 +318,9 @@ def _changes(
     if facts.files and imported.names:
         outside = _outside_metrics(recording, imported, evaluator.rules, found)
         notes += outside or _outside_downloads(recording, evaluator.rules, found, every)
+    else:
+        for expression in evaluator.expressions:
+            samples.warn_about(expression)
     return deque(found), notes
 
 
@@ -493,7 +497,7 @@ def query(
     parsed: Expression = RecordingRule("query", expression).expr  # type: ignore[assignment]
     ticks = np.arange(round(start * 1000), round(until * 1000) + 1, round(every * 1000))
     names = sorted({part.name for part in walk(parsed) if isinstance(part, Selector)} - {""})
-    _warn_of_typos(names, source)
+    _warn_of_mistakes(parsed, names, source)
     step = default_interval(EVERY, prometheus)
     imported = _is_imported(source)
     store = Store(
@@ -518,11 +522,18 @@ def query(
     return pl.DataFrame({"time": ticks[places] / 1000, **columns, "value": found})
 
 
-def _warn_of_typos(names: Iterable[str], source: SeriesSource | Sequence[Series]) -> None:
-    """Warn about misspelt metrics of events. Other unknown names are valid, as in `absent(up)`."""
+def _warn_of_mistakes(
+    expression: Expression, names: Iterable[str], source: SeriesSource | Sequence[Series]
+) -> None:
+    """Warn about typos and missing labels. Other unknown names are valid, as in `absent(up)`."""
     from foundation_lab.recording.metrics.samples import Samples  # noqa: PLC0415  (slow to import)
+    from foundation_lab.telemetry.metrics.service import TelemetryService  # noqa: PLC0415
 
-    if isinstance(source, Samples):
+    if isinstance(source, TelemetryService):
+        with source._lock:
+            source._samples.warn_about(expression)
+    elif isinstance(source, Samples):
+        source.warn_about(expression)
         for name in filter(source.unknown, names):
             if meant := next((each for each in source.names if is_misspelt(name, each)), None):
                 warn(f"Unknown metric {name!r}. Did you mean {meant!r}?")

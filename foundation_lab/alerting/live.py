@@ -288,6 +288,7 @@ class Watch:
         evaluator = SeriesEvaluator(
             groups, service, every=service.every, start=self.start, prometheus=self._prometheus
         )
+        service._samples.expressions += evaluator.expressions
         for name in evaluator.metrics:  # collected from now on, also if the run keeps no events
             service.select(name, self.start, self.start)
 

@@ -59,7 +59,10 @@ class Player:
             self.clock.now = record.time
             self.telemetry.deliver(record)
             delivered += 1
-        self.telemetry._doubts.warn(self._recording.counts, self._recording.schema)
+        run = self._recording
+        self.telemetry._doubts.warn(
+            run.counts, run.schema, in_model=not run.facts.is_of_application
+        )
         return delivered
 
 

@@ -3,6 +3,9 @@
 When a counter on ``cache.hits`` is declared, nobody can tell whether that is a typo or an event of
 the application. The recorded events can: it is a typo if ``cache.hit`` occurred and ``cache.hits``
 did not. If neither occurred, a rule is right to stay quiet, but a metric explains its zero.
+
+A simulation (`in_model`) is stricter, because its author uses the built-in events. There, a name
+or field must fit their classes unless the run's own events justify it.
 """
 
 from __future__ import annotations
@@ -10,10 +13,10 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.errors import nearest, warn_without_failing
+from foundation_lab.errors import UnknownName, nearest, warn_without_failing
 from foundation_lab.telemetry.event import NAMESPACE, attributes_of, catalogue
 from foundation_lab.telemetry.near_names import resembles
-from foundation_lab.telemetry.pattern import are_alike, name_matcher, stored_names
+from foundation_lab.telemetry.pattern import are_alike, matcher, name_matcher, stored_names
 from foundation_lab.telemetry.spelling import is_misspelt
 
 if TYPE_CHECKING:
@@ -51,35 +54,48 @@ class Doubts:
         self._checked = (0, 0)
         self._reported: set[str] = set()
 
-    def warn(self, stored: Collection[str], fields_of: FieldsOf) -> None:
+    def warn(self, stored: Collection[str], fields_of: FieldsOf, *, in_model: bool) -> None:
         """Warn about the selections that do not fit the `stored` tables; never raise."""
         state = len(self.selections), len(stored)
         if state == self._checked:  # tables only gain fields, so there is no new problem
             return
         self._checked = state
         for selection in self.selections:
-            reason = why_unmatched(selection, stored, fields_of)
+            reason = why_unmatched(selection, stored, fields_of, in_model=in_model)
             if reason is not None and reason not in self._reported:
                 self._reported.add(reason)
                 warn_without_failing(f"{selection.reader} {reason}")
 
 
-def why_unmatched(selection: Selection, stored: Collection[str], fields_of: FieldsOf) -> str | None:
+def refuse_typo(selection: Selection, stored: Collection[str], fields_of: FieldsOf) -> None:
+    """Raise `UnknownName` for a misspelt built-in name or field, if no event is a custom one."""
+    if all(map(_is_built_in, stored)) and why_unmatched(
+        selection, stored, fields_of, in_model=True
+    ):
+        matcher(selection.event)
+        known = _built_in_fields(selection)
+        for field in (*selection.required, *selection.optional):
+            if known and field not in known:
+                raise UnknownName.among(f"field of {selection.event}", field, sorted(known))
+
+
+def why_unmatched(
+    selection: Selection, stored: Collection[str], fields_of: FieldsOf, *, in_model: bool
+) -> str | None:
     """Return the rest of a warning if a selection has a wrong name or field, or else ``None``."""
-    if selection.is_pattern:
-        tables = list(filter(name_matcher(selection.event), stored))
-    else:
-        tables = stored_names(selection.event, stored)
+    tables = _selected(selection, stored)
     event = selection.event.removeprefix(_PREFIX)
     if not tables:
-        meant = _meant_name(event, tuple(stored))
-        return meant and f"found no events named {event!r}. Did you mean {meant!r}?"
+        if meant := _meant_name(event, tuple(stored), in_model=in_model):
+            return f"found no events named {event!r}. Did you mean {meant!r}?"
+        if not in_model or not _built_in_fields(selection):
+            return None
     fields = {field for table in tables for field in fields_of(table)}
-    are_fixed = all(name.startswith(_PREFIX) and name in catalogue for name in tables)
-    if are_fixed and selection.is_pattern:  # the field may be one of an event that did not occur
+    are_fixed = all(map(_is_built_in, tables))
+    if are_fixed:  # the field may be one of an event that did not occur
         if selection.event.startswith("*"):
             return None
-        for name in filter(name_matcher(selection.event), catalogue):
+        for name in _selected(selection, catalogue):
             fields.update(attributes_of(catalogue[name]))
     known = sorted(fields - {"sequence"})
     for field in (*selection.required, *selection.optional):
@@ -94,9 +110,7 @@ def why_unmatched(selection: Selection, stored: Collection[str], fields_of: Fiel
 
 def why_absent(event: str, stored: Collection[str]) -> str | None:
     """Return the rest of a warning if neither a class nor a recorded event confirms a name."""
-    span, _, ending = event.rpartition(".")
-    ends_known_span = ending in {"stop", "exception"} and f"{span}.start" in stored
-    if ends_known_span or event in catalogue or stored_names(event, stored):
+    if _ends_known_span(event, stored) or event in catalogue or stored_names(event, stored):
         return None
     near = nearest(event, (name.removeprefix(_PREFIX) for name in stored), most=1)
     hint = (
@@ -105,9 +119,32 @@ def why_absent(event: str, stored: Collection[str]) -> str | None:
     return f"found no events named {event!r}. {hint}"
 
 
+def _selected(selection: Selection, tables: Iterable[str]) -> list[str]:
+    if selection.is_pattern:
+        return list(filter(name_matcher(selection.event), tables))
+    return stored_names(selection.event, set(tables))
+
+
+def _is_built_in(table: str) -> bool:
+    return table.startswith(_PREFIX) and table in catalogue
+
+
+def _built_in_fields(selection: Selection) -> set[str]:
+    """Return the fields of the selected event classes; none unless all of them are built in."""
+    names = _selected(selection, catalogue)
+    if not all(map(_is_built_in, names)):
+        return set()
+    return {field for name in names for field in attributes_of(catalogue[name])}
+
+
+def _ends_known_span(event: str, stored: Collection[str]) -> bool:
+    span, _, ending = event.rpartition(".")
+    return ending in {"stop", "exception"} and f"{span}.start" in stored
+
+
 @lru_cache(maxsize=256)  # a simulation that runs in steps asks after each
-def _meant_name(event: str, stored: tuple[str, ...]) -> str | None:
-    """Return the recorded name that was probably meant by a name without events."""
+def _meant_name(event: str, stored: tuple[str, ...], *, in_model: bool) -> str | None:
+    """Return the name that was probably meant by a name without events."""
     if f"{event}.start" in stored:  # a span
         return f"{event}.stop"
     similar = [name for name in stored if not name.startswith(_PREFIX) and resembles(event, name)]
@@ -115,6 +152,7 @@ def _meant_name(event: str, stored: tuple[str, ...]) -> str | None:
     matches = name_matcher(event)
     if not any(map(matches, catalogue)) or any(map(matches, stored)):
         words = event.rstrip("*.").split(".")
-        built_in = (name.removeprefix(_PREFIX) for name in stored if name.startswith(_PREFIX))
+        known = catalogue if in_model and not _ends_known_span(event, stored) else stored
+        built_in = (name.removeprefix(_PREFIX) for name in known if name.startswith(_PREFIX))
         similar += [name for name in built_in if are_alike(words, name.split(".")[: len(words)])]
     return next(iter(nearest(event, similar, most=1) or similar), None)

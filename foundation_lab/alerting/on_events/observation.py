@@ -14,20 +14,26 @@ met:
 A field that holds a list passes if one of its elements does. ``True`` does not equal 1. A missing
 value passes every "not" (except of ``None``) and no numeric comparison. Besides an event's own
 fields, filters may use `STAMP_FIELDS`, which the bus adds to each event.
+
+As in a metric, values also match if they give the same label, such as 502 and ``"502"``.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping
+from contextlib import suppress
+from enum import Enum
 from typing import TYPE_CHECKING, Any, NamedTuple
+from uuid import UUID
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.instants import equal
 from foundation_lab.quantities import as_number
 from foundation_lab.recording.storage.columns import canonical_json
-from foundation_lab.recording.storage.numbers import number_in
+from foundation_lab.recording.storage.numbers import number_in, plain_duration
 from foundation_lab.telemetry.event import NAMESPACE, catalogue, field_values, fields_of, subject_of
+from foundation_lab.telemetry.metrics.metric import decoded, label_value
 from foundation_lab.telemetry.pattern import dotted, matcher, name_matcher
 from foundation_lab.telemetry.record import AdHoc
 
@@ -87,7 +93,18 @@ def plain(where: Mapping[str, Any]) -> dict[str, Any]:
 def _copy(condition: Any) -> Any:
     if isinstance(condition, Mapping):
         return plain(condition)
-    return list(condition) if isinstance(condition, list | tuple) else condition
+    if isinstance(condition, list | tuple | range):
+        return list(map(_plain_value, condition))
+    return _plain_value(condition)
+
+
+def _plain_value(value: Any) -> Any:
+    if isinstance(value, str | int | float):
+        return value
+    if isinstance(value, Enum | UUID):
+        return str(value)
+    number = as_number(value)
+    return value if number is None else number
 
 
 def _test(field: str, condition: Any) -> Test:
@@ -126,18 +143,24 @@ def is_number(value: object) -> bool:
 
 
 def _one_of(field: str, condition: Any) -> Test:
-    wanted = tuple(condition) if isinstance(condition, list | tuple) else (condition,)
+    condition = _copy(condition)
+    wanted = condition if isinstance(condition, list) else [condition]
     for value in wanted:
         if not (value is None or isinstance(value, str | int | float)):
             raise ValueError(
                 f"the filter of {field!r} wants {value!r}; give a text, a number, true, false, "
                 "null, or a list of these"
             )
+    labels = set(map(label_value, wanted)) - {None}
 
     def holds(value: Any) -> bool:
         if isinstance(value, list | tuple):
             return any(holds(element) for element in value)
-        return any(_same(value, each) for each in wanted)
+        if isinstance(value, str) and value.startswith('"'):  # an object, recorded as JSON
+            with suppress(ValueError):
+                if labels & {label_value(decoded(value)), label_value(number_in(value))}:
+                    return True
+        return label_value(value) in labels or any(_same(value, each) for each in wanted)
 
     return holds
 
@@ -207,6 +230,7 @@ def _storable(value: Any) -> Any:
 
 
 def _simple(value: Any) -> Any:
+    value = plain_duration(value)
     if value is None or isinstance(value, bool | int | float | str):
         return known(value)
     return canonical_json(value)

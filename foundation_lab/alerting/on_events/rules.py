@@ -73,7 +73,7 @@ class Rule:
     Raises:
         ValueError: An argument is invalid; the message names it and its value.
         UnknownName: The event or one of its fields does not exist; the message lists the nearest
-            names. A misspelt name or field that could be an application's own gives a warning when
+            names. A misspelt name or field that could be an application's own is reported when
             the rule is evaluated instead.
     """
 

@@ -103,6 +103,7 @@ class SeriesEvaluator:
 
     Attributes:
         rules: All alert rules.
+        expressions: The expressions of all alert rules and recording rules.
         metrics: The metrics that the rules read from the source.
         failures: The rules that had no result at some ticks.
     """
@@ -135,6 +136,7 @@ class SeriesEvaluator:
         _tell_apart([step.alerts for step in steps if step.alerts is not None])
         self._next = {s.schedule: s.schedule.first_from(round(start * 1000)) for s in steps}
         self.rules = tuple(step.rule for step in steps if isinstance(step.rule, AlertRule))
+        self.expressions = [step.expression for step in steps]
         self.failures: list[RuleFailure] = []
         # A selector without a name may read what rules write.
         written = {ALERTS, SINCE, "", *(step.rule.name for step in steps if step.alerts is None)}

@@ -7,6 +7,7 @@ from threading import Thread
 from typing import TYPE_CHECKING
 
 from foundation_lab.recording.recorder import Recorder
+from foundation_lab.recording.storage.columns import Frozen
 
 if TYPE_CHECKING:
     from foundation_lab.recording.storage.parts import MemoryPart
@@ -47,10 +48,12 @@ class ApplicationRecorder(Recorder):
         self, table: Table, mismatches: list[TypeMismatch], _sequence_of: object
     ) -> None:
         for field, _, value, _ in mismatches:
+            kind = "objects or collections" if isinstance(value, Frozen) else type(value).__name__
             self.problems.setdefault(
                 (table.name, field),
                 f"field {field!r} of {table.name} holds {table.columns[field].kind} values; "
-                f"those of other types, such as {type(value).__name__}, were recorded as null",
+                f"those of other types, such as {kind}, were recorded as null. "
+                "Convert all values to one type, with float() or str()",
             )
 
     def _spill(self) -> None:

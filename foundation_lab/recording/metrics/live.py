@@ -25,6 +25,8 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recorder import Recorder
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.event import Field
+    from foundation_lab.telemetry.metrics.expression import Expression
+    from foundation_lab.telemetry.metrics.metric import Metric
     from foundation_lab.telemetry.unmatched import FieldsOf
 
 
@@ -34,6 +36,9 @@ class LiveSamples(Samples):
     `history` returns a recording of the events so far, and is ``None`` if the recorder keeps none.
     With it, a metric that is declared during the run includes the earlier events. Unless
     `may_raise` is set, a counter that is given a negative value only warns.
+
+    Attributes:
+        expressions: The expressions of watched rules, which `warn_of_problems` checks.
     """
 
     def __init__(
@@ -45,11 +50,13 @@ class LiveSamples(Samples):
         *,
         may_raise: bool = True,
     ) -> None:
-        super().__init__(every, keep)
+        super().__init__(every, keep, in_model=may_raise)
+        self.expressions: list[Expression] = []
         self._recorder = recorder
         self._history = history
         self._may_raise = may_raise
-        self._custom_columns = 0
+        self._has_ended = False
+        self._shape = (0, 0)
         self._batch_doubts = Doubts()
         self._rows = NewRows(recorder)
         self._read = recorder.rows
@@ -73,12 +80,15 @@ class LiveSamples(Samples):
     def warn_of_problems(self) -> None:
         """Warn about the metrics and batch handlers that have missed events."""
         if not self._may_raise:  # an application may end before its first sample
+            self._has_ended = True
             self._update()
             self._feed()
         for track in self.tracks.values():
             if track not in self._defaults and not isinstance(track, ProbeTrack):
                 self._warn(track, is_final=True)
-        self._batch_doubts.warn(*self._tables())
+        self._batch_doubts.warn(*self._tables(), in_model=self._in_model)
+        for expression in self.expressions:
+            self.warn_about(expression)
 
     def probe(self, name: str, read: Callable[[], float]) -> None:
         """Sample a figure that no event reports, such as memory, under a name."""
@@ -114,6 +124,15 @@ class LiveSamples(Samples):
         """Keep no more events for `batch`."""
         del self._rows.batches[key]
 
+    def _read_metric(self, given: Metric | str) -> tuple[Metric, Track[Any]]:
+        metric, track = super()._read_metric(given)
+        if self._has_ended and self.last is None:
+            self._report(
+                f"{type(metric).__name__} {metric.name!r} has no samples, because the application "
+                f"ended too soon. Pass every= with less than {self.every:g} s to observe()."
+            )
+        return metric, track
+
     def _feed(self) -> None:
         self._read = self._recorder.rows
         rows = self._rows.take()
@@ -129,7 +148,7 @@ class LiveSamples(Samples):
                 track.advance(self.last)
 
     def _relabel_defaults(self) -> None:
-        """Recompute the default metrics whose custom events have gained a label.
+        """Recompute the default metrics whose custom events have appeared or gained a label.
 
         A rule on ``cache_hit_total{region="eu"}`` declares its metric before any event has shown
         that there is a `region`.
@@ -137,13 +156,14 @@ class LiveSamples(Samples):
         if self._history is None or not self._defaults:
             return
         tables = self._recorder.tables.values()
-        columns = sum(len(table.columns) for table in tables if table.cls is None)
-        if columns == self._custom_columns:
+        columns = sum(1 + len(table.columns) for table in tables if table.cls is None)
+        stored = self._tables()[0] if columns else ()
+        if (columns, len(stored)) == self._shape:
             return
-        self._custom_columns, others = columns, self._others()
+        self._shape, others = (columns, len(stored)), self._others()
         for key, track in list(self.tracks.items()):
             name = track.metric.names[0]
-            if track in self._defaults and find_default(name, others) != track.metric:
+            if track in self._defaults and find_default(name, others, stored) != track.metric:
                 del self.tracks[key]
                 self._defaults.remove(track)
                 self._known.clear()

@@ -15,6 +15,7 @@ from foundation_lab.recording.schema import STAMPS
 from foundation_lab.telemetry.event import Field, catalogue, fields_of
 from foundation_lab.telemetry.metrics.metric import Counter, Metric
 from foundation_lab.telemetry.pattern import StoredName, class_of_table, stored_names
+from foundation_lab.telemetry.unmatched import refuse_typo
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -32,7 +33,7 @@ class RecordedSamples(Samples):
     """
 
     def __init__(self, recording: Recording, every: float) -> None:
-        super().__init__(every)
+        super().__init__(every, in_model=not recording.facts.is_of_application)
         self._recording = recording
         self._first = first_tick(recording, every)
         if self._first is not None:
@@ -43,8 +44,10 @@ class RecordedSamples(Samples):
             )
 
     def _add(self, track: Track[Any]) -> None:
+        if self._in_model:
+            refuse_typo(self._selection(track), *self._tables())
         if self.last is not None and self._first is not None:
-            if self._recording.facts.is_of_application:  # it may still be running
+            if not self._in_model:  # an application may still be running
                 track.skips_negatives = isinstance(track.metric, Counter)
                 if self.last < self._first:
                     track.problems.add(
@@ -104,9 +107,13 @@ def fields_without_class(recording: Recording) -> dict[str, Sequence[Field]]:
         if class_of_table(name) is None:
             schema = recording.lazy_frame(StoredName(name)).collect_schema()
             found[name] = [
-                own_field(field, _TYPES.get(dtype, tuple), facts.units.get(field))
+                own_field(
+                    field,
+                    dict if field in facts.json else _TYPES.get(dtype, tuple),
+                    facts.units.get(field),
+                )
                 for field, dtype in schema.items()
-                if field not in STAMPS and field not in facts.json
+                if field not in STAMPS
             ]
     return found
 

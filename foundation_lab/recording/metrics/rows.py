@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
@@ -11,7 +10,7 @@ import polars as pl
 from foundation_lab.recording.aggregates.tally import Texts
 from foundation_lab.recording.schema import STAMPS
 from foundation_lab.recording.storage.numbers import numbers_of
-from foundation_lab.telemetry.metrics.metric import label_value
+from foundation_lab.telemetry.metrics.metric import decoded, label_value
 from foundation_lab.telemetry.pattern import StoredName, stored_names
 
 if TYPE_CHECKING:
@@ -116,7 +115,7 @@ def _as_labels(values: pl.Series, *, is_json: bool) -> pl.Series:
     if not (is_json or values.dtype.is_float()):
         return values.cast(pl.String)
     distinct = values.drop_nulls().unique()
-    labels = [_label(json.loads(each) if is_json else each) for each in distinct]
+    labels = [_label(decoded(each) if is_json else each) for each in distinct]
     found = values.replace_strict(distinct, pl.Series(labels, dtype=pl.String), default=None)
     return found.cast(pl.String)
 

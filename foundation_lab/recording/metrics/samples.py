@@ -12,9 +12,12 @@ import polars as pl
 
 from foundation_lab.errors import UnknownName, warn_without_failing
 from foundation_lab.instants import tick_number, window_number
+from foundation_lab.recording.metrics.named_labels import named_labels
 from foundation_lab.recording.metrics.sampling import HistogramTrack, SummaryTrack, track_of
-from foundation_lab.telemetry.metrics.defaults import all_defaults, find_default
+from foundation_lab.telemetry.metrics.defaults import all_defaults, base_name, find_default
+from foundation_lab.telemetry.metrics.metric import label_name
 from foundation_lab.telemetry.metrics.series import Latest, Series
+from foundation_lab.telemetry.pattern import stored_names
 from foundation_lab.telemetry.unmatched import Selection, why_absent, why_unmatched
 
 if TYPE_CHECKING:
@@ -24,6 +27,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.metrics.grouping import Ints, Labels
     from foundation_lab.recording.metrics.sampling import Block, Exposed, Track
     from foundation_lab.telemetry.event import Field
+    from foundation_lab.telemetry.metrics.expression import Expression
     from foundation_lab.telemetry.metrics.metric import Metric
     from foundation_lab.telemetry.unmatched import FieldsOf
 
@@ -48,12 +52,13 @@ class Samples(ABC):
     Args:
         every: The interval in seconds.
         keep: The number of samples to keep of each series, from 2; ``None`` keeps all.
+        in_model: Whether the events are a simulation's rather than an application's.
 
     Attributes:
         last: The tick of the last samples; ``None`` before the first ones.
     """
 
-    def __init__(self, every: float, keep: int | None = None) -> None:
+    def __init__(self, every: float, keep: int | None = None, *, in_model: bool = True) -> None:
         if not 0 < every < float("inf"):
             raise ValueError(f"every={every!r}; give the seconds between two samples, above 0")
         if keep is not None and keep < 2:
@@ -63,6 +68,7 @@ class Samples(ABC):
         self.last: int | None = None
         self.tracks: dict[tuple[type[Metric], str], Track[Any]] = {}
         self._keep = keep
+        self._in_model = in_model
         self._known: dict[str, _Known] = {}
         self._defaults: set[Track[Any]] = set()
         self._reported: set[str] = set()
@@ -212,6 +218,31 @@ class Samples(ABC):
             return None
         return str(UnknownName.among("metric", name, self.names))
 
+    def warn_about(self, expression: Expression) -> None:
+        """Warn if the default metrics in an expression leave out custom events or their fields."""
+        others = self._others()
+        for name, labels in named_labels(expression).items() if others else ():
+            track = self._track(name)
+            if track is None or track not in self._defaults:
+                continue
+            event = track.metric.event
+            tables = stored_names(event, others)
+            fields = {label_name(field.name) for table in tables for field in others[table]}
+            for label in sorted(
+                (labels & fields) - {*track.metric.labels, track.exposed[name].label}
+            ):
+                self._report(
+                    f"{name} has no label {label!r}, so PromQL treats it as empty. Numbers, "
+                    f"objects and item ids are not labels. Emit a string, as in {label}=str(...), "
+                    "or use a ThresholdRule with where= or by=."
+                )
+            for other in others:
+                if other not in tables and base_name(other) == base_name(event):
+                    self._report(
+                        f"{name} reads {event!r} events and leaves out {other!r} events, which "
+                        "have the same name in PromQL. Rename one of them."
+                    )
+
     # -- Private -------------------------------------------------------------------------------
 
     @abstractmethod
@@ -246,25 +277,39 @@ class Samples(ABC):
         Unless the run has ended (`is_final`), an event that is absent may still occur.
         """
         metric = track.metric
+        selection = self._selection(track)
+        stored, fields_of = self._tables()
+        mismatch = why_unmatched(selection, stored, fields_of, in_model=self._in_model and is_final)
+        if mismatch is None and is_final:
+            mismatch = why_absent(metric.event, stored) or self._why_valueless(track)
+        for reason in filter(None, (mismatch, *sorted(track.problems))):
+            self._report(f"{selection.reader} {reason}")
+
+    def _why_valueless(self, track: Track[Any]) -> str | None:
+        metric = track.metric
+        is_unexplained = track.has_events and not track.has_values and not track.problems
+        if is_unexplained and stored_names(metric.event, self._others()):
+            return f"has no values, because {metric.value!r} was always None or NaN. Emit a number."
+        return None
+
+    def _selection(self, track: Track[Any]) -> Selection:
+        metric = track.metric
         # A default metric has the labels of the built-in event, which a namesake need not have.
         labels = () if track in self._defaults else sorted(metric.fields)
         fields = (*labels, *filter(None, [metric.value]))
         reader = f"{type(metric).__name__} {metric.name!r}"
-        selection = Selection(reader, metric.event, fields, is_pattern=False)
-        stored, fields_of = self._tables()
-        mismatch = why_unmatched(selection, stored, fields_of)
-        if mismatch is None and is_final:
-            mismatch = why_absent(metric.event, stored)
-        for reason in (mismatch, *sorted(track.problems)):
-            if reason is not None and (message := f"{reader} {reason}") not in self._reported:
-                self._reported.add(message)
-                warn_without_failing(message)
+        return Selection(reader, metric.event, fields, is_pattern=False)
+
+    def _report(self, message: str) -> None:
+        if message not in self._reported:
+            self._reported.add(message)
+            warn_without_failing(message)
 
     def _track(self, name: str) -> Track[Any] | None:
         """Return the track with the series that rules find under a name; ``None`` if unknown."""
         track = next((each for each in self.tracks.values() if name in each.exposed), None)
         if track is None:
-            metric = find_default(name, self._others())
+            metric = find_default(name, self._others(), self._tables()[0])
             if metric is not None:
                 track = self.declare(metric)
                 self._defaults.add(track)
@@ -281,7 +326,7 @@ class Samples(ABC):
     def _named(self, name: str) -> Metric:
         """Return a declared metric or a default one; of two defaults, the histogram."""
         others = self._others()
-        known = list(all_defaults(others, name))
+        known = list(all_defaults(others, name, self._tables()[0]))
         found = [metric for metric in known if metric.name == name]
         declared: list[Metric] = [track.metric for track in self.tracks.values()]
         for metric in (*(each for each in declared if each not in found), *found):

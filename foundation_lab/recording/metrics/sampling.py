@@ -140,6 +140,8 @@ class Track(ABC, Generic[M]):
         exposed: The samples by the name under which rules find them.
         problems: Why events were ignored or lack a label, as the rest of a warning.
         skips_negatives: Whether negative values are ignored instead of ending the run.
+        has_events: Whether any event was fed.
+        has_values: Whether any of them had a value.
     """
 
     holds: ClassVar[bool] = True
@@ -154,6 +156,7 @@ class Track(ABC, Generic[M]):
             if isinstance(wanted, Mapping) or callable(wanted)
         }
         self.skips_negatives = False
+        self.has_events = self.has_values = False
         self.series: dict[Labels, int] = {}
         self._numbering = Numbering(self.series)
         self._every = every
@@ -169,6 +172,8 @@ class Track(ABC, Generic[M]):
         tests = [matches(rows.texts[field], wanted) for field, wanted in metric.where.items()]
         if metric.value is not None:
             tests.append(~np.isnan(values))
+        self.has_events |= len(times) > 0
+        self.has_values = self.has_values or not np.isnan(values).all()
         self._note_unusable(rows.unusable)
         if tests:
             chosen = np.logical_and.reduce(tests)

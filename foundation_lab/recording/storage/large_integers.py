@@ -35,7 +35,8 @@ class NumericField:
     def add(self, values: Sequence[Any]) -> None:
         """Update the state with more values, ignoring any that are not numbers."""
         numeric = {cls for cls in set(map(type, values)) if hasattr(cls, "__float__")}
-        integral = {cls for cls in numeric if issubclass(cls, Integral)}
+        # numpy.timedelta64 is registered as Integral, but has no __index__.
+        integral = {c for c in numeric if issubclass(c, Integral) and hasattr(c, "__index__")}
         self._has_floats |= numeric != integral
         if not integral:
             return

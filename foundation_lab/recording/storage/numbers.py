@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from datetime import timedelta
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.quantities import as_seconds
 
 if TYPE_CHECKING:
     import polars as pl
@@ -55,3 +58,19 @@ def number_in(text: str) -> float | None:
         groups = zip(duration.groups("0"), _SECONDS_PER_GROUP, strict=True)
         return sum(float(group) * unit for group, unit in groups)
     return None
+
+
+def plain_duration(value: Any) -> Any:
+    """Return a `numpy.timedelta64` as a `timedelta`, and any other value unchanged.
+
+    NumPy registers its durations as integers, but they fit no integer column.
+    """
+    if type(value).__name__ != "timedelta64":
+        return value
+    if value.item() is None:  # NaT
+        return None
+    try:
+        seconds = as_seconds(value)  # None for months and years
+        return str(value) if seconds is None else timedelta(seconds=seconds)
+    except OverflowError:
+        return str(value)

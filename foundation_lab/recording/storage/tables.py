@@ -15,11 +15,13 @@ from foundation_lab.recording.storage.columns import (
     Buffer,
     Codebook,
     Column,
+    Frozen,
     clear_for_reuse,
     kind_of,
     kind_of_value,
 )
 from foundation_lab.recording.storage.large_integers import NumericField
+from foundation_lab.recording.storage.numbers import number_in, plain_duration
 from foundation_lab.telemetry.event import Event, call_part_of, field_values, fields_of, subject_of
 from foundation_lab.telemetry.record import AdHoc
 
@@ -221,6 +223,9 @@ class Table:
 
     def _add_value(self, name: str, value: Any) -> list[TypeMismatch]:
         column = self.columns[name]
+        if isinstance(value, Frozen) and column.kind == "float":
+            number = number_in(value)  # sum([]) is 0, and later sums may be Decimals
+            value = value if number is None else number
         try:
             column.extend([value])
         except TYPE_ERRORS as error:
@@ -246,6 +251,7 @@ def _as_untyped(event: Event | AdHoc) -> AdHoc:
 
 
 def _frozen(value: Any) -> Any:
+    value = plain_duration(value)
     if isinstance(value, _SCALARS):
         return value
     return Column(kind_of_value(value), Codebook(), optional=True).freeze(value)

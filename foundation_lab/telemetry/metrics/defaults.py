@@ -23,7 +23,7 @@ from foundation_lab.telemetry.metrics.metric import (
 from foundation_lab.telemetry.pattern import stored_names
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Container, Iterator, Mapping, Sequence
 
     from foundation_lab.telemetry.event import Field
     from foundation_lab.telemetry.metrics.metric import Metric
@@ -66,24 +66,31 @@ def default_metrics(event: str, fields: Sequence[Field] | None = None) -> Iterat
             yield Gauge(name, event, value=each.name, by=by)
 
 
-def find_default(name: str, others: Events | None = None) -> Metric | None:
+def find_default(
+    name: str, others: Events | None = None, stored: Container[str] = ()
+) -> Metric | None:
     """Return the default metric whose series rules find under a name, or ``None``.
 
     The name includes the suffix, as ``request_finished_duration_seconds_bucket`` does.
     """
-    return next((each for each in all_defaults(others or {}, name) if name in each.names), None)
+    candidates = all_defaults(others or {}, name, stored)
+    return next((each for each in candidates if name in each.names), None)
 
 
-def all_defaults(others: Events, name: str | None = None) -> Iterator[Metric]:
+def all_defaults(
+    others: Events, name: str | None = None, stored: Container[str] = ()
+) -> Iterator[Metric]:
     """Yield the default metrics of all events, or of those that can have a metric called `name`.
 
     If an application reuses a built-in name, the metrics have the fields of both events.
+    ``cache.hit`` and ``cache_hit`` have the same metric names, so `stored` events come first.
     """
-    for event in (*catalogue, *(each for each in others if each not in catalogue)):
-        if name is None or name.startswith(f"{base_name(event)}_"):
-            declared = fields_of(catalogue[event]) if event in catalogue else ()
-            custom = [field for table in stored_names(event, others) for field in others[table]]
-            yield from default_metrics(event, [*declared, *custom])
+    events = [*catalogue, *(each for each in others if each not in catalogue)]
+    named = [each for each in events if name is None or name.startswith(f"{base_name(each)}_")]
+    for event in sorted(named, key=lambda each: not stored_names(each, stored)):
+        declared = fields_of(catalogue[event]) if event in catalogue else ()
+        custom = [field for table in stored_names(event, others) for field in others[table]]
+        yield from default_metrics(event, [*declared, *custom])
 
 
 def is_group(field: Field) -> bool:

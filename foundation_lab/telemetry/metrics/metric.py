@@ -6,6 +6,7 @@ drawn in a report and read by alert rules.
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
@@ -13,7 +14,7 @@ from functools import cached_property
 from typing import Any, ClassVar, Final, Self
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.quantities import seconds
+from foundation_lab.quantities import plain, seconds
 from foundation_lab.telemetry.event import Event, Field, catalogue, fields_of
 from foundation_lab.telemetry.metrics.expression import Call, Names, Operators
 from foundation_lab.telemetry.metrics.notation import METRIC_NAME, Duration
@@ -313,10 +314,17 @@ def label_value(value: Any) -> str | None:
         return None
     if isinstance(value, str):
         return str.__str__(value) or None  # an enumeration is recorded by its value
+    if hasattr(value, "dtype"):
+        value = plain(value)
     if isinstance(value, bool):
         return str(value).lower()
     is_whole = isinstance(value, int) or (isinstance(value, float) and value.is_integer())
     return str(int(value) if is_whole else value)
+
+
+def decoded(text: str) -> Any:
+    """Return a value that was recorded as JSON, where a NumPy flag is the string ``"True"``."""
+    return text == '"True"' if text in {'"True"', '"False"'} else json.loads(text)
 
 
 def label_name(field: str) -> str:

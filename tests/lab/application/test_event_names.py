@@ -1,9 +1,12 @@
 """Whatever was emitted under a name is found under that name, by every reader."""
 
 from collections import defaultdict
+from enum import Enum
 from types import SimpleNamespace
 from typing import get_origin
+from uuid import UUID
 
+import numpy as np
 import polars as pl
 import pytest
 
@@ -182,16 +185,39 @@ def test_property_with_a_typo_is_refused_for_a_model():
         monitor(sim, typo).attach()
 
 
-@pytest.mark.parametrize(
-    ("event", "where", "meant"),
-    [
-        ("request.finishd", {}, "'request.finished'"),
-        ("request.finished", {"clint": "a"}, "'client'"),
-    ],
-)
+TYPOS = [
+    ("request.finishd", {}, "request.finished'"),
+    ("request.finished", {"clint": "a"}, "'client'"),
+    ("service.stoped", {}, "service.stopped'"),
+    ("service.stopped", {"servce": "a"}, "'service'"),
+]
+
+
+@pytest.mark.parametrize(("event", "where", "meant"), TYPOS)
+def test_typo_is_refused_for_a_recording_without_custom_events(event, where, meant):
+    sim = shop(Simulation(), emits=False)
+    sim.run(until=2)
+    with pytest.raises(UnknownName, match=meant):
+        backtest(sim.recording, [PatternRule(name="R", event=event, where=where, quiet_period=9)])
+    with pytest.raises(UnknownName, match=meant):
+        sim.recording.series(Counter("total", event, where=where))
+
+
+def test_rule_on_an_absent_event_is_no_typo():
+    with lab.record() as runs:
+        telemetry.emit("shop.opened")
+    backtest(runs[0], [PatternRule(name="R", event="cache.miss", by="shelf", quiet_period=9)])
+    backtest(runs[0], rules_for(["cache.misses"]))
+    sim = shop(Simulation(), emits=False)
+    sim.run(until=2)
+    backtest(sim.recording, rules_for(["service.stopped", "retry", "disk.full"]))
+
+
+@pytest.mark.parametrize(("event", "where", "meant"), TYPOS)
 @pytest.mark.parametrize("reader", ["handler", "metric", "watch", "backtest"])
 def test_typo_in_a_model_gives_one_warning(reader, event, where, meant):
     sim = shop(Simulation(), emits=False)
+    sim.telemetry.emit("shop.opened")
     rules = [ThresholdRule(name="Busy", event=event, where=where, window=9, threshold=3)]
 
     def read():
@@ -234,3 +260,82 @@ def test_watch_refuses_an_application():
         telemetry.emit("shop.opened")
         with pytest.raises(TypeError, match="backtest"):
             watch(runs, rules_for(["shop.opened"]))
+
+
+def fires(reader, rule, *names, **fields):
+    """Return whether a rule fires in a simulation whose application code emits some events."""
+    sim = shop(Simulation(), emits=False)
+    for name in names:
+        sim.call_at(1, lambda name=name: telemetry.emit(name, **fields))
+    with watch(sim, [rule] if reader == "watch" else []) as alerts:
+        sim.run(until=20)
+    history = alerts.history if reader == "watch" else backtest(sim.recording, [rule])
+    return not history.episodes.is_empty()
+
+
+live_and_recorded = pytest.mark.parametrize("reader", ["watch", "backtest"])
+
+
+@live_and_recorded
+def test_promql_prefers_the_event_that_occurred(reader):
+    assert fires(reader, AlertRule("R", "cache_hit_total > 0"), "cache_hit")
+
+
+@live_and_recorded
+def test_promql_warns_if_two_events_share_a_metric_name(reader):
+    with pytest.warns(UserWarning, match="'request_finished'"):
+        assert fires(reader, AlertRule("R", "request_finished_total > 5"), "request_finished")
+
+
+@live_and_recorded
+@pytest.mark.parametrize("status", [200, UUID(int=1)])
+@pytest.mark.parametrize(
+    "text",
+    ['paid_total{status!="200"}', "sum by (status) (paid_total)", "paid_total or on (status) up"],
+)
+def test_promql_warns_about_a_field_that_is_no_label(reader, text, status):
+    with pytest.warns(UserWarning, match="'status'") as warned:
+        fires(reader, AlertRule("R", text), "paid", status=status)
+    assert len(warned) == 1
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        'paid_total{region="eu"}',
+        "sum by (job) (paid_total)",
+        "sum without (status) (paid_total)",
+        'sum by (status) (label_replace(paid_total, "status", "any", "", ""))',
+    ],
+)
+def test_valid_labels_give_no_warning(text):
+    assert fires("backtest", AlertRule("R", text), "paid", status=200, region="eu")
+
+
+Tier = Enum("Tier", ["GOLD"])
+
+
+@live_and_recorded
+@pytest.mark.parametrize(
+    ("value", "wanted", "matches"),
+    [
+        (502, "502", True),
+        ("502", 502, True),
+        (502, np.int64(502), True),
+        (502, range(500, 600), True),
+        (502, {"not": "502"}, False),
+        (True, "true", True),
+        (np.True_, np.True_, True),
+        (np.True_, True, True),
+        (Tier.GOLD, Tier.GOLD, True),
+        (Tier.GOLD, "Tier.GOLD", True),
+        (UUID(int=1), [UUID(int=1)], True),
+        (np.timedelta64(5, "ms"), {">": 0.004, "<": 0.006}, True),
+        ("", None, False),
+        ('"open', "open", False),
+    ],
+    ids=repr,
+)
+def test_rule_compares_values_as_labels(reader, value, wanted, matches):
+    rule = PatternRule(name="R", event="paid", where={"x": wanted}, quiet_period=9)
+    assert fires(reader, rule, "paid", metadata={"x": value}) is matches

@@ -6,6 +6,7 @@ from decimal import Decimal
 from http import HTTPStatus
 from uuid import UUID
 
+import numpy as np
 import pandas as pd
 import pytest
 
@@ -51,7 +52,14 @@ def test_whole_number_selects_a_series(totals):
     assert totals(paid(by="amount")(amount=0), [0, 1]) == [("0", 1)]
 
 
+def test_numpy_flag_selects_events(totals):
+    assert totals(paid(where={"amount": np.True_}), [np.True_, True, False]) == [(2,)]
+
+
 AMOUNTS = [
+    ([0, Decimal("9.5"), Decimal(3)], 12.5),
+    ([0, timedelta(seconds=2)], 2),
+    ([np.timedelta64(250, "ms"), np.timedelta64("NaT", "s"), np.timedelta64(10**9, "ns")], 1.25),
     ([Decimal("9.50")] * 3, 28.5),
     ([Decimal("1E+2"), 2, None], 102),
     ([timedelta(days=2, hours=1, minutes=1), timedelta(milliseconds=250)], 176_460.25),
@@ -69,6 +77,9 @@ def test_amounts_are_summed(totals, values, total):
     [
         (paid(value="amount"), [Decimal(2), "free"], "'amount'", [(2,)]),
         (paid(value="amount"), [0.5, -1], "negative", [(0.5,)]),
+        (paid(value="amount"), [np.nan], "'amount'", [(0,)]),
+        (paid(value="amount"), [None], "'amount'", [(0,)]),
+        (paid(value="amount"), [np.timedelta64(1, "M")], "'amount'", [(0,)]),
         (paid(value="amuont"), [2], "'amount'", [(0,)]),
         (paid(where={"price": 2}), [2], "'amount'", [(0,)]),
         (paid(where={"amount": {">": 1}}), [2], "'amount'", [(0,)]),
@@ -152,3 +163,36 @@ def test_rule_warns_once_about_values_that_are_not_numbers():
     with pytest.warns(UserWarning, match="'amount'") as warned:
         assert fired_values("free") == []
     assert len(warned) == 1
+
+
+def test_live_series_without_samples_gives_a_warning():
+    with lab.record() as runs:
+        service = runs.observe(paid(), every=1000)
+        telemetry.emit("shop.paid")
+        assert service.series(paid()).is_empty()
+    with pytest.warns(UserWarning, match="every="):
+        assert service.series(paid()).is_empty()
+
+
+def test_query_warns_about_a_number_that_is_used_as_a_label():
+    with lab.record() as runs:
+        service = runs.observe()
+        telemetry.emit("shop.paid", status=200)
+    for source in (service, runs[0].samples()):
+        with pytest.warns(UserWarning, match="'status'"):
+            query("sum by (status) (shop_paid_total)", source, until=0)
+
+
+@pytest.mark.parametrize(
+    "fields", [{"amount": pd.NA}, {"measurements": {"amount": np.timedelta64(5, "ms")}}]
+)
+def test_value_that_does_not_fit_is_recorded_as_null(fields):
+    def record():
+        with lab.record() as runs:
+            telemetry.emit("shop.paid", amount=1)
+            telemetry.emit("shop.paid", **fields)
+        return runs[0]
+
+    with pytest.warns(Warning, match="'amount'") as warned:
+        assert record().frame("shop.paid")["amount"].to_list() == [1, None]
+    assert "Frozen" not in str(warned[0].message)
