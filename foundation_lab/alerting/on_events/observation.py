@@ -33,7 +33,7 @@ from foundation_lab.quantities import as_number
 from foundation_lab.recording.storage.columns import canonical_json
 from foundation_lab.recording.storage.numbers import number_in, plain_duration
 from foundation_lab.telemetry.event import NAMESPACE, catalogue, field_values, fields_of, subject_of
-from foundation_lab.telemetry.metrics.metric import decoded, label_value
+from foundation_lab.telemetry.metrics.metric import decoded, label_value, recorded_forms
 from foundation_lab.telemetry.pattern import dotted, matcher, name_matcher
 from foundation_lab.telemetry.record import AdHoc
 
@@ -94,8 +94,9 @@ def _copy(condition: Any) -> Any:
     if isinstance(condition, Mapping):
         return plain(condition)
     if isinstance(condition, list | tuple | range):
-        return list(map(_plain_value, condition))
-    return _plain_value(condition)
+        return [_plain_value(form) for value in condition for form in recorded_forms(value)]
+    forms = recorded_forms(condition)
+    return forms if len(forms) > 1 else _plain_value(condition)
 
 
 def _plain_value(value: Any) -> Any:

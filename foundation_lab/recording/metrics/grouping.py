@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
-from foundation_lab.telemetry.metrics.metric import label_value
+from foundation_lab.telemetry.metrics.metric import label_value, recorded_forms
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -30,7 +30,8 @@ _MOST: Final = 1024
 def matches(texts: Texts, wanted: Any) -> Flags:
     """Return for each event whether its field has the wanted value, or one of several."""
     several = isinstance(wanted, Iterable) and not isinstance(wanted, str)
-    values = {label_value(value) for value in (wanted if several else (wanted,))}
+    listed = wanted if several else (wanted,)
+    values = {label_value(form) for value in listed for form in recorded_forms(value)}
     present = np.unique(texts.codes)
     return np.isin(texts.codes, [code for code in present.tolist() if _text(texts, code) in values])
 

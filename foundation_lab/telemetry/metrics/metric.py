@@ -322,6 +322,12 @@ def label_value(value: Any) -> str | None:
     return str(int(value) if is_whole else value)
 
 
+def recorded_forms(value: Any) -> list[Any]:
+    """Return the values that a condition selects. Older NumPy flags are emitted as 0 or 1."""
+    is_flag = getattr(value, "shape", None) == () and str(value.dtype) == "bool"
+    return [bool(value), plain(value)] if is_flag else [value]
+
+
 def decoded(text: str) -> Any:
     """Return a value that was recorded as JSON, where a NumPy flag is the string ``"True"``."""
     return text == '"True"' if text in {'"True"', '"False"'} else json.loads(text)

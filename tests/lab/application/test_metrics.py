@@ -54,6 +54,7 @@ def test_whole_number_selects_a_series(totals):
 
 def test_numpy_flag_selects_events(totals):
     assert totals(paid(where={"amount": np.True_}), [np.True_, True, False]) == [(2,)]
+    assert totals(paid(where={"amount": np.True_}), [True, False]) == [(1,)]
 
 
 AMOUNTS = [
@@ -110,6 +111,7 @@ def test_warning_is_no_exception_even_if_warnings_are_errors(totals):
         Counter("n", "shop.checkout.exception"),
         Counter("n", "shop.checkout.stop", where={"error": "Declined"}),
         Counter("n", "cache.miss"),
+        Counter("n", "cache.miss", where={"shelf": "top"}),
         paid(where={"amount": 500}),
     ],
 )
