@@ -1,5 +1,7 @@
 """A system written as an instrumented asyncio application, and as the logs of its requests."""
 
+# lab: allow-sleep-in-file the applications run on the virtual clock
+
 from __future__ import annotations
 
 import asyncio

@@ -234,4 +234,5 @@ def test_the_headline_names_the_highest_run_and_group():
 
 def test_the_headline_mentions_an_offered_series_that_does_not_lead(run):
     assert NOISE in lab.correlations(run, series=NOISE).headline
-    assert NOISE not in lab.correlations(run, series=[NOISE, SIZE]).headline
+    headline = lab.correlations(run, series=[NOISE, SIZE]).headline
+    assert (headline.count(SIZE), headline.count(NOISE)) == (1, 0)

@@ -1,5 +1,7 @@
 """`lab.breakdown` splits an application's spans by self time."""
 
+# lab: allow-sleep-in-file the applications run on the virtual clock
+
 import asyncio
 import contextvars
 import time

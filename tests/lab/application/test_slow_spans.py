@@ -1,5 +1,7 @@
 """Correlations and the report point to the inner span that slowed down."""
 
+# lab: allow-sleep-in-file the applications run on the virtual clock
+
 import asyncio
 import cProfile
 import pstats
@@ -58,8 +60,9 @@ CAUSES = {
 
 @pytest.mark.parametrize(("fault", "inner"), CAUSES.items())
 def test_correlations_lead_from_the_request_to_the_inner_span(fault, inner):
-    frame = lab.correlations(site(fault)).frame
-    first = frame["stream", "related", "related_metric", "outcome"].head(len(inner))
+    result = lab.correlations(site(fault))
+    assert re.findall(r"`(\w+)`", result.headline) == ["page", *inner]
+    first = result.frame["stream", "related", "related_metric", "outcome"].head(len(inner))
     assert first.rows() == [("page", name, "self_time", "found") for name in inner]
 
 

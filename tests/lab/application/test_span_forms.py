@@ -1,5 +1,7 @@
 """Spans as decorators and in ``async with``, open spans, and doubtful values."""
 
+# lab: allow-sleep-in-file the applications run on the virtual clock
+
 import asyncio
 import inspect
 from contextlib import contextmanager

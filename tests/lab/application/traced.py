@@ -1,5 +1,7 @@
 """Applications with nested spans, recorded in virtual time."""
 
+# lab: allow-sleep-in-file the applications run on the virtual clock
+
 import asyncio
 
 from foundation_lab import Simulation, lab, telemetry
