@@ -236,3 +236,11 @@ def test_the_headline_mentions_an_offered_series_that_does_not_lead(run):
     assert NOISE in lab.correlations(run, series=NOISE).headline
     headline = lab.correlations(run, series=[NOISE, SIZE]).headline
     assert (headline.count(SIZE), headline.count(NOISE)) == (1, 0)
+
+
+def test_the_plot_of_an_application_shows_the_time_of_day():
+    with lab.record() as runs:
+        for size in (1, 2):
+            telemetry.emit("gpu.batch", size=size)
+    figure = lab.plot(runs[0], SIZE)
+    assert (figure.layout.xaxis.type, list(figure.data[0].y)) == ("date", [1, 2])
