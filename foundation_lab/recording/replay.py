@@ -51,18 +51,19 @@ class Player:
 
         Raises:
             InvalidRecording: The current class of an event requires a field that was not recorded.
+            UnknownName: A handler has a misspelt built-in name or field.
         """
-        tables = map(StoredName, self._recording.counts)
+        run = self._recording
+        self.telemetry._doubts.check_recorded(
+            run.counts, run.schema, in_model=not run.facts.is_of_application
+        )
+        tables = map(StoredName, run.counts)
         wanted = [name for name in tables if self.telemetry.handlers(name)]
         delivered = 0
         for record in records(self._recording, wanted):
             self.clock.now = record.time
             self.telemetry.deliver(record)
             delivered += 1
-        run = self._recording
-        self.telemetry._doubts.warn(
-            run.counts, run.schema, in_model=not run.facts.is_of_application
-        )
         return delivered
 
 

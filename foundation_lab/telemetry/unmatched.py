@@ -54,6 +54,14 @@ class Doubts:
         self._checked = (0, 0)
         self._reported: set[str] = set()
 
+    def check_recorded(
+        self, stored: Collection[str], fields_of: FieldsOf, *, in_model: bool
+    ) -> None:
+        """Check against a finished run, where a certain typo in a model raises `UnknownName`."""
+        for selection in self.selections if in_model else ():
+            refuse_typo(selection, stored, fields_of)
+        self.warn(stored, fields_of, in_model=in_model)
+
     def warn(self, stored: Collection[str], fields_of: FieldsOf, *, in_model: bool) -> None:
         """Warn about the selections that do not fit the `stored` tables; never raise."""
         state = len(self.selections), len(stored)

@@ -15,7 +15,7 @@ from foundation_lab.alerting.on_events.observation import (
 from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule, selections_of
 from foundation_lab.telemetry.event import fields_of, subject_of
 from foundation_lab.telemetry.pattern import StoredName, class_of_table
-from foundation_lab.telemetry.unmatched import Doubts, refuse_typo
+from foundation_lab.telemetry.unmatched import Doubts
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -35,10 +35,7 @@ def observations(
     """
     doubts = Doubts(each for rule in rules for each in selections_of(rule))
     in_model = not recording.facts.is_of_application
-    if in_model:
-        for selection in doubts.selections:
-            refuse_typo(selection, recording.counts, recording.schema)
-    doubts.warn(recording.counts, recording.schema, in_model=in_model)
+    doubts.check_recorded(recording.counts, recording.schema, in_model=in_model)
     tests = [(rule, hearing(rule)) for rule in rules]
     wanted = [(name, [rule for rule, hears in tests if hears(name)]) for name in recording.counts]
     tables = [_rows(recording, name, concerned) for name, concerned in wanted if concerned]
