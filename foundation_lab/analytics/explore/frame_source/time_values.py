@@ -13,7 +13,7 @@ from foundation_lab.presentation.prose import Note, code
 from foundation_lab.tables.frame_table import FrameTable, UnreadableCell, parse_dates, with_gaps_of
 from foundation_lab.tables.headings import DATES, DAY
 from foundation_lab.tables.roles.columns import find
-from foundation_lab.tables.roles.time_columns import mostly_ordered, numbers_in
+from foundation_lab.tables.roles.time_columns import ELAPSED, mostly_ordered, numbers_in
 from foundation_lab.tables.times.clocks import clock_times, dates_beside
 from foundation_lab.tables.times.durations import read_durations
 from foundation_lab.tables.times.number_times import (
@@ -120,22 +120,22 @@ def _from_numbers(column: pl.Series, call: UserCall, *, keeps_scale: bool) -> Pa
         seconds, is_dated, is_local = seconds_of(FrameTable.of(known.to_frame()), numbers, 1)
     except UnreadableCell:  # numbers with several meanings are seconds
         return ParsedTimes(column, (_on_day_numbers(known, call),) * _resemble_days(known))
+    may_be_elapsed = column.name == "time" or ELAPSED.fullmatch(column.name)
+    if keeps_scale and may_be_elapsed and is_dated and may_be_days(known):
+        return ParsedTimes(column, (_on_day_numbers(known, call),))
     # Other large numbers, such as 200001 or 5e8, are more often a simulation's seconds than dates.
     is_calendar = is_local and (may_be_days(known) or known[0] >= SMALLEST_DATE_WITH_DAY)
     if is_dated and (is_unix or is_calendar or not keeps_scale):
         dtype = pl.Datetime("us", None if is_local else "UTC")
         dates = (seconds * _MICROSECONDS).round().cast(pl.Int64).cast(dtype)
         cautions = _on_rounding(known) if is_unix else ()
-        if column.name == "time" and may_be_days(known):  # that name usually means seconds
-            statement = "`time` was read as spreadsheet day numbers"
-            cautions = (Note(statement, "if it holds seconds, convert it to timedeltas"),)
         return ParsedTimes(with_gaps_of(column, dates), cautions)
     if not keeps_scale:
         return ParsedTimes(with_gaps_of(column, seconds))
-    if is_dated or call.analysis == "percentiles" or (seconds == known).all():
-        return ParsedTimes(column)
+    is_mislabelled = not is_dated and call.analysis != "percentiles" and (seconds != known).any()
     statement = f"times are labelled as seconds, but are in the unit of {code(column.name)}"
-    return ParsedTimes(column, (Note(statement, "convert it to seconds or timedeltas"),))
+    caution = Note(statement, "convert it to seconds or timedeltas")
+    return ParsedTimes(column, (caution,) if is_mislabelled else ())
 
 
 def _resemble_days(numbers: pl.Series) -> bool:

@@ -1,4 +1,4 @@
-"""Lists open spans as the in-flight requests of a recording that has no clients."""
+"""Lists open spans as in-flight requests, for recordings without clients."""
 
 from __future__ import annotations
 

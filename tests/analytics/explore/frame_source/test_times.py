@@ -178,3 +178,17 @@ def test_a_first_column_that_is_named_as_a_time_is_never_data(name):
 def test_dates_that_cannot_start_with_the_month_get_the_remedy_for_the_year(library):
     frame = loaded(library, {"timestamp": [f"{each:%y/%m/%d %H:%M:%S}" for each in DATES]} | RAMP)
     assert trend(pasted(lab.trends(frame).cautions[0], frame=frame)) == (DATES[0], 1, 0)
+
+
+@pytest.mark.parametrize(("name", "step"), [("time", 1 / 3), ("day", 1)])
+def test_elapsed_times_that_resemble_day_numbers_keep_their_scale(name, step):
+    frame = pl.DataFrame({name: 36_000 + np.arange(COUNT) * step} | RAMP)
+    assert trend(frame, time=name) == (36_000, pytest.approx(2 / step), 1)
+
+
+@both
+def test_day_numbers_named_time_are_right_after_the_remedy(library):
+    frame = loaded(library, {"time": UNIX / 86_400 + 25_569} | RAMP)
+    start, *rest = trend(pasted(lab.trends(frame).cautions[0], frame=frame))
+    assert abs(start - DATES[0]) < timedelta(milliseconds=1)
+    assert rest == [1, 0]
