@@ -2,6 +2,7 @@
 
 Start with `definitions`.
 
+- `table`: lists the metrics, with their units, labels and quantiles.
 - `ledger`: stores all the work in a run as arrays.
 - `streams`: splits that work by client, queue and protocol.
 - `end_to_end`: adds whole journeys to the streams.

@@ -9,14 +9,16 @@ included, as it is for objectives.
 from __future__ import annotations
 
 import math
+from collections import namedtuple
 from itertools import pairwise
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.metrics.ledger import ROUNDING
-from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE
+from foundation_lab.analytics.metrics.table import METRICS, QUANTILES
+from foundation_lab.presentation.values import COUNT
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -25,6 +27,19 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.metrics.ledger import Pieces
 
 
+def _with_all_metrics(declared: Any) -> Any:
+    """Extend a named tuple with the metrics that only the table lists.
+
+    They come last and default to NaN, so results pickled before a metric was added still load.
+    """
+    added = [name for name in METRICS if name not in declared._fields]
+    fields, defaults = [*declared._fields, *added], [math.nan] * len(added)
+    extended = namedtuple(declared.__name__, fields, defaults=defaults)  # type: ignore[misc]  # noqa: PYI024  (the fields are computed)
+    extended.__doc__ = declared.__doc__
+    return extended
+
+
+@_with_all_metrics
 class Metrics(NamedTuple):
     """The metrics of the work that started in an interval. Undefined metrics are NaN.
 
@@ -56,12 +71,7 @@ class Metrics(NamedTuple):
 
 LATENCY: Final = "latency"
 
-UNITS: Final = {
-    **dict.fromkeys(("total", "failed", "stuck", "in_flight"), COUNT),
-    **dict.fromkeys(("p50", "mean", "p95", "p99"), SECONDS),
-    "error_rate": SHARE,
-    "throughput": PER_SECOND,
-}
+UNITS: Final = {name: metric.unit for name, metric in METRICS.items()}
 
 
 def measure(
@@ -120,16 +130,14 @@ def _measure_between(work: Pieces, horizon: tuple[float, float], edges: Numbers)
 def _metrics(work: Pieces, seconds: float, in_flight: int) -> Metrics:
     total, succeeded = work.judged, int(work.is_ok.sum())
     latencies = work.latencies
-    p50, p95, p99 = percentiles_of(latencies, (0.5, 0.95, 0.99))
+    percentiles = percentiles_of(latencies, list(QUANTILES.values()))
     return Metrics(
         total=total,
         failed=total - succeeded,
         stuck=int(np.sum(work.is_open & work.is_overdue)),
         error_rate=(total - succeeded) / total if total else math.nan,
         throughput=succeeded / seconds if seconds > 0 else math.nan,
-        p50=p50,
         mean=float(latencies.mean()) if len(latencies) else math.nan,
-        p95=p95,
-        p99=p99,
         in_flight=in_flight,
+        **dict(zip(QUANTILES, percentiles, strict=True)),
     )

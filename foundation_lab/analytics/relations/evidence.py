@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.floats import DURATION_DIGITS
+from foundation_lab.analytics.metrics.table import KEY_LATENCIES
 from foundation_lab.analytics.named_series import service_series, stream_series
 from foundation_lab.analytics.named_series.grid import METRIC, SERVICE
 from foundation_lab.analytics.relations.best_lags import FEWEST_PAIRS
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.floats import Numbers
 
-LATENCIES: Final = ("p50", "mean", "p99")
+LATENCIES: Final = KEY_LATENCIES
 
 _METRICS: Final = {
     stream_series.RATE: "arrival_rate",

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.metrics.table import KEY_PERCENTILES, KEY_TAILS
 from foundation_lab.analytics.named_series.grid import SERVICE
 from foundation_lab.analytics.outcomes import Outcome, is_large_correlation
 from foundation_lab.analytics.relations.stream_pairs import SEVERE, is_sustained, is_target
@@ -273,10 +274,10 @@ def _candidates(target: Series, pairs: pl.DataFrame, series: Mapping[str, Series
     def is_plausible(other: Series) -> bool:
         if other.metric == "error_rate":  # it may include the errors of the service's callees
             return (other.role, other.subject, "own_error_rate") not in by_metric
-        return other.metric != "p99"
+        return other.metric not in KEY_TAILS
 
     links = [link for link in _links_of(target, pairs, series) if is_plausible(link.related)]
-    if target.metric not in {"p50", "p99"}:
+    if target.metric not in KEY_PERCENTILES:
         return links
     # Services have only means, so the stream's mean shows which of them measure the same calls.
     mean = _links_of(by_metric[target.role, target.subject, "mean"], pairs, series)
@@ -284,7 +285,7 @@ def _candidates(target: Series, pairs: pl.DataFrame, series: Mapping[str, Series
     links = [
         link._replace(is_repeat=link.is_repeat or link.related.name in repeats) for link in links
     ]
-    if target.metric == "p50":
+    if target.metric not in KEY_TAILS:
         return links
     # The p99 of a window grows with its sample size, and so with anything that follows the load.
     # The mean has no such bias, and a real change in the tail moves it too.

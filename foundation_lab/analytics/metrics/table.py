@@ -1,0 +1,64 @@
+"""The table of stream metrics, from which analyses and reports take their columns.
+
+To add a percentile, add one line to `_ROWS`::
+
+    Metric("p99_9", SECONDS, "p99.9", quantile=0.999, min_samples=400),
+
+`definitions.measure` then computes it, and the `lab` analyses, reports, notebook cells and terminal
+summaries show it. The fields of ``summary.json`` are a fixed format, and do not follow this table.
+"""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE
+
+
+class Metric(NamedTuple):
+    """Describes one metric of a stream.
+
+    Attributes:
+        name: Its attribute of `Metrics`. A percentile is named as in `quantile_names`.
+        unit: Its unit, from `presentation.values`.
+        label: Its heading in a displayed table.
+        quantile: The quantile of a percentile, from 0 to 1.
+        min_samples: The number of latencies that a window needs for this metric to be tested for
+            a change. A tail percentile of fewer is little more than their maximum.
+        is_key: Whether a percentile also appears where only a few are shown or tested: in tiles,
+            anomalies, correlations and comparisons.
+    """
+
+    name: str
+    unit: str
+    label: str
+    quantile: float | None = None
+    min_samples: int = 1
+    is_key: bool = True
+
+
+_ROWS: Final = (
+    Metric("total", COUNT, "count"),
+    Metric("failed", COUNT, "failed"),
+    Metric("stuck", COUNT, "stuck"),
+    Metric("error_rate", SHARE, "error rate"),
+    Metric("throughput", PER_SECOND, "throughput"),
+    Metric("p50", SECONDS, "p50", quantile=0.5),
+    Metric("mean", SECONDS, "mean"),
+    Metric("p95", SECONDS, "p95", quantile=0.95, min_samples=10, is_key=False),
+    Metric("p99", SECONDS, "p99", quantile=0.99, min_samples=40),
+    Metric("in_flight", COUNT, "in flight"),
+)
+"""Percentiles are listed in ascending order."""
+
+METRICS: Final = {row.name: row for row in _ROWS}
+
+QUANTILES: Final = {row.name: row.quantile for row in _ROWS if row.quantile is not None}
+"""The quantile of each percentile."""
+
+LATENCIES: Final = tuple(row.name for row in _ROWS if row.unit == SECONDS)
+"""The percentiles and the mean."""
+
+KEY_LATENCIES: Final = tuple(name for name in LATENCIES if METRICS[name].is_key)
+KEY_PERCENTILES: Final = tuple(name for name in KEY_LATENCIES if name in QUANTILES)
+KEY_TAILS: Final = tuple(name for name in KEY_PERCENTILES if QUANTILES[name] > QUANTILES["p50"])
