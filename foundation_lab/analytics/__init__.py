@@ -13,10 +13,11 @@ Start with `samples/percentiles`. The main subpackages are:
 - `detection`, `anomaly_search`, `shapes`: anomalies, change points and trends.
 - `changes`, `replays`: comparisons of two sets of requests, or of two runs.
 - `usage`: resource utilisation and bottlenecks.
-- `investigation`: root cause analysis, which combines the others.
+- `investigation`: root cause analysis, which combines the others. It is loaded on first use.
 - `wording`: the headlines and caveats of results.
 """
 
+from importlib import import_module
 from typing import TYPE_CHECKING
 
 from foundation_lab._interface.suggestions import refuse_calls_of_modules, unknown_attribute
@@ -36,7 +37,6 @@ from foundation_lab.analytics.detection.anomalies import anomalies
 from foundation_lab.analytics.detection.change_points import change_points
 from foundation_lab.analytics.detection.trends import trend, trends
 from foundation_lab.analytics.display import Conclusion, conclusion
-from foundation_lab.analytics.investigation import Investigation, investigate
 from foundation_lab.analytics.named_series.table import time_series
 from foundation_lab.analytics.queues.finite_queues import (
     BoundedQueue,
@@ -87,6 +87,9 @@ from foundation_lab.analytics.series.moving_averages import ewma, moving_average
 from foundation_lab.analytics.series.slopes import Trend
 from foundation_lab.analytics.series.windows import align, red_metrics, tumbling
 from foundation_lab.recording.recording import frames_by_guess
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.investigation import Investigation, investigate
 
 __all__ = [
     "BestLag",
@@ -173,7 +176,12 @@ refuse_calls_of_modules(globals(), _NEIGHBOURS, frames_by_guess)
 if not TYPE_CHECKING:  # a type checker would then accept any name
 
     def __getattr__(name: str) -> object:
-        """Refuse an unknown name, with the call that works."""
+        """Load the root cause analysis, or refuse an unknown name with the call that works."""
+        if name in {"Investigation", "investigate", "investigation"}:
+            module = import_module(f"{__name__}.investigation")
+            globals().update(Investigation=module.Investigation, investigate=module.investigate)
+            refuse_calls_of_modules(globals(), _NEIGHBOURS, frames_by_guess)
+            return globals()[name]
         raise unknown_attribute(
             f"module {__name__!r}", name, __all__, packages=_NEIGHBOURS, expressions=frames_by_guess
         )

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
 from foundation_lab.analytics.explore.api import percentiles
+from foundation_lab.analytics.metrics.table import KEY_PERCENTILES, METRICS
 from foundation_lab.formatting import (
     duration_text,
     event_text,
@@ -70,11 +71,12 @@ _MOST_ROWS: Final = 24
 
 _FRAMES: Final = "`run.periods`, `run.errors`, `run.retries`, `run.breakers` and `run.queues`"
 
+_PERCENTILES: Final = tuple(METRICS[name].label for name in KEY_PERCENTILES)
 _MAIN_ROWS: Final = 5
 _MAIN_COLUMNS: Final = {
     "objectives": None,
-    "routes": ("route", "service", "requests", "error rate", "p50", "p99"),
-    "clients": ("client", "finished", "success", "throughput", "p50", "p99"),
+    "routes": ("route", "service", "requests", "error rate", *_PERCENTILES),
+    "clients": ("client", "finished", "success", "throughput", *_PERCENTILES),
 }
 """The tables that a recording shows, with their columns; ``None`` for all of them."""
 
@@ -201,8 +203,8 @@ def _figures(summary: Summary, *, has_outcomes: bool) -> str:
         "successes per second" if has_outcomes else "per second": number_text(requests.goodput),
     }
     if requests.latency.p50 is not None:
-        figures["p50"] = duration_text(requests.latency.p50)
-        figures["p99"] = duration_text(requests.latency.p99)
+        for name in KEY_PERCENTILES:
+            figures[METRICS[name].label] = duration_text(getattr(requests.latency, name))
         notes = (markup.small_print(ONLY_SUCCESSFUL) if has_outcomes else "") + notes
     return _tiles(figures) + notes
 

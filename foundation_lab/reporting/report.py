@@ -20,7 +20,7 @@ import msgspec
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.clock import Clock
-from foundation_lab.formatting import duration_text, event_text, number_text, share_text
+from foundation_lab.formatting import event_text, number_text
 from foundation_lab.output.memory import free_bytes
 from foundation_lab.output.ownership import REPORT
 from foundation_lab.output.pages import write_page
@@ -31,36 +31,28 @@ from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording, opened_result
 from foundation_lab.recording.texts.redaction import HIDDEN
-from foundation_lab.recording.work.custom_events import outermost_work
 from foundation_lab.recording.work.kinds import (
     MESSAGES,
     OF_SIMPY_MODELS,
     REQUESTS,
     SESSIONS,
-    work_named,
 )
-from foundation_lab.reporting.agent_sections.findings import key_figures
 from foundation_lab.reporting.agent_sections.tables import for_agents
 from foundation_lab.reporting.impact.table import fault_frame
 from foundation_lab.reporting.imported_tables import for_imports
 from foundation_lab.reporting.key_findings import answer, reasons
-from foundation_lab.reporting.key_findings.problems import timed_work
 from foundation_lab.reporting.key_findings.slow_spans import named_spans, with_short_table
-from foundation_lab.reporting.key_findings.work import USUAL_FAILURES
+from foundation_lab.reporting.key_findings.tiles import tiles
 from foundation_lab.reporting.tables import MAX_ROWS, cell_text, displayed_tables, table_of
 from foundation_lab.reporting.workbook import workbook
-from foundation_lab.summary.judge import LEAST_SUCCESS
 from foundation_lab.summary.summary import service_kinds, summarise
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterable, Sequence
     from pathlib import Path
-
-    import polars as pl
 
     from foundation_lab.analytics import Changes
     from foundation_lab.analytics.explore.result import Analysis
-    from foundation_lab.recording.work.kinds import Kind as Work
     from foundation_lab.reporting.documents.sections import Sections
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.key_findings.wording import Line
@@ -278,7 +270,7 @@ def render(
         period=_period(recording, clock),
         question=str((facts.scenario or {}).get("description", "")).strip(),
         answer=opening,
-        cards=_cards(evidence, summary),
+        cards=tiles(evidence, summary),
         picture=picture,
         reasons=findings,
         patterns=findings_of_analyses,
@@ -337,7 +329,7 @@ def _workbook(
         ),
         *(("Caution", text) for text in cautions),
         *((heading, plain(text)) for heading, text in reasons(evidence, summary)),
-        *((each.name, f"{each.value} ({each.detail})") for each in _cards(evidence, summary)),
+        *((each.name, f"{each.value} ({each.detail})") for each in tiles(evidence, summary)),
         *((heading, text_without_table(card)) for heading, card in analyses),
         *texts,
         (
@@ -383,15 +375,6 @@ def _page_of(view: View, sections: Sections) -> str:
 
     body = page_body(view, sections.html())
     return page(view.title, body, _GENERATOR, tuple(dict.fromkeys(view.scripts) | sections.scripts))
-
-
-class Card(NamedTuple):
-    """A key figure."""
-
-    name: str
-    value: str
-    detail: str
-    is_bad: bool = False
 
 
 class Section(NamedTuple):
@@ -618,75 +601,3 @@ def _embedded(summary: Summary) -> str:
             else value[:MAX_EMBEDDED]
         )
     return msgspec.json.encode({**whole, "cut": long}).decode()
-
-
-def _cards(evidence: Evidence, summary: Summary) -> list[Card]:
-    others = [Card(*each) for each in key_figures(evidence.recording, summary)]
-    others += _cards_of_other_losses(evidence)
-    if evidence.work is None or evidence.work[0].name == SESSIONS.name:
-        return others
-    return [*_cards_of_work(evidence, summary, *evidence.work), *others]
-
-
-def _cards_of_other_losses(evidence: Evidence) -> Iterator[Card]:
-    """Yield the success of other work that hangs, and of an application's failing spans."""
-    shown = {SESSIONS.name, evidence.work and evidence.work[0].name}
-    outermost = outermost_work(evidence.recording)
-    for work in () if evidence.is_searched else timed_work(evidence):
-        name, overdue = work.kind.name, len(work.overdue)
-        if name in shown or not (overdue or name in outermost):
-            continue
-        ended, succeeded = len(work.timings), len(work.timings.filter(outcome="ok"))
-        losses = [f"{overdue:,} never ended"] if overdue else []
-        if name in outermost and ended - succeeded > USUAL_FAILURES * ended:
-            losses.insert(0, f"{ended - succeeded:,} failed")
-        if losses:
-            success = share_text(succeeded / (ended + overdue))
-            yield Card(f"Successful {work.kind.plural}", success, ", ".join(losses), is_bad=True)
-
-
-def _as_heading(kind: Work) -> str:
-    """Return the plural of some work; a user's own name keeps its spelling."""
-    return kind.plural if kind.is_own else kind.plural[0].upper() + kind.plural[1:]
-
-
-def _cards_of_work(
-    evidence: Evidence, summary: Summary, kind: Work, ended: pl.DataFrame
-) -> list[Card]:
-    from foundation_lab.analytics.investigation.result import Requests
-
-    whole, work = Requests.of(ended), work_named(evidence.recording, kind.name)
-    seconds = summary.run.end - summary.run.begin
-    rate = f"{number_text(whole.total / seconds if seconds else None)} per second"
-    if (share := evidence.recording.facts.sample_rate) and seconds:
-        rate = (
-            f"in the sample; about {number_text(whole.total / share / seconds)} per second in all"
-        )
-    overdue = len(work.overdue)
-    unfinished = summary.requests.in_flight if kind == REQUESTS else len(work.unfinished)
-    if unfinished > overdue:
-        rate += f"; {unfinished - overdue:,} more had not ended"
-    total, failed = whole.total + overdue, round(whole.errors * whole.total)
-    lost = (failed + overdue) / total
-    success = share_text(1 - lost)
-    cards = [Card(_as_heading(kind), f"{total:,}", rate)]
-    if work.has_outcomes:
-        losses = f"{failed:,} failed" + (f", {overdue:,} never ended" if overdue else "")
-        if len(outermost_work(evidence.recording)) > 1:
-            losses = f"of {kind.plural}; {losses}"
-        cards.append(Card("Success rate", success, losses, lost > USUAL_FAILURES or overdue > 0))
-
-    usual = evidence.found.before if evidence.is_searched and kind == REQUESTS else Requests()
-    for name, value, normal in (("p50", whole.p50, usual.p50), ("p99", whole.p99, usual.p99)):
-        which = f"successful {kind.plural}" if work.has_outcomes else kind.plural
-        detail = f"of {which}" + ("" if kind == REQUESTS else f", {kind.timed}")
-        if value is None:
-            detail = (
-                f"no {kind.noun} succeeded" if failed == whole.total else "no durations recorded"
-            )
-        elif 1 - lost < LEAST_SUCCESS:
-            detail += f"; only {success} succeeded"
-        elif normal is not None:
-            detail += f"; {duration_text(normal)} at normal times"
-        cards.append(Card(f"Latency {name}", duration_text(value), detail))
-    return cards

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from operator import attrgetter
 from typing import Any
 
+from foundation_lab.analytics.metrics.definitions import measure
+from foundation_lab.analytics.metrics.ledger import pieces_of
+from foundation_lab.analytics.metrics.streams import by_group
+from foundation_lab.analytics.metrics.table import LATENCIES, METRICS
 from foundation_lab.formatting import count_text
 from foundation_lab.recording.dataframes import is_pandas
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import REQUESTS, Work
 from foundation_lab.summary.description import Column, Table, cell_text, figures, table_of_entries
 from foundation_lab.summary.incidents import fault_plans
 from foundation_lab.summary.requests import Client
@@ -56,11 +62,29 @@ def displayed_tables(
     others = chosen_tables(
         summary, lambda name: is_wanted(name) and name not in {*_BEFORE_PERIODS, "periods"}
     )
-    return tuple(
-        _with_throughput(table, summary, as_sheet=as_sheets) if table.name == "clients" else table
-        for table in (*first, *periods, *others)
-        if table.rows
-    )
+
+    def displayed(table: Table) -> Table:
+        if table.name != "clients":
+            return table
+        table = _with_throughput(table, summary, as_sheet=as_sheets)
+        return table if as_sheets else _with_measured_latencies(table, recording, summary)
+
+    return tuple(displayed(table) for table in (*first, *periods, *others) if table.rows)
+
+
+def _with_measured_latencies(clients: Table, recording: Recording, summary: Summary) -> Table:
+    """Return the table of clients with the latencies that the tiles and the analyses show."""
+    requests = pieces_of(Work(REQUESTS, recording))
+    by_client = dict(by_group(requests))
+    parts = [*(by_client.get(client.name, requests[:0]) for client in summary.clients), requests]
+    headings, rows = [column.name for column in clients.columns], []
+    for row, part in zip(clients.rows, parts, strict=False):  # a single client has no total row
+        cells, metrics = dict(zip(headings, row, strict=True)), measure(part, recording.horizon)
+        for name in LATENCIES:
+            value = getattr(metrics, name)
+            cells[METRICS[name].label] = None if math.isnan(value) else value
+        rows.append(tuple(cells.values()))
+    return clients._replace(rows=tuple(rows))
 
 
 def _with_throughput(clients: Table, summary: Summary, *, as_sheet: bool) -> Table:

@@ -18,21 +18,29 @@ import msgspec
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics import percentiles
+from foundation_lab.analytics.metrics.definitions import percentiles_of
+from foundation_lab.analytics.metrics.table import METRICS, QUANTILES
+from foundation_lab.recording.aggregates import aggregates
 from foundation_lab.summary.description import Description, Seconds
 from foundation_lab.telemetry.event import subject_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Iterable, Mapping
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.summary.spans import Tally
     from foundation_lab.telemetry.event import Event
 
 
-QUANTILES = (0.5, 0.95, 0.99)
+def _with_all_percentiles(declared: Any) -> Any:
+    """Extend a struct with the percentiles that only the table of metrics lists."""
+    added = [(name, Seconds | None, None) for name in QUANTILES if not hasattr(declared, name)]
+    if not added:
+        return declared
+    return msgspec.defstruct(declared.__name__, added, bases=(declared,), module=__name__)
 
 
+@_with_all_percentiles
 class Latency(msgspec.Struct, frozen=True):
     """Statistics of a set of durations in seconds; ``None`` if the set is empty.
 
@@ -54,26 +62,41 @@ class Latency(msgspec.Struct, frozen=True):
 
     @classmethod
     def of(cls, durations: pl.Series) -> Latency:
-        """Return what `latencies` gives for one group, without the cost of a query."""
+        """Return the statistics of some durations, ignoring missing values."""
         values = durations.to_numpy().astype(np.float64)
         values = values[~np.isnan(values)]
         if not len(values):
             return cls()
         total = values.cumsum()[-1]  # `sum` adds in another order, which changes the last bits
-        known = pl.Series(values)
-        p50, p95, p99 = (known.quantile(q, interpolation="linear") for q in QUANTILES)
-        return cls(len(values), float(total / len(values)), p50, p95, p99, float(values.max()))
+        percentiles = percentiles_of(values, list(QUANTILES.values()))
+        return cls(
+            count=len(values),
+            mean=float(total / len(values)),
+            max=float(values.max()),
+            **dict(zip(QUANTILES, percentiles, strict=True)),
+        )
 
 
 def latencies(frame: pl.DataFrame, by: str, column: str = "duration") -> dict[str, Latency]:
     """Return the statistics of a column for each value of `by`, ignoring nulls."""
-    table = percentiles(frame, column, by=by, q=QUANTILES)
-    return {row[by]: latency_of(row) for row in table.iter_rows(named=True)}
+    groups = frame.group_by(by, maintain_order=True).agg(pl.col(column).cast(pl.Float64))
+    return dict(zip(groups[by], map(Latency.of, groups[column]), strict=True))
 
 
 def latency_of(row: Mapping[str, Any]) -> Latency:
-    """Return the statistics in a row that has a column for each of them."""
-    return Latency(**{name: row[name] for name in Latency.__struct_fields__})
+    """Return the statistics in a row of `Aggregates`. Percentiles that it lacks are ``None``."""
+    sketched = {quantile: row.get(name) for name, quantile in aggregates.QUANTILES.items()}
+    percentiles = {name: sketched.get(quantile) for name, quantile in QUANTILES.items()}
+    return Latency(count=row["count"], mean=row["mean"], max=row["max"], **percentiles)
+
+
+def percentile_columns(field: str, names: Iterable[str] = QUANTILES) -> str:
+    """Return the `Description.columns` for the percentiles of a `Latency` field.
+
+    >>> percentile_columns("wait", ["p50", "p99"])
+    'p50 = wait.p50, p99 = wait.p99'
+    """
+    return ", ".join(f"{METRICS[name].label} = {field}.{name}" for name in names)
 
 
 T = TypeVar("T", bound="ServiceSummary")

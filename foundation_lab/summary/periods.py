@@ -13,7 +13,7 @@ from foundation_lab.recording.calls import finished_requests
 from foundation_lab.summary.description import Description, Share, Time
 from foundation_lab.summary.fault_names import fault_labels, name_faults
 from foundation_lab.summary.incidents import fault_plans, faults as fault_occurrences
-from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.measures import Latency, percentile_columns
 from foundation_lab.summary.requests import ONLY_SUCCESSFUL, clients
 
 if TYPE_CHECKING:
@@ -52,8 +52,8 @@ class Period(msgspec.Struct, frozen=True):
 
     about: ClassVar = Description(
         "Requests by the period in which they ended",
-        "client, period = name, from = start, to = end, finished, success, p50 = latency.p50, "
-        "p95 = latency.p95, p99 = latency.p99",
+        "client, period = name, from = start, to = end, finished, success, "
+        f"{percentile_columns('latency')}",
         note=ONLY_SUCCESSFUL,
     )
 

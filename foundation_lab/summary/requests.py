@@ -18,7 +18,7 @@ from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.recording.work.kinds import REQUESTS, Work, has_clients
 from foundation_lab.recording.work.overdue import OpenWork, SlowWork, together
 from foundation_lab.summary.description import Description, Share, Time
-from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.measures import Latency, percentile_columns
 from foundation_lab.summary.spans import with_service
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.call_parts import OUTCOMES
@@ -57,8 +57,8 @@ class Client(msgspec.Struct, frozen=True):
     about: ClassVar = Description(
         "Requests by client",
         "client = name, started, finished, in_flight, ok, error, timeout, rejected, cancelled, "
-        "success, per second = throughput, mean = latency.mean, p50 = latency.p50, "
-        "p95 = latency.p95, p99 = latency.p99, max = latency.max, overdue",
+        "success, per second = throughput, mean = latency.mean, "
+        f"{percentile_columns('latency')}, max = latency.max, overdue",
         note=ONLY_SUCCESSFUL,
     )
 

@@ -11,7 +11,7 @@ from foundation_lab.analytics.calls.overlaps import latest_earlier_end
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.traces.attributes import imported_requests
 from foundation_lab.summary.description import Description, Share
-from foundation_lab.summary.measures import Latency, latencies
+from foundation_lab.summary.measures import Latency, latencies, percentile_columns
 from foundation_lab.telemetry import events
 
 NO_ROUTE = "(no route)"
@@ -35,8 +35,8 @@ class Route(msgspec.Struct, frozen=True):
 
     about: ClassVar = Description(
         "Routes",
-        "route, service, requests, errors = failed, error rate = failed_share, p50 = latency.p50, "
-        "p95 = latency.p95, p99 = latency.p99, share of all time = time_share",
+        "route, service, requests, errors = failed, error rate = failed_share, "
+        f"{percentile_columns('latency')}, share of all time = time_share",
         note="Routes with a large share of the time or of the errors come first. "
         "A route's time includes that of the routes that it calls. "
         "Percentiles are those of successful requests.",

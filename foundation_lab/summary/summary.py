@@ -36,7 +36,13 @@ from foundation_lab.summary.incidents import (
     notifiers,
     services,
 )
-from foundation_lab.summary.measures import Latency, ServiceSummary, latencies, summaries
+from foundation_lab.summary.measures import (
+    Latency,
+    ServiceSummary,
+    latencies,
+    percentile_columns,
+    summaries,
+)
 from foundation_lab.summary.objectives import Verdict, objectives
 from foundation_lab.summary.periods import Period, periods
 from foundation_lab.summary.requests import (
@@ -100,8 +106,8 @@ class Timing(msgspec.Struct, frozen=True):
 
     about: ClassVar = Description(
         "Durations by service",
-        "service, event, count = duration.count, mean = duration.mean, p50 = duration.p50, "
-        "p95 = duration.p95, p99 = duration.p99, max = duration.max",
+        "service, event, count = duration.count, mean = duration.mean, "
+        f"{percentile_columns('duration')}, max = duration.max",
         note="Each row counts all events of its name, whatever the outcome of the call.",
     )
 

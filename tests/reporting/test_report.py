@@ -337,7 +337,7 @@ def test_page_of_requests_marks_failures_and_folds_the_table_of_an_only_client()
     ]
     assert parts_of(play(ends, until=10.0)) == (
         [
-            ["Requests", "8", "0.8 per second"],
+            ["Requests", "8", "0.8 per second, including failures"],
             ["Success rate", "75 %", "2 failed", "missed"],
             ["Latency p50", "100 ms", "of successful requests"],
             ["Latency p99", "100 ms", "of successful requests"],
@@ -425,7 +425,7 @@ def test_key_figures_say_why_they_have_no_latency_and_count_what_has_not_ended()
     failed = (1.0, e.request.Finished("web", "error", None, 0.1))
     cards, _, _ = parts_of(play([*[(0.0, e.request.Started("web"))] * 3, failed], until=2.0))
     assert [each[2] for each in cards] == [
-        "0.5 per second",
+        "1.5 per second, including failures",
         "1 failed, 2 never ended",
         *["no request succeeded"] * 2,
     ]

@@ -24,6 +24,8 @@ from foundation_lab.analytics.investigation.timeline import (
     has_burst,
 )
 from foundation_lab.analytics.investigation.z_scores import score_of_shares
+from foundation_lab.analytics.metrics.definitions import percentiles_of
+from foundation_lab.analytics.metrics.table import QUANTILES
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import duration_text, joined, printable, share_text
 
@@ -96,7 +98,12 @@ class Requests(NamedTuple):
         """Return the figures of a frame with `outcome` and `duration`."""
         good = requests["duration"].filter(requests["outcome"] == "ok")
         errors = (len(requests) - len(good)) / max(len(requests), 1)
-        return cls(len(requests), errors, *(good.quantile(q, "linear") for q in (0.5, 0.99)))
+        if not good.count():
+            return cls(len(requests), errors)
+        p50, p99 = percentiles_of(
+            good.drop_nulls().to_numpy(), [QUANTILES["p50"], QUANTILES["p99"]]
+        )
+        return cls(len(requests), errors, p50, p99)
 
 
 @dataclass(frozen=True, slots=True, repr=False)

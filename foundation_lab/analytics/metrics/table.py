@@ -5,7 +5,8 @@ To add a percentile, add one line to `_ROWS`::
     Metric("p99_9", SECONDS, "p99.9", quantile=0.999, min_samples=400),
 
 `definitions.measure` then computes it, and the `lab` analyses, reports, notebook cells and terminal
-summaries show it. The fields of ``summary.json`` are a fixed format, and do not follow this table.
+summaries show it. Result frames and ``summary.json`` gain the field too, so once it is released,
+a row cannot be removed or renamed.
 """
 
 from __future__ import annotations

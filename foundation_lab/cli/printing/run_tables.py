@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from foundation_lab.analytics.metrics.table import METRICS, QUANTILES
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import count_text, duration_text, event_text, number_text, share_text
 from foundation_lab.presentation.table import TextTable
@@ -27,7 +28,8 @@ if TYPE_CHECKING:
 _MOST_ROWS: Final = 30
 _MOST_ERRORS: Final = 10
 
-_PERCENTILES: Final = ("p50", "p95", "p99")
+_PERCENTILES: Final = tuple(METRICS[name].label for name in QUANTILES)
+_MINOR_METRICS: Final = {metric.label for metric in METRICS.values() if not metric.is_key}
 
 _OF_MODELS: Final = {"model_resources", "model_stores", "model_processes"}
 _ONLY_IN_REPORT: Final = {"kind", "max queue", "mean hold", "capacity"}
@@ -54,7 +56,7 @@ def tables_of_recording(recording: Recording, summary: Summary, card: Card) -> I
     if not summary.run.is_simpy_model:
         if summary.faults or not card.table.rows:  # otherwise the card lists the streams
             yield _section(streams_table(recording), clock)
-        yield _section(periods_table(recording).without({"to", "p95"}), clock)
+        yield _section(periods_table(recording).without({"to", *_MINOR_METRICS}), clock)
     yield _alerts(summary, clock)
     yield _services(summary)
     yield _agent_messages(summary)
@@ -180,4 +182,4 @@ def _durations(summary: AggregateSummary) -> Section:
 
 
 def _percentiles(latency: Latency) -> list[str]:
-    return [duration_text(getattr(latency, name)) for name in _PERCENTILES]
+    return [duration_text(getattr(latency, name)) for name in QUANTILES]

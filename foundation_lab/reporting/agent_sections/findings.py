@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Collection
-from typing import Final, NamedTuple
+from typing import Final
 
 import polars as pl
 
@@ -17,14 +18,18 @@ from foundation_lab.analytics.calls.session_example import (
     overdue_sessions,
     role_of,
 )
+from foundation_lab.analytics.metrics.table import KEY_TAILS, METRICS
+from foundation_lab.analytics.metrics.totals import measure_total
 from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.labels import ending_text, noun_for
 from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, open_sessions, sessions_of
 from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.recording.work.kinds import SESSIONS, work_named
 from foundation_lab.reporting.agent_sections import idle_agents
 from foundation_lab.reporting.agent_sections.models import failed_calls
 from foundation_lab.reporting.impact.faults import when
+from foundation_lab.reporting.tile import Tile, latency_scope, pooling
 from foundation_lab.summary.summary import Summary
 from foundation_lab.telemetry.events import agent, coordination, fault
 
@@ -40,43 +45,36 @@ _WHY_LOST: Final = {
 """How messages were lost, by the reason of their drop. All others are states of receivers."""
 
 
-class KeyFigure(NamedTuple):
-    """The fields of a card in the report."""
-
-    name: str
-    value: str
-    detail: str
-    is_bad: bool = False
-
-
-def key_figures(recording: Recording, summary: Summary) -> list[KeyFigure]:
+def key_figures(recording: Recording, summary: Summary) -> list[Tile]:
     """Return how many sessions completed, how long they took, and how many messages were lost."""
     figures, sessions = [], recording.sessions
     if len(sessions):
         noun = noun_for(sessions["protocol"].unique())
-        completed = sessions.filter(outcome="ok")["duration"]
-        failed = len(sessions) - len(completed)
-        running = sum(each.running for each in summary.protocols)
-        overdue = len(overdue_sessions(recording))
-        others = {"overdue": overdue, "still open": running - overdue}
-        detail = f"{failed:,} failed"
+        total = measure_total(work_named(recording, SESSIONS.name))
+        metrics = total.metrics
+        others = {"overdue": metrics.stuck, "still open": metrics.in_flight - metrics.stuck}
+        detail = f"{metrics.failed - metrics.stuck:,} failed"
         detail += "".join(f", {count:,} {state}" for state, count in others.items() if count > 0)
+        detail += pooling(recording, total)
         if unannounced := lost_results(recording)["number"].n_unique():
             detail += f"; {unannounced:,} lost a message with the result"
-        value = f"{len(completed):,} of {len(sessions) + overdue:,}"
-        is_bad = failed + overdue > 0
-        figures.append(KeyFigure(f"{noun.capitalize()}s completed", value, detail, is_bad))
-        if len(completed) and not summary.requests.started:  # or the row has too many cards
-            p50, p99 = (duration_text(completed.quantile(q, "linear")) for q in (0.5, 0.99))
-            figures.append(KeyFigure("Median time to a result", p50, f"p99 {p99}"))
+        value = f"{metrics.total - metrics.failed:,} of {metrics.total:,}"
+        figures.append(Tile(f"{noun.capitalize()}s completed", value, detail, metrics.failed > 0))
+        if not (math.isnan(metrics.p50) or summary.requests.started):  # requests fill the row
+            tails = ", ".join(
+                f"{METRICS[name].label} {duration_text(getattr(metrics, name))}"
+                for name in KEY_TAILS
+            )
+            detail = tails + latency_scope(recording, total)
+            figures.append(Tile("Median time to a result", duration_text(metrics.p50), detail))
     elif len(still_open := open_sessions(recording)):
         name = f"{noun_for(still_open['protocol'].unique()).capitalize()}s still open"
-        figures.append(KeyFigure(name, f"{len(still_open):,}", "none ended", is_bad=True))
+        figures.append(Tile(name, f"{len(still_open):,}", "none ended", is_bad=True))
     if sent := sum(each.sent for each in summary.protocols):
         lost = sum(each.lost for each in summary.protocols)
         late = sum(each.late for each in summary.protocols)
         detail = f"of {sent:,} sent" + (f"; {late:,} more came too late" if late else "")
-        figures.append(KeyFigure("Agent messages lost", f"{lost:,}", detail))
+        figures.append(Tile("Agent messages lost", f"{lost:,}", detail))
     return figures
 
 

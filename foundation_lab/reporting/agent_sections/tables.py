@@ -12,18 +12,19 @@ from msgspec.structs import replace
 from foundation_lab.analytics.calls.session_causes import absences
 from foundation_lab.analytics.metrics.definitions import measure
 from foundation_lab.analytics.metrics.ledger import pieces_of
+from foundation_lab.analytics.metrics.table import KEY_PERCENTILES
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of
 from foundation_lab.recording.work.kinds import SESSIONS, work_named
 from foundation_lab.reporting.agent_sections.models import token_tables
 from foundation_lab.reporting.tables import MAX_ROWS, Table
 from foundation_lab.summary.description import Column, Kind, columns_of
-from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.measures import Latency, percentile_columns
 from foundation_lab.summary.summary import Protocol, Summary
 
 _OF_PROTOCOLS: Final = (
-    "protocol, sessions = started, completed, failed, open = running, p50 = duration.p50, "
-    "p99 = duration.p99, messages = sent, lost, late, results"
+    "protocol, sessions = started, completed, failed, open = running, "
+    f"{percentile_columns('duration', KEY_PERCENTILES)}, messages = sent, lost, late, results"
 )
 _OF_AGENTS: Final[dict[str, Kind]] = {
     "agent": "text",
@@ -62,9 +63,8 @@ def _protocols(recording: Recording, summary: Summary) -> list[Table]:
     rows = []
     for each in summary.protocols:
         metrics = measure(sessions.of_group(each.protocol), recording.horizon)
-        latency = (
-            Latency() if math.isnan(metrics.p50) else Latency(p50=metrics.p50, p99=metrics.p99)
-        )
+        percentiles = {name: getattr(metrics, name) for name in KEY_PERCENTILES}
+        latency = Latency() if math.isnan(metrics.p50) else Latency(**percentiles)
         shown = replace(each, duration=latency)
         name, *figures = (get(shown) for _, get in columns)
         rows.append(("(other messages)" if name == NO_PROTOCOL else name, *figures))

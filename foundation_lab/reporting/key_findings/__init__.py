@@ -2,15 +2,17 @@
 
 The faults in a simulation are known, so `simulated_runs` lists them with their effects. Imported
 telemetry has no such record, so `imported_requests` reports the incidents that a search detected.
-For an application, `slow_spans` adds the inner spans that took the time.
+For an application, `slow_spans` adds the inner spans that took the time. `tiles` has the key
+metrics that follow the findings.
 """
 
+# ruff: noqa: PLC0415  (`imported_requests` loads the root cause analysis)
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.reporting.agent_sections import findings as of_agents
-from foundation_lab.reporting.key_findings import imported_requests, simulated_runs
+from foundation_lab.reporting.key_findings import simulated_runs
 from foundation_lab.reporting.key_findings.wording import LISTED, Answer, Line, listed
 
 if TYPE_CHECKING:
@@ -29,6 +31,8 @@ _NOTABLE_SECONDS: Final = 10
 def answer(evidence: Evidence, summary: Summary) -> Answer:
     """Return what happened, and whether something went wrong."""
     if evidence.is_searched:
+        from foundation_lab.reporting.key_findings import imported_requests
+
         return imported_requests.answer(evidence, summary)
     return simulated_runs.answer(evidence, summary)
 
@@ -37,6 +41,8 @@ def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
     """Return the evidence for the answer, as headings and sentences."""
     recording = evidence.recording
     if evidence.is_searched:
+        from foundation_lab.reporting.key_findings import imported_requests
+
         lines = imported_requests.reasons(evidence)
     else:
         lines = simulated_runs.reasons(evidence, summary)

@@ -109,7 +109,11 @@ def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
         return [*lines, *bottleneck.evidence(summary, staff_of(evidence.recording))]
     lines += errors(evidence, evidence.requests) if len(evidence.requests) else []
     for slowest in evidence.examples[:1]:
-        lines += described(slowest, "Slowest request", evidence.recording.clock)
+        # Drained requests count towards the percentiles, but their calls are not recorded.
+        drained = count_text(summary.requests.late, "slow request")
+        note = f" Excludes {drained} that finished after the run." if summary.requests.late else ""
+        found = described(slowest, "Slowest request", evidence.recording.clock)
+        lines += [(heading, text + note) for heading, text in found]
     if narrowest := bottleneck.among_services(summary, staff_of(evidence.recording)):
         lines.append(("Bottleneck", f"{narrowest}."))
     if evidence.weight > 1:

@@ -6,13 +6,15 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.formatting import duration_text, share_text
+from foundation_lab.analytics.metrics.table import KEY_PERCENTILES, METRICS
+from foundation_lab.formatting import duration_text, joined, share_text
 from foundation_lab.recording.texts.redaction import shown_errors
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.traces.failures import with_root_errors
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting.impact.faults import when
 from foundation_lab.reporting.key_findings.wording import Line, drift_text, listed
+from foundation_lab.summary.measures import Latency
 
 if TYPE_CHECKING:
     from foundation_lab.clock import Clock
@@ -68,11 +70,13 @@ def _failures(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> str:
 
 def latencies(rows: pl.DataFrame) -> str:
     """Return words such as ", with p50 2 ms and p99 9 ms" for the successes, if they are timed."""
-    durations = rows.filter(~FAILED)["duration"]
-    if not durations.count():
+    latency = Latency.of(rows.filter(~FAILED)["duration"])
+    if not latency.count:
         return ""
-    p50, p99 = (duration_text(durations.quantile(q, "linear")) for q in (0.5, 0.99))
-    return f", with p50 {p50} and p99 {p99}"
+    values = [
+        f"{METRICS[name].label} {duration_text(getattr(latency, name))}" for name in KEY_PERCENTILES
+    ]
+    return f", with {joined(values)}"
 
 
 def errors(evidence: Evidence, rows: pl.DataFrame) -> list[Line]:

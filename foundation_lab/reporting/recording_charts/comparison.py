@@ -11,6 +11,7 @@ import polars as pl
 from foundation_lab._interface.keywords import either
 from foundation_lab.analytics import tumbling
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
+from foundation_lab.analytics.metrics.table import QUANTILES
 from foundation_lab.errors import UnknownName
 from foundation_lab.formatting import duration_text, unit_of
 from foundation_lab.recording.calls import finished_requests
@@ -24,7 +25,6 @@ from foundation_lab.reporting.drawing.marks import Line, Marker
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.palette import SERIES_COLOURS
-from foundation_lab.summary.measures import QUANTILES
 from foundation_lab.telemetry import events
 
 MAX_RUNS = len(SERIES_COLOURS)
@@ -149,7 +149,7 @@ def windows_of(
     within_last = last_start + min(width, end - last_start) / 2
     inside = frame.with_columns(time=pl.min_horizontal("time", pl.lit(within_last)))
     regular_end = min(end, last_start + width)
-    windows = tumbling(inside, width, column, start=begin, end=regular_end, q=QUANTILES)
+    windows = tumbling(inside, width, column, start=begin, end=regular_end, q=[*QUANTILES.values()])
 
     is_last = pl.col("window") == count - 1
     return windows.with_columns(

@@ -6,7 +6,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.analytics import Investigation
+from foundation_lab import analytics
 from foundation_lab.analytics.frames import require_result
 from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.dates import dates
@@ -52,7 +52,7 @@ _ROOM_FOR_LABELS: Final = 1.45
 """The length of the axis of services, as a multiple of the longest bar."""
 
 
-def investigation(found: Investigation) -> Chart:
+def investigation(found: analytics.Investigation) -> Chart:
     """Return the figure of `analytics.investigate`.
 
     The upper panels show errors and latency of the requests, with the changed period in red, and
@@ -61,7 +61,7 @@ def investigation(found: Investigation) -> Chart:
 
     If the answer rests on logs or metrics alone, the chart shows the strength of their clues.
     """
-    require_result("found", found, Investigation, "analytics.investigate")
+    require_result("found", found, analytics.Investigation, "analytics.investigate")
     requests = found.requests
     is_in_traces = found.clues.filter(source="traces", service=found.service or "").height > 0
     if found.start is not None and not is_in_traces and found.clues["source"].ne("traces").any():
@@ -96,7 +96,7 @@ def investigation(found: Investigation) -> Chart:
     return canvas.finish(bars="group", margins=Margins(top=125))
 
 
-def _of_clues(found: Investigation) -> Chart:
+def _of_clues(found: analytics.Investigation) -> Chart:
     """Return the strongest clues as bars, coloured by their source."""
     clues = found.clues.filter(pl.col("strength") > 0).head(_MOST_CLUES).with_row_index(offset=1)
     rows = [
@@ -120,7 +120,7 @@ def _of_clues(found: Investigation) -> Chart:
     return canvas.finish(bars="overlay")  # in a stack, plotly squeezes labels into the bars
 
 
-def _title(found: Investigation) -> str:
+def _title(found: analytics.Investigation) -> str:
     if found.start is None:
         if found.status == "too few":
             return "Too few requests to judge"

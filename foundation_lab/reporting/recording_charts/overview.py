@@ -30,7 +30,6 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.drawing.marks import Mark
 
 _PERCENTILES: Final = ("p50", "p99")
-"""The picture shows the same percentiles as the key figures above it."""
 
 _MOST_STREAMS: Final = 5
 """The panels of more streams would push the findings off the next screen, too."""
@@ -167,6 +166,13 @@ def _at_start(stream: Shown, timeline: Timeline) -> pl.DataFrame:
     return pl.concat([ended, stuck.select(time="start")], how="diagonal_relaxed").sort("time")
 
 
+def _drained(stream: Shown, timeline: Timeline) -> pl.DataFrame:
+    """Return the start `time` and `duration` of slow work that succeeded in the drain phase."""
+    late = work_named(timeline.recording, stream.kind.name).late
+    own = late if stream.group is None else late.filter(group=stream.group)
+    return own.select("duration", time="start")
+
+
 def _panels(
     stream: Shown, timeline: Timeline, width: float, *, is_named: bool
 ) -> list[tuple[str, Sequence[Mark]]]:
@@ -176,7 +182,10 @@ def _panels(
         rows, verb = _at_start(stream, timeline), "started"
     panels: list[tuple[str, Sequence[Mark]]] = []
     if stream.has_latency:
-        successful = windows_of(rows.filter(outcome="ok"), timeline, width, "duration")
+        timed = pl.concat(
+            [rows.filter(outcome="ok"), _drained(stream, timeline)], how="diagonal_relaxed"
+        )
+        successful = windows_of(timed.sort("time"), timeline, width, "duration")
         if lines := percentile_lines(successful, timeline, _PERCENTILES):
             measure = "latency" if (rows["outcome"] == "ok").all() else "latency excluding failures"
             whose = f"{stream.words}: " if is_named else ""

@@ -12,7 +12,8 @@ from typing import Any, Final, TypeVar
 
 import polars as pl
 
-from foundation_lab.analytics import Changes, Investigation, QuantileDifference, Trend, tumbling
+from foundation_lab import analytics
+from foundation_lab.analytics import Changes, QuantileDifference, Trend, tumbling
 from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.display import About, about_of
 from foundation_lab.analytics.explore.result import Analysis
@@ -186,7 +187,7 @@ def _of_anything(
         return _of_runs(result, series, column, by, time)
     if isinstance(result, Analysis):
         return analysis_chart(result)
-    if isinstance(result, Investigation):
+    if isinstance(result, analytics.Investigation):
         return investigation(result)
     if isinstance(result, Impact):
         return impact_chart(result)

@@ -4,6 +4,7 @@ All calls of a long run or a large import take several times the memory of its e
 from a sample of its requests. Counts, latencies and the slowest requests are exact in any case.
 """
 
+# ruff: noqa: PLC0415  (only an import needs the root cause analysis)
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
@@ -17,8 +18,6 @@ from foundation_lab import analytics
 from foundation_lab.analytics.breakdowns.api import breakdown
 from foundation_lab.analytics.breakdowns.selection import leading_spans
 from foundation_lab.analytics.explore.result import Analysis
-from foundation_lab.analytics.investigation.result import Requests
-from foundation_lab.analytics.investigation.survey import is_large
 from foundation_lab.analytics.metrics.end_to_end import (
     journey_streams,
     leading_streams,
@@ -97,7 +96,14 @@ class Evidence:
         self.may_call_function = may_call_function
         self._most_repeated_events = most_repeated_events
         self._analyses: dict[Callable[[Recording], Analysis], Analysis] = {}
-        self._is_large_import = is_large(recording)
+
+    @cached_property
+    def _is_large_import(self) -> bool:
+        if not imported_calls(self.recording):
+            return False
+        from foundation_lab.analytics.investigation.survey import is_large
+
+        return is_large(self.recording)
 
     @cached_property
     def weight(self) -> int:
@@ -211,6 +217,8 @@ class Evidence:
     @cached_property
     def found(self) -> analytics.Investigation:
         """The investigation, with the figures of all requests."""
+        from foundation_lab.analytics.investigation.result import Requests
+
         found = analytics.investigate(self.recording)
         if self.weight == 1:
             return found
@@ -303,6 +311,8 @@ class Evidence:
 
     def _is_part_of(self, rise: Drift, start: float, end: float) -> bool:
         """Return whether a steady rise explains why a period is worse than the time before it."""
+        from foundation_lab.analytics.investigation.result import Requests
+
         rows, is_inside = (
             self.requests.select("time", "outcome", "duration"),
             pl.col("time").is_between(start, end),

@@ -4,11 +4,11 @@ Each band and row knows its period as shares of the time axis. On a click, ``vie
 to the charts and to the list of requests.
 """
 
+# ruff: noqa: PLC0415  (only an import needs the root cause analysis)
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.analytics.investigation.timeline import describe_cause
 from foundation_lab.formatting import window_text
 from foundation_lab.reporting.drawing.texts import some_names
 from foundation_lab.reporting.views.drawing import Windows, legend, safe
@@ -83,6 +83,8 @@ def _draw_strip(changes: list[Row], windows: Windows) -> str:
 
 def _describe_incident(incident: Row) -> list[str]:
     """Return the cells that follow the start and the length."""
+    from foundation_lab.analytics.investigation.timeline import describe_cause
+
     symptom = safe(incident["symptom"])
     if incident["confidence"] == "low":
         symptom += " <small>(may be chance)</small>"

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.metrics.definitions import Metrics, measure
 from foundation_lab.analytics.metrics.streams import streams_of
+from foundation_lab.analytics.metrics.table import LATENCIES, METRICS, QUANTILES
 from foundation_lab.presentation.prose import plain
 from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.summary.description import Column, Table
@@ -25,12 +26,12 @@ _KINDS: Final[dict[str, Kind]] = {
     **dict.fromkeys(("count", "finished", "failed", "overdue", "in flight"), "count"),
     **dict.fromkeys(("success", "error rate"), "share"),
     **dict.fromkeys(("per second", "throughput"), "number"),
-    **dict.fromkeys(("mean", "p50", "p95", "p99"), "seconds"),
+    **{METRICS[name].label: "seconds" for name in LATENCIES},
 }
 _PERIOD: Final = ("stream", "period", "fault", "from", "to")
-_LATENCIES: Final = ("p50", "p95", "p99")
-_DISPLAYED: Final = ("count", "error rate", "throughput", *_LATENCIES)
-_IN_FRAME: Final = ("count", "failed", "overdue", "success", "per second", "mean", *_LATENCIES)
+_PERCENTILES: Final = tuple(METRICS[name].label for name in QUANTILES)
+_DISPLAYED: Final = ("count", "error rate", "throughput", *_PERCENTILES)
+_IN_FRAME: Final = ("count", "failed", "overdue", "success", "per second", "mean", *_PERCENTILES)
 
 _TITLE: Final = "Streams by period"
 _BY_START: Final = "Work counts in the period in which it started."
@@ -98,7 +99,7 @@ def _row(part: Part, metrics: Metrics) -> dict[str, Any]:
         "error rate": metrics.error_rate,
         "success": 1 - metrics.error_rate,
         "per second": metrics.total / seconds if seconds > 0 else math.nan,
-        **{name: getattr(metrics, name) for name in ("throughput", "mean", *_LATENCIES)},
+        **{METRICS[name].label: getattr(metrics, name) for name in ("throughput", *LATENCIES)},
     }
     return {
         "period": part.period,

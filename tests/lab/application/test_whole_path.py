@@ -118,7 +118,7 @@ def test_every_outermost_span_is_judged(wall, tmp_path):
         ("shop.pay", True),
         ("shop.browse", False),
     ]
-    alarming = [card for card in report._cards(evidence, summarise(run)) if card.is_bad]
+    alarming = [card for card in report.tiles(evidence, summarise(run)) if card.is_bad]
     assert [card[1] for card in alarming] == [share_text(0.8)]
     assert lab.percentiles(run, by="service").frame["count"].sum() == 500
     lab.report(run, tmp_path / "shop.html")

@@ -1,0 +1,55 @@
+"""One more line in the table of metrics reaches every analysis and display."""
+
+import json
+import math
+import pickle
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from foundation_lab.analytics.metrics.definitions import Metrics
+from foundation_lab.analytics.metrics.table import QUANTILES
+from foundation_lab.analytics.quantiles import quantile_names
+from foundation_lab.summary.measures import Latency
+from tests.verdicts.tiles import read_table, read_tiles
+
+
+@pytest.fixture(scope="module")
+def shown():
+    """Run `with_added_percentile.py`, passing it results that were pickled without p99.9."""
+    program = Path(__file__).with_name("with_added_percentile.py")
+    earlier = pickle.dumps((Metrics(*range(10)), Latency(*range(6))))
+    done = subprocess.run(
+        [sys.executable, program], input=earlier, stdout=subprocess.PIPE, check=True
+    )
+    return json.loads(done.stdout)
+
+
+def test_percentiles_ascend_and_are_named_after_their_quantiles():
+    assert list(QUANTILES) == quantile_names(sorted(QUANTILES.values()))
+
+
+@pytest.mark.parametrize(
+    "output", ["percentiles", "trends", "correlations", "anomalies", "cell", "terminal"]
+)
+def test_added_percentile_is_shown(shown, output):
+    assert "p99.9" in shown[output] or "p99_9" in shown[output]
+
+
+def test_added_percentile_is_in_the_tiles_and_the_appendix(shown):
+    appendix = shown["page"].partition('class="appendix"')[2]
+    assert read_tiles(shown["page"])["Latency p99.9"].value == shown["true value"]
+    assert read_table(appendix, "clients")[0]["p99.9"] == shown["true value"]
+    assert shown["true value"] in [row["p99.9"] for row in read_table(appendix, "durations")]
+
+
+def test_results_pickled_without_the_percentile_still_load(shown):
+    (*metrics, added), latency = shown["unpickled"]
+    assert (metrics, latency) == ([*range(10)], [*range(6), None])
+    assert math.isnan(added)
+
+
+def test_only_the_report_of_an_import_loads_root_cause_analysis(shown):
+    assert shown["loads investigation"] == {"healthy": False, "faulty": False, "import": True}

@@ -1,0 +1,164 @@
+"""A report's tiles, tables and first chart agree with `lab.percentiles`."""
+
+import itertools
+from functools import cache, partial
+
+import numpy as np
+import polars as pl
+import pytest
+import simpy
+
+import foundation_lab as fl
+from foundation_lab import formats, lab
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.key_findings import reasons
+from foundation_lab.reporting.recording_charts import overview
+from foundation_lab.reporting.report import render
+from foundation_lab.reporting.tables import displayed_tables
+from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.summary.tables.streams import streams_table
+from foundation_lab.telemetry import emit
+from tests.analytics import kinds
+from tests.verdicts.tiles import check_tiles, read_table, read_tiles, tiles_of
+
+
+def model(other_clients, seed=1):
+    """Return a model in which 10 of 500 `web` requests take 30 s and finish in the drain phase."""
+    sim, numbers = fl.Simulation(seed), itertools.count()
+
+    def export():
+        number = next(numbers)
+        yield 30 if 375 <= number < 475 and number % 10 == 0 else 0.1
+
+    def browse():
+        yield 4
+
+    fl.Workload(sim, "web", fl.constant_rate(5), export)
+    for name in other_clients:
+        fl.Workload(sim, name, fl.constant_rate(1), browse)
+    return sim
+
+
+@cache
+def exports(*other_clients):
+    return lab.run(partial(model, other_clients), until=100)
+
+
+def packing(env):
+    """Start a line on which parcels never wait, and take 2 s to pack."""
+    parcels = simpy.Store(env)
+
+    def arrive():
+        while True:
+            yield env.timeout(3)
+            yield parcels.put(object())
+
+    def pack():
+        while True:
+            yield parcels.get()
+            yield env.timeout(2)
+
+    env.process(arrive())
+    env.process(pack())
+
+
+def declared():
+    sim = fl.Simulation(1)
+
+    def bake():
+        for seconds in itertools.cycle([1, 2, 5]):
+            with sim.telemetry.span("oven.bake"):
+                yield seconds
+
+    sim.process(bake())
+    return lab.run(sim, until=30)
+
+
+def application():
+    with lab.record() as recorded:
+        for seconds in (0.1, 0.2, 0.7):
+            emit("shop.pay", duration=seconds)
+    return recorded[0]
+
+
+def imported():
+    calls = {"time": range(10, 50), "duration": [0.1, 0.9] * 20, "service": ["a", "b"] * 20}
+    return formats.read_calls(pl.DataFrame(calls).with_columns(status=200), unit="s")
+
+
+RUNS = {
+    "clients": lambda: exports("app"),
+    "excerpt": lambda: exports("app").between(10, 20),
+    "drained excerpt": lambda: exports().between(70, 90),
+    "agents": lambda: lab.run("agents_vote", until=15),
+    "queue": kinds.broker,
+    "declared": declared,
+    "application": application,
+    "import": imported,
+}
+
+
+@pytest.mark.parametrize("name", RUNS)
+def test_tiles_pool_the_rows_of_the_table(name):
+    run = RUNS[name]()
+    assert tiles_of(run)
+    check_tiles(run)
+
+
+def test_simpy_model_has_no_tiles_because_its_time_unit_is_unknown():
+    assert not tiles_of(kinds.simpy_model())
+
+
+def test_store_items_are_timed_until_their_worker_is_done():
+    with lab.record() as runs:
+        sim = fl.Simulation(1)
+        fl.Backend(sim, "idle", service_time=1)  # with a service, time is in seconds
+        packing(sim)
+        sim.run(until=30)
+    (run,) = runs
+    assert tiles_of(run)["Latency p50"].value == "2 s"
+    check_tiles(run)
+
+
+def test_latency_below_a_fault_table_states_its_period():
+    faulty = kinds.broker()
+    assert "whole run" in tiles_of(faulty)["Latency p99"].detail
+    assert "whole run" not in tiles_of(exports())["Latency p99"].detail
+
+
+def test_page_includes_drained_work_everywhere():
+    page = render(exports())
+    check_tiles(exports(), page)
+    tile = read_tiles(page)["Latency p99"]
+    assert tile.value == read_table(page, "clients")[0]["p99"] == "30 s"
+    assert " 10 " in tile.detail
+    assert " 10 " in dict(reasons(Evidence(exports()), summarise(exports())))["Slowest request"]
+
+
+def test_first_chart_includes_the_drained_work_of_each_client():
+    run = exports("app")
+    chart = overview.overview(run, overview.streams_of_kind(run, *Evidence(run).work))
+    peaks = [np.nanmax(mark.y) for mark in chart.marks if mark.name == "p99"]
+    assert peaks == pytest.approx([30, 4], rel=0.1)
+
+
+@pytest.mark.parametrize("name", ["clients", "excerpt", "drained excerpt", "import"])
+def test_client_and_terminal_tables_agree_with_percentiles(name):
+    run, columns = RUNS[name](), ["throughput", "p50", "p95", "p99"]
+    expected = lab.percentiles(run).frame
+    (clients,) = displayed_tables(run, summarise(run), lambda name: name == "clients")
+    for table in (clients, streams_table(run)):
+        places = [[column.name for column in table.columns].index(name) for name in columns]
+        shown = {row[0]: [row[place] for place in places] for row in table.rows}
+        for stream, *values in expected.select("stream", *columns).rows():
+            assert shown[stream] == pytest.approx(values)
+
+
+def test_tiles_exclude_the_warm_up():
+    with lab.record(warm_up=10) as runs:
+        sim = model(())
+        packing(sim)
+        sim.run(until=30)
+    assert tiles_of(runs[0])["Requests"].value == "100"
+    assert "warm-up" in tiles_of(runs[0])["Latency p99"].detail
+    check_tiles(runs[0])
