@@ -11,6 +11,10 @@ import numpy as np
 from foundation_lab.analytics.metrics.definitions import Metrics, measure, measure_windows
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
 from foundation_lab.analytics.metrics.significance import TAIL_LEAD, change_size
+from foundation_lab.analytics.metrics.table import (
+    KEY_LATENCIES,
+    KEY_TAILS,
+)
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
 
 if TYPE_CHECKING:
@@ -27,7 +31,7 @@ RISE: Final = "rise"
 DROP: Final = "drop"
 """The kinds of anomalies. The last two concern latency, or the values of a series."""
 
-_PLOTTED: Final = ("error_rate", "throughput", "p50", "mean", "p99")
+_PLOTTED: Final = ("error_rate", *KEY_LATENCIES)
 
 
 class Anomaly(NamedTuple):
@@ -42,6 +46,7 @@ class Anomaly(NamedTuple):
         outcome: Whether the anomaly is significant, merely large, or explained by chance.
         is_of_series: Whether the values are samples of a series, whose tail is not meaningful.
         seed: A seed that shows the anomaly, if known.
+        completed: For a drop in throughput, the completion rate if it differs materially.
     """
 
     kind: str
@@ -52,6 +57,7 @@ class Anomaly(NamedTuple):
     outcome: Outcome = Outcome.FOUND
     is_of_series: bool = False
     seed: int | None = None
+    completed: float | None = None
 
     @property
     def metric(self) -> str:
@@ -62,8 +68,10 @@ class Anomaly(NamedTuple):
         """
         if self.kind in {ERROR_RATE, THROUGHPUT}:
             return self.kind
-        is_tail = self._size_of("p99") >= self._size_of("p50") + TAIL_LEAD
-        best = "p99" if is_tail and not self.is_of_series else "p50"
+        best = "p50"
+        for tail in () if self.is_of_series else KEY_TAILS:
+            if self._size_of(tail) >= self._size_of(best) + TAIL_LEAD:
+                best = tail
         return "mean" if self._size_of("mean") > 2 * self._size_of(best) else best
 
     @property

@@ -24,10 +24,11 @@ from foundation_lab.analytics.anomaly_search.findings import (
 from foundation_lab.analytics.anomaly_search.load_peaks import find_slow_peaks
 from foundation_lab.analytics.anomaly_search.profiles import Profile
 from foundation_lab.analytics.anomaly_search.tails import find_slow_tails
+from foundation_lab.analytics.metrics.completions import completion_rates, differing_completion_rate
 from foundation_lab.analytics.metrics.definitions import measure, percentiles_of
 from foundation_lab.analytics.metrics.ledger import ROUNDING, Pieces
 from foundation_lab.analytics.metrics.significance import mean_effect
-from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.outcomes import Outcome, is_large_change
 from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.analytics.series.excursions import (
     FEWEST_AFFECTED,
@@ -99,6 +100,18 @@ def calls_of(work: Pieces, route: int = 0, *, has_ends: bool = True) -> Calls:
     )
 
 
+def is_late(calls: Calls) -> Numbers:
+    """Return which calls succeeded in the drain phase: they have a latency, but no outcome."""
+    return np.asarray(np.isnan(calls.failed) & ~np.isnan(calls.duration))
+
+
+def after_drain(calls: Calls) -> Calls:
+    """Return the calls as they were after the drain phase, when the late ones had succeeded."""
+    late = is_late(calls)
+    ends = np.where(late, calls.start + calls.duration, calls.end)
+    return replace(calls, end=ends, failed=np.where(late, 0.0, calls.failed))
+
+
 def blocks_for(subjects: int) -> int:
     """Return the number of blocks per subject for `find_excursions`, limiting the total cost."""
     return min(max(2 * MOST_BLOCKS // max(subjects, 1), _FEWEST_BLOCKS), MOST_BLOCKS)
@@ -111,13 +124,19 @@ def search_work(
     blocks: int = MOST_BLOCKS,
     *,
     backdrop: Backdrop | None = None,
+    whole: Calls | None = None,
 ) -> Searched:
-    """Search the calls of one subject out of `subjects`. `backdrop` lists the run's faults."""
+    """Search the calls of one subject out of `subjects`. `backdrop` lists the run's faults.
+
+    If `calls` were selected by their start, pass the `whole` stream to count all completions.
+    """
     order = calls.order()
-    has_outcome = ~np.isnan(calls.failed[order])
+    has_outcome = (~np.isnan(calls.failed) | is_late(calls))[order]
     order = np.append(order[has_outcome], order[~has_outcome])
     calls = calls[order]
-    judged = calls[: has_outcome.sum()]
+    # Late calls are searched like any success, but the metrics count only their latency.
+    drained = after_drain(calls)
+    judged = drained[: has_outcome.sum()]
 
     search = find_periods(judged, blocks)
     residuals = search.slowness - search.drift
@@ -128,7 +147,7 @@ def search_work(
     ):
         candidates.append(_Candidate(THROUGHPUT, blockage, Outcome.FOUND))
     candidates = candidates or _undecided(judged.failed, residuals, subjects)
-    is_chance = _are_backlogs(candidates, calls, subjects, is_sharp=bool(search.periods))
+    is_chance = _are_backlogs(candidates, drained, subjects, is_sharp=bool(search.periods))
     if is_chance and not any(_meets_fault(calls[own.calls], backdrop) for _, own, _ in candidates):
         candidates = [each._replace(outcome=Outcome.NOT_FOUND) for each in candidates]
 
@@ -158,7 +177,24 @@ def search_work(
         Timeline.of(work, horizon, anomalies, windows),
         Profile.of(work, horizon, judged.start, signals),
     )
+    findings = _with_completions(findings, calls if whole is None else whole, horizon)
     return Searched(findings, _as_rows(candidates, search.periods, len(calls)), order)
+
+
+def _with_completions(findings: Findings, calls: Calls, period: Interval) -> Findings:
+    """Add the throughput by completion time, to the plot and to any drop in throughput."""
+    succeeded = calls[calls.failed == 0]
+    work = as_pieces(succeeded.start, succeeded.end - succeeded.start, succeeded.failed > 0)
+    horizon = calls.start.min(initial=period[0]), calls.end.max(initial=period[1])
+    anomalies = [
+        each._replace(completed=differing_completion_rate(work, horizon, each.start, each.end))
+        if each.kind == THROUGHPUT
+        else each
+        for each in findings.anomalies
+    ]
+    edges, metrics = findings.timeline
+    timeline = Timeline(edges, metrics | {THROUGHPUT: completion_rates(work, horizon, edges)})
+    return findings._replace(anomalies=anomalies, timeline=timeline)
 
 
 def _all_periods(calls: Calls, found: list[Period], slowness: Numbers) -> list[Period]:
@@ -254,6 +290,10 @@ def _blockage(calls: Calls, horizon: Interval) -> Period | None:
     silence, elapsed = min(horizon[1], calls.end[waiting].max()) - since, since - horizon[0]
     due = len(ended) * silence / elapsed if elapsed > 0 else 0.0
     if due < _BLOCKED or silence < _BLOCKED * percentiles_of(ended, [0.99])[0]:
+        return None
+    # After a burst, the newest calls wait while older ones still complete at the usual rate.
+    completed = int(np.sum((calls.failed == 0) & (calls.end > since)))
+    if not is_large_change(due, min(completed, due)):
         return None
     finding = FAILING if np.any(calls.failed[waiting] == 1) else SLOW
     return Period(waiting, math.sqrt(due), frozenset({finding}))

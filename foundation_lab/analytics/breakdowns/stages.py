@@ -21,7 +21,9 @@ from foundation_lab.analytics.breakdowns.selection import chosen_streams
 from foundation_lab.analytics.explore import subjects
 from foundation_lab.analytics.explore.journey_cautions import doubts_about
 from foundation_lab.analytics.explore.study import Row
+from foundation_lab.analytics.metrics.end_to_end import explored_streams
 from foundation_lab.analytics.metrics.ledger import ROUNDING
+from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.analytics.usage.bottleneck import NEGLIGIBLE
 from foundation_lab.analytics.usage.simpy_models.store_workers import staff_of
 from foundation_lab.analytics.wording import breakdown as wording
@@ -66,8 +68,6 @@ class Stages(NamedTuple):
             journeys are when they first reach the stage, from 0 to 1. The columns with the
             suffix ``_mixed`` have the part of that time in which waiting and service are unknown.
         is_sampled: Whether any band had to be sampled.
-        unfinished: The number of journeys in flight.
-        older: How many of those are already old enough to fall in the slowest band.
         successes: The number of successful journeys.
         mixed_stages: The main reason for each stage that has such time.
         doubts: The caveat, by entity, if the inferred journeys may be misread.
@@ -78,8 +78,6 @@ class Stages(NamedTuple):
 
     times: pl.DataFrame
     is_sampled: bool
-    unfinished: int
-    older: int
     successes: int
     mixed_stages: dict[str, str]
     doubts: dict[str, str]
@@ -88,40 +86,50 @@ class Stages(NamedTuple):
     background: frozenset[str] = frozenset()
 
 
-def examine(source: Source, names: Sequence[str]) -> dict[Label, Stages]:
+class Summary(NamedTuple):
+    """The stages of the chosen streams in one run, and their `Scope.unfinished`."""
+
+    streams: dict[Label, Stages]
+    unfinished: tuple[tuple[Label, Unfinished], ...]
+
+
+def examine(source: Source, names: Sequence[str]) -> Summary:
     """Return the stages of the named streams, or of all journeys if `names` is empty."""
     run = source.data
     if not isinstance(run, Recording):
         raise TypeError("a breakdown needs a run, a dict of runs or a sweep, not a dataframe")
     streams = chosen_streams(run, names)
+    unfinished = source.scope.unfinished
+    if names:
+        # Describe the work by the same streams as the other analyses, so that the caveats match.
+        groups = {stream.group for stream in streams}
+        explored = [one for one in explored_streams(run, names) if one.group in groups]
+        unfinished = source.unfinished_work(map(subjects.of_stream, explored or streams))
     found = {}
     for stream in streams:
         # A span may be named after the process that runs it, whose journeys then need a suffix.
         needs_full_name = stream.kind.is_own or stream.group in source.scope.leading
         key = (stream.name if needs_full_name else stream.group,)
         found[subjects.of_stream(stream).label._replace(key=key)] = _stages(stream, source)
-    return found
+    return Summary(found, unfinished)
 
 
-def conclude(study: Study[dict[Label, Stages]]) -> Analysis:
+def conclude(study: Study[Summary]) -> Analysis:
     """Return a row for each stage and phase, in the order in which journeys reach them."""
-    streams = list(study.by_subject(dict))
+    streams = list(study.by_subject(lambda run: run.streams))
     tables = [list(_rows(variant, label, seeds)) for variant, label, seeds in streams]
     tables = sorted(filter(None, tables), key=_rank)
     rows = [row for rows in tables for row in rows]
     every = [stages for _, _, seeds in streams for stages in seeds]
     workers = {store: names for stages in every for store, names in stages.workers.items()}
-    cautions = [
-        *_on_mixed_time(rows, every),
-        *(text for stream in streams for text in _on_unfinished(*stream)),
-    ]
+    cautions = list(_on_mixed_time(rows, every))
     first = tables[0] if tables else []
     headline = wording.headline(first, workers)
     footer = wording.footer(_MOST_PER_BAND if any(one.is_sampled for one in every) else None)
     if first and all(stages.are_spans for stages in every):
         headline = wording.headline_of_spans(first)
         footer += wording.footer_of_spans({name for one in every for name in one.background})
-    return _with_doubts(study, every).result(
+    return _with_own_scope(study, every).result(
         "breakdown", headline, _COLUMNS, rows, footer=footer, cautions=cautions
     )
 
@@ -132,10 +140,14 @@ def _rank(rows: Sequence[Row]) -> tuple[bool, float]:
     return not leads, -sum(row.values["slowest"] for row in rows)
 
 
-def _with_doubts(study: Study[Any], every: Sequence[Stages]) -> Study[Any]:
-    """Replace the doubts about a run's default streams by those about the chosen journeys."""
+def _with_own_scope(study: Study[Summary], every: Sequence[Stages]) -> Study[Summary]:
+    """Replace the caveats on a run's default streams by those on the chosen journeys."""
     doubts = tuple(doubt for stages in every for doubt in stages.doubts.items())
-    variants = [replace(one, scope=replace(one.scope, doubts=doubts)) for one in study.variants]
+    variants = []
+    for variant in study.variants:
+        unfinished = tuple(pair for run in variant.replicates for pair in run.unfinished)
+        scope = replace(variant.scope, doubts=doubts, unfinished=unfinished, omits_late_work=True)
+        variants.append(replace(variant, scope=scope))
     return replace(study, variants=variants)
 
 
@@ -145,14 +157,6 @@ def _on_mixed_time(rows: Sequence[Row], every: Sequence[Stages]) -> Iterator[str
     for row in rows:
         if max(row.values[f"{band}_mixed_share"] for band in BANDS) >= NEGLIGIBLE:
             yield caveat_on(row.values["stage"], reasons[row.values["stage"]])
-
-
-def _on_unfinished(variant: Variant[Any], label: Label, seeds: Sequence[Stages]) -> Iterator[str]:
-    """Yield a caveat if the unfinished journeys alone would fill the slowest band."""
-    successes = sum(seed.successes for seed in seeds)
-    if sum(seed.older for seed in seeds) > successes * (1 - BANDS["slowest"][0]):
-        unfinished = sum(seed.unfinished for seed in seeds)
-        yield wording.on_unfinished(variant, label, unfinished, successes)
 
 
 def _stages(stream: Stream, source: Source) -> Stages:
@@ -165,15 +169,12 @@ def _stages(stream: Stream, source: Source) -> Stages:
     chosen = pl.concat(
         _sample(journeys[ranks]).with_columns(band=pl.lit(band)) for band, ranks in bands.items()
     )
-    slow = chosen.filter(band="slowest")["duration"].to_numpy()
-    ages = subject.work.wait[subject.work.is_open]
-    older = int(np.sum(ages > slow.min())) if len(slow) else len(ages)
     steps = _steps(stream, chosen)
     mixed_stages = unseparated_stages(steps)
     doubts = doubts_about(stream.recording, [stream])
     times = _means(steps, chosen)
     workers = {store: staff.functions for store, staff in staff_of(stream.recording).items()}
-    own = Stages(times, is_sampled, len(ages), older, len(journeys), mixed_stages, doubts, workers)
+    own = Stages(times, is_sampled, len(journeys), mixed_stages, doubts, workers)
     if tree is None:
         return own
     name = stream.kind.name

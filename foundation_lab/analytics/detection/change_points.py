@@ -373,11 +373,7 @@ def _concluded(
     elif outcome is Outcome.NOT_FOUND:
         lead = ["no change of level was found"]
         rises = [own.rise_text(rise, timed) for own in searched if (rise := own.levels.brief)]
-        said += [
-            Note(f"{rise}, which is too brief for a level", "see `lab.anomalies`")
-            for rise in rises[:1]
-            if not cautions
-        ]
+        said += [f"{rise}, which is too brief for a level" for rise in rises[:1] if not cautions]
     said += cautions
     if sentences and any(own.levels.is_correlated for own in searched):
         said.append(
@@ -385,9 +381,7 @@ def _concluded(
         )
     if drifting := [own.words for own in searched if own.levels.drifts]:
         subject = "the series" if len(searched) == 1 else drifting[0]
-        notes.append(
-            Note(f"{subject} drifts, so only its bends and jumps count", "see `lab.trends`")
-        )
+        notes.append(f"{subject} drifts, so only its bends and jumps count")
     notes = [*notes, *timed.about.notes]
     about = replace(
         timed.about, lead=tuple(lead), outcome=outcome, cautions=tuple(said), notes=tuple(notes)

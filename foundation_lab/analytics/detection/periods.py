@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any, Final, NamedTuple
 
 import numpy as np
@@ -11,8 +12,10 @@ import polars as pl
 
 from foundation_lab.analytics.anomaly_search.findings import ERROR_RATE, RISE, Findings
 from foundation_lab.analytics.anomaly_search.stream_anomalies import (
+    after_drain,
     blocks_for,
     calls_of,
+    is_late,
     search_work,
 )
 from foundation_lab.analytics.arguments import group_columns
@@ -214,8 +217,18 @@ def _label(timed: Timed[Any], key: tuple[Any, ...]) -> Label:
 def _calls(rows: pl.DataFrame, timed: Timed[Any], streams: Sequence[StreamRows]) -> Calls:
     """Return the calls in some rows, followed by the unfinished work of their streams."""
     ended = Calls.of_rows(rows, timed.name, has_dates=timed.origin is not None)
-    work = [own.whole.pieces for own in streams if own.whole and timed.name == "time"]
-    return Calls.joined([ended, *(calls_of(own[own.is_open]) for own in work)])
+    unfinished = [
+        calls_of(work[work.is_open], 0 if work.late is None else _main_route(own.rows))
+        for own in streams
+        if own.whole and timed.name == "time" and len(work := own.whole.pieces)
+    ]
+    return Calls.joined([ended, *unfinished])
+
+
+def _main_route(rows: pl.DataFrame) -> int:
+    """Return the route to compare drained calls with. Among themselves, they would look normal."""
+    routes, counts = np.unique(Calls.of_rows(rows).route, return_counts=True)
+    return int(routes[counts.argmax()]) if len(routes) else 0
 
 
 def _search(
@@ -230,13 +243,24 @@ def _search(
     if horizon is None or np.isinf(horizon[1]):
         times = np.append(calls.start, calls.end[np.isfinite(calls.end)])
         horizon = (float(times.min()), float(times.max())) if len(calls) else (0.0, 0.0)
-    findings, periods, order = search_work(
-        calls, horizon, subjects, blocks, backdrop=timed.about.backdrop
+    search = partial(
+        search_work,
+        horizon=horizon,
+        subjects=subjects,
+        blocks=blocks,
+        backdrop=timed.about.backdrop,
     )
+    findings, periods, order = search(calls)
+    described = after_drain(calls)
+    if (late := is_late(calls)).any():
+        # The rows describe work that ended within the run, unless only drained work is unusual.
+        within = search(replace(calls, duration=np.where(late, np.nan, calls.duration)))
+        if within.periods:
+            described, periods, order = calls, within.periods, within.order
     is_backlog = any(each.outcome is Outcome.NOT_FOUND for each in findings.anomalies)
     rows = [
         row | {ROW: int(order[row[ROW]]), _IS_BACKLOG: is_backlog}
-        for row in describe_periods(calls[order], periods)
+        for row in describe_periods(described[order], periods)
     ]
     return _Searched(label, calls, findings, sorted(rows, key=lambda row: row["time"]))
 

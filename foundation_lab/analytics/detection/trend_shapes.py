@@ -83,7 +83,7 @@ def of_part(part: Part, timed: Timed[Any], about: About) -> History:
 def concluded(about: About, trends: Trends, directions: Collection[str | None]) -> About:
     """Add the headline, outcome and caveats for `trends` to a result with these `directions`."""
     supported = {None, "none", *(row.direction for row in trends.rows)}
-    cautions = [*about.cautions, *wording.cautions(trends)]
+    cautions = [*about.cautions, *wording.cautions(trends), *wording.on_omitted_windows(trends)]
     headline, outcome = wording.headline(trends), trends.outcome
     if not supported.issuperset(directions):
         cautions.append(wording.STRAIGHT_LINE)

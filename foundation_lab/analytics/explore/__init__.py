@@ -11,5 +11,6 @@ with one replication, so sweeps need no separate code path. Start with `api`.
 - `user_call`: writes code for cautions, with the user's own names and library.
 - `subjects`: splits a source into the streams, groups or series that get one row each.
 - `study`: collects the summaries of all runs.
+- `referrals`: checks that another analysis agrees before a result points to it.
 - `result`: the `Analysis` class.
 """

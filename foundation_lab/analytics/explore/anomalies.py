@@ -27,6 +27,9 @@ from foundation_lab.analytics.explore.result import Analysis, Curve
 from foundation_lab.analytics.explore.study import ROW_UNIT, Row, Study, Variant
 from foundation_lab.analytics.metrics.definitions import LATENCY, UNITS
 from foundation_lab.analytics.metrics.significance import mean_effect
+from foundation_lab.analytics.metrics.table import (
+    KEY_TAILS,
+)
 from foundation_lab.analytics.outcomes import Outcome, is_large_change_of_share
 from foundation_lab.analytics.series.excursions import FEWEST_AFFECTED
 from foundation_lab.analytics.series.unusual_periods import Calls
@@ -34,10 +37,11 @@ from foundation_lab.analytics.wording import anomalies as wording
 from foundation_lab.presentation.values import COUNT, SECONDS, TEXT, TIME
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from foundation_lab.analytics.explore.source import Source
     from foundation_lab.analytics.explore.subjects import Label
+    from foundation_lab.analytics.wording.unfinished import Leftover
 
 _COLUMNS: Final = {
     "metric": TEXT,
@@ -90,6 +94,14 @@ class Tested(NamedTuple):
         """The mean of `Findings.drift` across seeds."""
         return fmean(seed.drift for seed in self.seeds)
 
+    @property
+    def has_backlog(self) -> bool:
+        """Whether the subject, or the stream that it is a group of, has a growing backlog."""
+        return any(
+            work.is_growing and self.label.key[: len(label.key)] == label.key
+            for label, work in self.variant.unfinished.items()
+        )
+
     def unit_of(self, metric: str) -> str:
         """Return the unit of one of the subject's metrics."""
         return UNITS[metric] if metric in {ERROR_RATE, THROUGHPUT} else self.label.unit
@@ -114,6 +126,8 @@ class Verdict(NamedTuple):
         drifting: Subjects that have no anomalies but change gradually.
         untested: Subjects with too little data to test.
         has_data: Whether anything could be tested.
+        backlogs: The streams with a growing backlog.
+        is_drift_confirmed: Whether `lab.trends` is known to agree on the `drifting` subjects.
     """
 
     subjects: Sequence[Tested]
@@ -124,6 +138,8 @@ class Verdict(NamedTuple):
     drifting: Sequence[Tested]
     untested: Sequence[Tested]
     has_data: bool
+    backlogs: Sequence[Leftover] = ()
+    is_drift_confirmed: bool = False
 
     @property
     def outcome(self) -> Outcome:
@@ -171,8 +187,9 @@ def examine(source: Source) -> Summary:
             continue
         has_ends = label.unit == SECONDS or source.scope.write.in_model_time
         calls = calls_of(subject.work, route, has_ends=has_ends)
+        whole = calls_of(subject.all_work, has_ends=has_ends) if subject.whole else calls
         found[label] = search_work(
-            calls, horizon, count, blocks_for(count), backdrop=backdrop
+            calls, horizon, count, blocks_for(count), backdrop=backdrop, whole=whole
         ).findings
         if source.scope.keys == ("stream",):
             pools.setdefault(label._replace(key=(wording.pool_name(label.noun),)), []).append(calls)
@@ -185,9 +202,15 @@ def examine(source: Source) -> Summary:
     return Summary({label: own._replace(seed=seed) for label, own in found.items()}, pooled)
 
 
-def conclude(study: Study[Summary]) -> Analysis:
-    """Return a row for each anomaly, largest first."""
+def conclude(
+    study: Study[Summary], with_trend: Callable[[Sequence[Tested]], list[Tested]]
+) -> Analysis:
+    """Return a row for each anomaly, largest first.
+
+    `with_trend` selects the drifting subjects for which `lab.trends` agrees.
+    """
     verdict = judge(study)
+    verdict = verdict._replace(drifting=with_trend(verdict.drifting), is_drift_confirmed=True)
     return study.result(
         "anomalies",
         wording.headline(verdict),
@@ -195,7 +218,7 @@ def conclude(study: Study[Summary]) -> Analysis:
         [_row(*entry) for entry in verdict.entries],
         outcome=verdict.outcome,
         footer=wording.footer(verdict),
-        cautions=wording.cautions(verdict),
+        cautions=wording.cautions(verdict, with_stuck_work=False),
         curves=_curves(verdict),
     )
 
@@ -228,6 +251,7 @@ def judge(study: Study[Summary]) -> Verdict:
         drifting=[own for own in drifting if not any(each.subject is own for each in shown)],
         untested=[own for own in subjects if not any(seed.is_testable for seed in own.seeds)],
         has_data=any(seed.is_testable for own in (*subjects, *pools) for seed in own.seeds),
+        backlogs=[one for one in study.leftovers if one.work.is_growing],
     )
 
 
@@ -288,7 +312,7 @@ def _curves(verdict: Verdict) -> list[Curve]:
     if not verdict.entries:
         labels = [own.label for own in (*verdict.drifting, *verdict.subjects)]
         panels += [(label, "p50") for label in labels]
-        panels += [(label, "p99") for label in labels if label.noun]
+        panels += [(label, tail) for tail in KEY_TAILS for label in labels if label.noun]
     curves = []
     for label, metric in list(dict.fromkeys(panels))[:_MOST_PANELS]:
         for subject in (own for own in verdict.with_pools if own.label == label):

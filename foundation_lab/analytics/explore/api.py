@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any, Literal, TypeAlias
 
 import polars as pl
@@ -14,6 +15,7 @@ from foundation_lab.analytics.explore import (
     anomalies as _anomalies,
     correlations as _correlations,
     percentiles as _percentiles,
+    referrals,
     trends as _trends,
 )
 from foundation_lab.analytics.explore.dispatch import study_of
@@ -42,7 +44,7 @@ def percentiles(
     time: str = "time",
     kind: Literal["requests"] | None = None,
     failed: Failed = None,
-    q: float | NumberList = (0.5, 0.95, 0.99),
+    q: float | NumberList = Query.quantiles,
 ) -> Analysis:
     """Compute latency percentiles, error rate and throughput for each stream.
 
@@ -110,7 +112,8 @@ def trends(
 
     Each metric is classified as ``flat``, a ``gradual`` drift, a ``step`` change, or a
     ``temporary`` change, which includes recurring peaks. Brief spikes and the warm-up period are
-    ignored.
+    ignored. A stream with a growing backlog is never flat: if its finished work shows no change, it
+    has no shape and is ``undecided``.
 
     Args:
         data: A recording, a dict of recordings, the results of `lab.sweep`, or a polars or pandas
@@ -152,7 +155,8 @@ def trends(
     """
     query = Query(_names(stream), _names(by), start, end, column, time, series=_names(series))
     query = replace(query, kind=kind, failed=failed)
-    return _trends.conclude(study_of(data, query, _trends.examine))
+    is_anomaly = partial(referrals.is_shown_by_anomalies, data, query)
+    return _trends.conclude(study_of(data, query, _trends.examine), is_anomaly)
 
 
 @explains_keywords
@@ -280,7 +284,8 @@ def anomalies(
     """
     query = Query(_names(stream), _names(by), start, end, column, time, series=_names(series))
     query = replace(query, kind=kind, failed=failed)
-    return _anomalies.conclude(study_of(data, query, _anomalies.examine))
+    with_trend = partial(referrals.shown_by_trends, data, query)
+    return _anomalies.conclude(study_of(data, query, _anomalies.examine), with_trend)
 
 
 def _names(names: Names) -> tuple[str, ...]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import heapq
 import math
-from collections import Counter
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -79,13 +78,12 @@ _MOST_SINGLE_ROWS: Final = 2_000
 
 
 class Examined(NamedTuple):
-    """The summary of one run: its evidence, selected subjects, windows and stuck work."""
+    """The summary of one run: its evidence, selected subjects and windows."""
 
     evidence: Evidence
     labels: dict[str, Label]
     times: Numbers
     window: float
-    stuck: Counter[str]
 
 
 def examine(source: Source, *, with_metrics: bool = True) -> Examined:
@@ -184,7 +182,6 @@ def _of_streams(source: Source, subjects: dict[str, Subject], *, with_metrics: b
         {name: subjects[name].label for name in kept if name in selected},
         (grid.edges[:-1] + grid.edges[1:]) / 2,
         grid.length,
-        Counter({one.label.name: int(one.work.is_overdue.sum()) for one in source.subjects}),
     )
 
 
@@ -266,7 +263,7 @@ def _of_series(source: Source, subjects: dict[str, Subject]) -> Examined:
     pairs = evidence.pairs.filter(selected)
     pairs = pairs.with_columns(first="second", second="first", lag=0 - pl.col("lag"))
     times = compared.times.to_numpy()
-    return Examined(replace(evidence, pairs=pairs), labels, times, compared.window, Counter())
+    return Examined(replace(evidence, pairs=pairs), labels, times, compared.window)
 
 
 # -- The result ------------------------------------------------------------------------------------
@@ -296,8 +293,6 @@ def _rows(variant: Variant[Examined], finding: Finding) -> list[Row]:
 
 
 def _cautions(runs: Sequence[Examined], first: Finding, *, is_sweep: bool) -> Iterator[str]:
-    if stuck := sum((run.stuck for run in runs), Counter[str]()):
-        yield wording.on_stuck_work(stuck)
     if omitted := max(run.evidence.omitted for run in runs):
         yield wording.on_omitted(omitted)
     offered = {name for run in runs for name, one in run.evidence.series.items() if one.is_offered}

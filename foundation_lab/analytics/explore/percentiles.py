@@ -8,24 +8,22 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.explore.study import ROW_UNIT, Row
-from foundation_lab.analytics.metrics.definitions import Metrics, measure, percentiles_of
+from foundation_lab.analytics.metrics.completions import completion_rates, differing_completion_rate
+from foundation_lab.analytics.metrics.definitions import LATENCY, Metrics, measure, percentiles_of
 from foundation_lab.analytics.quantiles import quantile_names
-from foundation_lab.analytics.replays.backlog import has_growing_backlog
 from foundation_lab.analytics.wording import percentiles as wording
-from foundation_lab.analytics.wording.phrases import LATENCY_EXCLUDES_FAILURES
-from foundation_lab.presentation.values import COUNT, PER_SECOND, SHARE
+from foundation_lab.analytics.wording.phrases import LATENCY_EXCLUDES_FAILURES, on_completions
+from foundation_lab.presentation.values import COUNT, PER_SECOND, SECONDS, SHARE
 from foundation_lab.recording.aggregates import intervals
 from foundation_lab.recording.aggregates.sketch import Sample
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.analytics.explore.query import Scope
     from foundation_lab.analytics.explore.result import Analysis
     from foundation_lab.analytics.explore.source import Source
     from foundation_lab.analytics.explore.study import Study, Variant
     from foundation_lab.analytics.explore.subjects import Label, Subject
-    from foundation_lab.analytics.metrics.ledger import Pieces
 
 _CONFIDENCE: Final = 0.95
 
@@ -37,16 +35,15 @@ class Distribution(NamedTuple):
         metrics: The metrics for the selected interval.
         percentiles: The exact value of each requested quantile.
         sketch: The values in a form that can be pooled across seeds.
-        cut_off: The number of in-flight items that are missing from the tail: all of a growing
-            backlog, or else those that are already older than the highest percentile.
-        late: The number of in-flight items whose latency was measured in the drain phase.
+        completed: The successes per second that finished in the interval, or NaN if unknown.
+        completions_differ: Whether that differs materially from the throughput.
     """
 
     metrics: Metrics
     percentiles: list[float]
     sketch: Sample
-    cut_off: int
-    late: int
+    completed: float = math.nan
+    completions_differ: bool = False
 
 
 def examine(source: Source) -> dict[Label, Distribution]:
@@ -73,33 +70,28 @@ def conclude(study: Study[dict[Label, Distribution]]) -> Analysis:
         columns |= dict.fromkeys([f"{tail}_low", f"{tail}_high"], ROW_UNIT)
         footer.append("seeds are pooled; low and high bound the 95 % confidence interval")
 
-    cautions = []
-    if stuck := [row for row in rows if row.values["stuck"]]:
-        cautions.append(wording.on_stuck_work(stuck))
-    if late := [row for row in rows if row.values["late"]]:
-        footer.append(wording.on_late_work(late))
-    beyond = 1 - max(quantiles)
-    if cut_off := [row for row in rows if row.values["cut_off"] > beyond * row.values["count"]]:
-        cautions.append(wording.on_unfinished_work(cut_off))
+    footer += on_completions(
+        (row.variant, row.label, row.values["completed"])
+        for row in rows
+        if "completed" in row.values
+    )
     headline = wording.headline(rows, tail, typical)
-    return study.result("percentiles", headline, columns, rows, footer=footer, cautions=cautions)
+    return study.result("percentiles", headline, columns, rows, footer=footer)
 
 
 def _distribution(subject: Subject, source: Source) -> Distribution:
     work, values = subject.work, subject.values
     percentiles = percentiles_of(values, source.query.quantiles)
-    tail = max(percentiles) if len(values) else -math.inf
-    cut_off = _count_cut_off(work, tail, source.scope)
-    metrics, late = measure(work, source.scope.period), int(np.sum(work.is_open & work.has_latency))
-    return Distribution(metrics, percentiles, Sample.of(values), cut_off, late)
-
-
-def _count_cut_off(work: Pieces, tail: float, scope: Scope) -> int:
-    is_undecided = work.is_open & ~work.is_overdue & ~work.has_latency
-    ages = work.wait[is_undecided]
-    if scope.has_times and has_growing_backlog(work, *scope.period):
-        return len(ages)
-    return int(np.sum(ages > tail))
+    label, horizon, period = subject.label, source.horizon, source.scope.period
+    found = Distribution(measure(work, period), percentiles, Sample.of(values))
+    # Only a latency in seconds says when work finished, and an excerpt lacks the earlier work.
+    if horizon is None or (label.quantity, label.unit) != (LATENCY, SECONDS) or source.is_excerpt:
+        return found
+    return found._replace(
+        completed=completion_rates(subject.all_work, horizon, np.array(period)).item(),
+        completions_differ=differing_completion_rate(subject.all_work, horizon, *period)
+        is not None,
+    )
 
 
 def _pooled(
@@ -112,10 +104,9 @@ def _pooled(
         "count": total,
         "error_rate": failed / total if total and label.has_outcomes else None,
         "throughput": throughput if variant.scope.has_times else None,
-        "stuck": sum(seed.metrics.stuck for seed in seeds),
-        "late": sum(seed.late for seed in seeds),
-        "cut_off": sum(seed.cut_off for seed in seeds),
     }
+    if 2 * sum(seed.completions_differ for seed in seeds) > len(seeds):
+        values["completed"] = sum(seed.completed for seed in seeds) / len(variant.replicates)
     names = quantile_names(quantiles)
     if len(seeds) == 1:
         return values | dict(zip(names, seeds[0].percentiles, strict=True))

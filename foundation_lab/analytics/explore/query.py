@@ -8,6 +8,10 @@ from typing import Any, Final
 
 from foundation_lab.analytics.explore.subjects import Label
 from foundation_lab.analytics.explore.user_call import UserCall
+from foundation_lab.analytics.metrics.table import (
+    QUANTILES,
+)
+from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.clock import Moment
 from foundation_lab.presentation.values import Formatter
 from foundation_lab.recording import dataframes
@@ -31,7 +35,7 @@ class Query:
     end: Moment | None = None
     column: str | None = None
     time: str = "time"
-    quantiles: tuple[float, ...] = (0.5, 0.95, 0.99)
+    quantiles: tuple[float, ...] = tuple(QUANTILES.values())
     series: tuple[str, ...] = ()
     offered: tuple[str, ...] = ()
     kind: str | None = None
@@ -68,6 +72,8 @@ class Scope:
         doubts: Pairs of a SimPy entity that may be misread, and the caveat on it.
         notes: Footer clauses that say how a dataframe was read.
         peers: The series that are groups of a dataframe's main column, and hence comparable.
+        unfinished: Pairs of a stream and its unfinished work. A sweep has a pair for each seed.
+        omits_late_work: Whether the analysis needs events, which the drain phase does not record.
     """
 
     keys: tuple[str, ...]
@@ -84,6 +90,8 @@ class Scope:
     doubts: tuple[tuple[str, str], ...] = ()
     notes: tuple[str, ...] = ()
     peers: tuple[str, ...] = ()
+    unfinished: tuple[tuple[Label, Unfinished], ...] = ()
+    omits_late_work: bool = False
 
     def leads(self, label: Label) -> bool:
         """Return whether a subject ranks before others with the same outcome."""

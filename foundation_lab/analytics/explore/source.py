@@ -22,8 +22,9 @@ from foundation_lab.analytics.metrics.end_to_end import (
     leading_streams,
     with_all_journeys,
 )
-from foundation_lab.analytics.metrics.ledger import Pieces
+from foundation_lab.analytics.metrics.ledger import Pieces, pieces_of
 from foundation_lab.analytics.metrics.streams import Stream, streams_of
+from foundation_lab.analytics.metrics.unfinished import Unfinished, unfinished_in
 from foundation_lab.analytics.named_series.event_series import (
     event_series,
     find_field,
@@ -38,9 +39,11 @@ from foundation_lab.presentation.prose import Note, code
 from foundation_lab.presentation.values import NUMBER, SECONDS, Formatter
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.call_roles import has_role
-from foundation_lab.recording.overview import text_of_sample_rate
+from foundation_lab.recording.excerpt import whole_run
+from foundation_lab.recording.overview import cautions_on_missing_events, text_of_sample_rate
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.estimates import caution_on, estimates_in
+from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.recording.work.service_calls import service_calls
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
@@ -54,7 +57,9 @@ _DURATIONS: Final = {"duration", "wait", "hold"}
 class Source:
     """A whole recording or dataframe (`data`), and the `subjects` selected from it.
 
-    `offered` has the event fields that the user named as possible explanations.
+    `offered` has the event fields that the user named as possible explanations. If the subjects are
+    groups of finished rows, `parents` has the streams behind them, with their unfinished work.
+    `horizon` is the period before any selection, or ``None`` without timestamps.
     """
 
     data: Any = field(repr=False)
@@ -62,6 +67,8 @@ class Source:
     scope: Scope
     subjects: Sequence[Subject]
     offered: Sequence[Subject] = ()
+    parents: Sequence[Subject] = ()
+    horizon: tuple[float, float] | None = None
 
     @classmethod
     def of(cls, data: Any, query: Query) -> Source:
@@ -72,12 +79,36 @@ class Source:
             TypeError: `data` is neither a recording nor a dataframe.
         """
         source = _selected(_read(data, query))
-        scope = replace(source.scope, backdrop=dataframes.backdrop_of(data))
+        scope = replace(
+            source.scope,
+            backdrop=dataframes.backdrop_of(data),
+            unfinished=source.unfinished_work(source.parents or source.subjects),
+            omits_late_work=bool(source.parents),
+        )
         if not isinstance(data, Recording):
             scope = replace(scope, rows=sum(len(subject.work) for subject in source.subjects))
         if sample := text_of_sample_rate(dataframes.sample_rate_of(data)):
             scope = replace(scope, cautions=(*scope.cautions, f"counts are based on {sample}"))
         return replace(source, scope=scope)
+
+    def unfinished_work(self, streams: Iterable[Subject]) -> tuple[tuple[Label, Unfinished], ...]:
+        """Assess the unfinished work that each stream started in the selected interval."""
+        return tuple((one.label, self._unfinished(one)) for one in streams if one.label.noun)
+
+    def _unfinished(self, subject: Subject) -> Unfinished:
+        work, horizon, stream = subject.all_work, self.horizon, subject.stream
+        if stream and self.is_excerpt and work.is_open.any():
+            run = whole_run(self.data)
+            work = pieces_of(work_named(run, stream.kind.name)).of_group(stream.group)
+            horizon = run.horizon
+        return unfinished_in(work, horizon, *self.scope.period)
+
+    @property
+    def is_excerpt(self) -> bool:
+        """Whether the data is a period of a longer run, as `Recording.between` returns."""
+        return (
+            isinstance(self.data, Recording) and whole_run(self.data).horizon != self.data.horizon
+        )
 
     def require_times(self) -> None:
         """Raise `ValueError` if the data has no timestamps."""
@@ -90,7 +121,8 @@ def _read(data: Any, query: Query) -> Source:
         return _with_event_series(data, query)
     if isinstance(data, Recording) and not holds_series(data):
         return _of_run(data, query)
-    return Source(data, *read_frame(data, query))
+    query, scope, found = read_frame(data, query)
+    return Source(data, query, scope, found, horizon=scope.period if scope.has_times else None)
 
 
 def _selected(source: Source) -> Source:
@@ -188,24 +220,27 @@ def _of_run(run: Recording, query: Query) -> Source:
     for name in sorted(set(query.streams) - {stream.name for stream in streams}):
         if query.column and not query.by and find_field(run, series := f"{name}.{query.column}"):
             raise UnknownName(f"{name!r} is an event, not a stream. Pass `series={series!r}`.")
-    omitted = _stuck_work(streams)
+    shown = [one for one in streams if one.name in query.streams or not query.streams]
     keys, groups = (STREAM, *query.groups), query.groups
     whole = [stream for stream in streams if groups in ([], [stream.kind.group_noun])]
     has_only_own_work = streams and all(stream.kind.is_own for stream in streams)
     if _CALL_COLUMNS.intersection(groups) and not (has_only_own_work and run.calls.is_empty()):
         keys, found = tuple(groups), _of_services(run, query)
+        parents = streams  # any stream may be waiting for a service
     elif whole and query.column in {None, "duration"}:
         keys, found = tuple(groups) or keys, [subjects.of_stream(stream) for stream in whole]
-        omitted = []
+        parents = []
     else:
         found = _subdivided(run, streams, query)
+        parents = shown
+    omitted = _stuck_work(parents)
 
     scope = _scope_of(run, keys, (stream.pieces for stream in streams))
     first, last = scope.period
-    found = [subject.between((run.horizon[0], last), first, math.inf) for subject in found]
+    horizon = run.horizon[0], last
+    found = [subject.between(horizon, first, math.inf) for subject in found]
     on_open_work = omitted or filter(None, [caution_on(estimates_in(run))])
     cautions = (*on_open_work, *scope.cautions, *cautions_on_journeys(run, streams))
-    shown = [one for one in streams if one.name in query.streams or not query.streams]
     scope = replace(
         scope,
         cautions=cautions,
@@ -213,7 +248,9 @@ def _of_run(run: Recording, query: Query) -> Source:
         leading=tuple(stream.name for stream in leading_streams(run)),
         doubts=tuple(doubts_about(run, shown).items()),
     )
-    return Source(run, query, scope, found)
+    return Source(
+        run, query, scope, found, parents=list(map(subjects.of_stream, parents)), horizon=horizon
+    )
 
 
 def _scope_of(run: Recording, keys: tuple[str, ...], work: Iterable[Pieces]) -> Scope:
@@ -225,7 +262,10 @@ def _scope_of(run: Recording, keys: tuple[str, ...], work: Iterable[Pieces]) -> 
         (first, last),
         Formatter(run.clock, is_simpy_model(run.counts)),
         run.facts.seed if run.facts.is_simulated else None,
-        cautions=tuple(defect.text for defect in run.facts.defects),
+        cautions=(
+            *cautions_on_missing_events(run.facts),
+            *(defect.text for defect in run.facts.defects),
+        ),
     )
 
 

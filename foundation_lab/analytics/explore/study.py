@@ -5,13 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, timedelta
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
 import polars as pl
 
 from foundation_lab.analytics.explore.result import Analysis, Curve, PlotData
 from foundation_lab.analytics.explore.subjects import key_text
+from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.analytics.outcomes import Outcome
+from foundation_lab.analytics.wording import unfinished as wording
 from foundation_lab.analytics.wording.phrases import column_label, with_variant
 from foundation_lab.analytics.wording.scope import scope_notes
 from foundation_lab.presentation.card import Card
@@ -56,6 +59,14 @@ class Variant(Generic[Summary]):
     replicates: Sequence[Summary]
     is_deterministic: bool = False
 
+    @cached_property
+    def unfinished(self) -> dict[Label, Unfinished]:
+        """The unfinished work of each stream, pooled across seeds."""
+        seeds: dict[Label, list[Unfinished]] = {}
+        for label, work in self.scope.unfinished:
+            seeds.setdefault(label, []).append(work)
+        return {label: Unfinished.pooled(own) for label, own in seeds.items()}
+
 
 class Row(NamedTuple):
     """A row of a result: its subject, its `values` by column, and the `unit` of its metric."""
@@ -83,6 +94,15 @@ class Study(Generic[Summary]):
     settings: pl.DataFrame
     is_sweep: bool = False
     cautions: Sequence[str] = ()
+
+    @property
+    def leftovers(self) -> list[wording.Leftover]:
+        """The unfinished work of each stream in each variant."""
+        return [
+            wording.Leftover(label.name, label.noun, work, variant.phrase)
+            for variant in self.variants
+            for label, work in variant.unfinished.items()
+        ]
 
     def by_subject(
         self, parts: Callable[[Summary], Mapping[Label, Part]]
@@ -116,10 +136,11 @@ class Study(Generic[Summary]):
             headline += " (excluding stuck work)"
             outcome = Outcome.UNDECIDED if outcome is Outcome.NOT_FOUND else outcome
         frame = self._frame(columns, rows)
-        footer = [*scope_notes(self), *footer]
+        notes, caveats = self._on_unfinished_work()
+        footer = [*scope_notes(self), *footer, *notes]
         if len(rows) > _MOST_ROWS:
             footer.append(Note(f"first {_MOST_ROWS} of {len(rows):,} rows", "`.frame` has all"))
-        cautions = [*self.cautions, *self._cautions_of_variants(), *cautions]
+        cautions = [*self.cautions, *self._cautions_of_variants(), *caveats, *cautions]
         table = _table(frame, columns, rows[:_MOST_ROWS])
         return Analysis(
             frame,
@@ -127,6 +148,18 @@ class Study(Generic[Summary]):
             _card=Card(sentence(headline), table, footer, tuple(dict.fromkeys(cautions))),
             _plot=self._plot_data(analysis, rows, curves),
         )
+
+    def _on_unfinished_work(self) -> tuple[list[str], list[str]]:
+        """Return the footer notes and the caveats on unfinished work."""
+        streams, scopes = self.leftovers, [variant.scope for variant in self.variants]
+        notes, cautions = wording.on_stragglers(streams), wording.on_cut_off_work(streams)
+        if not any(scope.omits_stuck_work for scope in scopes):
+            cautions = [*wording.on_stuck_work(streams), *cautions]
+        omits_late_work = any(scope.omits_late_work for scope in scopes)
+        late = wording.on_late_work(streams, is_included=not omits_late_work)
+        if omits_late_work and any(one.work.fills_tail(one.work.late) for one in streams):
+            return notes, [*cautions, *late]
+        return [*notes, *late], cautions
 
     def _plot_data(self, analysis: str, rows: Sequence[Row], curves: Sequence[Curve]) -> PlotData:
         scope = self.variants[0].scope

@@ -64,11 +64,20 @@ class Subject:
             work item, with its timestamp as the start and its value as the latency.
         load_rows: Returns the rows of finished work, with the columns `start`, `time`, `duration`,
             `outcome` and others such as `operation`. This is slow for a large recording.
+        whole: The subject before an interval was selected, if that removed any work.
+        stream: The stream of a recording, unless the subject was built from rows.
     """
 
     label: Label
     work: Pieces = field(repr=False)
     load_rows: Callable[[], pl.DataFrame] = field(repr=False)
+    whole: Subject | None = field(default=None, repr=False)
+    stream: Stream | None = field(default=None, repr=False)
+
+    @property
+    def all_work(self) -> Pieces:
+        """The work of the whole run, including any that started outside the selected interval."""
+        return (self.whole or self).work
 
     @property
     def times(self) -> Numbers:
@@ -87,14 +96,19 @@ class Subject:
             return self
         first, last = work.start.min(initial=np.inf), work.start.max(initial=-np.inf)
         is_inside = pl.col("start").is_between(first - ROUNDING, last + ROUNDING)
-        return replace(self, work=work, load_rows=lambda: self.load_rows().filter(is_inside))
+        return replace(
+            self,
+            work=work,
+            load_rows=lambda: self.load_rows().filter(is_inside),
+            whole=self.whole or self,
+        )
 
 
 def of_stream(stream: Stream) -> Subject:
     """Return a whole stream of a recording, including its unfinished work."""
     has_outcomes = work_named(stream.recording, stream.kind.name).has_outcomes
     label = Label((stream.name,), stream.noun, has_outcomes=has_outcomes)
-    return Subject(label, stream.pieces, lambda: stream.ended)
+    return Subject(label, stream.pieces, lambda: stream.ended, stream=stream)
 
 
 def of_rows(rows: pl.DataFrame, column: str, by: Sequence[str], label: Label) -> list[Subject]:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.analytics.metrics.significance import TAIL_LEAD, change_size, mean_effect
+from foundation_lab.analytics.metrics.unfinished import Unfinished
 from foundation_lab.analytics.outcomes import Outcome, is_large_change, is_large_change_of_share
 from foundation_lab.analytics.series.excursions import OF_LOGARITHMS
 from foundation_lab.analytics.shapes.change import OUTLIER, Change, Windows, change_of
@@ -46,6 +47,7 @@ class Finding(NamedTuple):
         p_value: The uncorrected p-value, or ``None`` if too few windows have data.
         affected: The number of seeds that show the change if no single fit suits all, otherwise 0.
         outcome: The verdict, corrected for the number of metrics and streams tested.
+        has_backlog: Whether finished work shows no change, although the backlog is growing.
     """
 
     group: int
@@ -56,6 +58,7 @@ class Finding(NamedTuple):
     p_value: float | None
     affected: int = 0
     outcome: Outcome = Outcome.UNDECIDED
+    has_backlog: bool = False
 
     @property
     def topic(self) -> Topic:
@@ -174,7 +177,8 @@ def find_trends(groups: Sequence[Sequence[History]], confidence: float = 0.95) -
         judged = [_judged(found, tests, is_significant=bool(next(marks))) for found in own]
         errors = [found for found in judged if found.metric == ERROR_RATE]
         latency = _moved_most([found for found in judged if found.metric != ERROR_RATE])
-        rows += [latency, *(found for found in errors if found.change.shape is not Shape.FLAT)]
+        changed = [found for found in errors if found.change.shape is not Shape.FLAT]
+        rows += [_with_backlog(latency, has_error_trend=bool(changed)), *changed]
         outliers += [found for found in (*errors, latency) if found.outlier is not None]
     outliers.sort(key=lambda found: found.metric != ERROR_RATE)
     return Trends(sorted(rows, key=_rank), outliers)
@@ -261,6 +265,16 @@ def _by_ending(found: Finding) -> Finding:
     return found._replace(change=flat, affected=0, outcome=outcome)
 
 
+def _with_backlog(latency: Finding, *, has_error_trend: bool) -> Finding:
+    """Withhold the verdict "flat" if the work that would show a rise is still in a backlog."""
+    unfinished = Unfinished.pooled([seed.unfinished for seed in latency.seeds])
+    has_shape = latency.p_value is not None and latency.change.shape is not Shape.FLAT
+    is_reported = has_shape or (has_error_trend and unfinished.is_mostly_stuck)
+    if is_reported or not unfinished.is_growing:
+        return latency
+    return latency._replace(outcome=Outcome.UNDECIDED, has_backlog=True)
+
+
 def _large_ending(seed: History, metric: str) -> Change | None:
     track = seed.tracks[metric]
     if (ending := track.ending) is None or metric != ERROR_RATE:
@@ -283,4 +297,5 @@ def _moved_most(latencies: Sequence[Finding]) -> Finding:
 
 
 def _rank(found: Finding) -> tuple[bool, int, float]:
-    return found.p_value is None, list(Outcome).index(found.outcome), -found.size
+    is_untested = found.p_value is None and not found.has_backlog
+    return is_untested, list(Outcome).index(found.outcome), -found.size

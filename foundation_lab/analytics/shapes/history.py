@@ -19,6 +19,11 @@ from foundation_lab.analytics.metrics.definitions import (
     started_in,
 )
 from foundation_lab.analytics.metrics.ledger import Pieces
+from foundation_lab.analytics.metrics.table import (
+    METRICS,
+    QUANTILES,
+)
+from foundation_lab.analytics.metrics.unfinished import Unfinished, is_unmeasured, unfinished_in
 from foundation_lab.analytics.replays.spans import fault_spans
 from foundation_lab.analytics.shapes.change import (
     OUTLIER,
@@ -44,8 +49,9 @@ ERROR_RATE: Final = "error_rate"
 VALUE: Final = "value"
 """The only metric of a series: the mean of its samples."""
 
-_QUANTILES: Final = {"p50": 0.5, "p95": 0.95, "p99": 0.99}
-_FEWEST_FOR_TAIL: Final = {"p95": 10, "p99": 40}
+_FEWEST_FOR_TAIL: Final = {
+    name: METRICS[name].min_samples for name in QUANTILES if QUANTILES[name] > 0.5
+}
 """The minimum number of successes that a window needs for each tail percentile to be tested."""
 
 _FLOOR: Final = 0.1
@@ -75,8 +81,8 @@ class Topic(NamedTuple):
     def metrics(self) -> tuple[str, ...]:
         """The metrics to examine, beginning with the typical value."""
         if self.quantity == LATENCY:
-            return (*_QUANTILES, ERROR_RATE)
-        return tuple(_QUANTILES) if self.quantity else (VALUE,)
+            return (*QUANTILES, ERROR_RATE)
+        return tuple(QUANTILES) if self.quantity else (VALUE,)
 
 
 class Track(NamedTuple):
@@ -96,21 +102,32 @@ class History(NamedTuple):
         topic: The stream or series.
         tracks: The metrics by name, starting with the typical value.
         sketches: The values in each window, in a form that can be pooled across seeds.
-        unfinished: The number of windows that have no value because most of their work was cut off.
+        omitted: The number of windows that have no value because most of their work was cut off.
         is_stalled: Whether the work in any such window is already far older than normal.
+        unfinished: The unfinished work of the stream.
     """
 
     topic: Topic
     tracks: dict[str, Track]
     sketches: list[Sample]
-    unfinished: int
+    omitted: int
     is_stalled: bool
+    unfinished: Unfinished
 
 
 def history_of(
-    topic: Topic, work: Pieces, period: tuple[float, float], backdrop: Backdrop | None = None
+    topic: Topic,
+    work: Pieces,
+    period: tuple[float, float],
+    backdrop: Backdrop | None = None,
+    unfinished: Unfinished | None = None,
 ) -> History:
-    """Measure `work` in equal windows across a period, and fit a shape to each metric."""
+    """Measure `work` in equal windows across a period, and fit a shape to each metric.
+
+    Pass `unfinished` if `work` is only a part of its stream.
+    """
+    if unfinished is None:
+        unfinished = unfinished_in(work, period)
     if topic.unit == SECONDS:
         work = replace(work, wait=work.wait.round(DURATION_DIGITS))
     edges = np.linspace(*period, WINDOWS + 1)
@@ -141,15 +158,15 @@ def history_of(
             counts = np.array([[window.total for window in metrics]])
             signal = Signal(values[None], values[None], counts, is_rate=True)
         else:
-            is_biased = is_cut_off | _lacks_slow_work(cut_off, _QUANTILES.get(metric, 0.5))
+            is_biased = is_cut_off | _lacks_slow_work(cut_off, QUANTILES.get(metric, 0.5))
             tested = _equally_many(samples, metric) if metric in _FEWEST_FOR_TAIL else samples
-            signal = _signal(tested, _QUANTILES.get(metric)).without(is_biased | is_backlog)
+            signal = _signal(tested, QUANTILES.get(metric)).without(is_biased | is_backlog)
         windows, signal = Windows(edges, times, values), signal._replace(faults=faults)
         tracks[metric] = _track(metric, windows, signal, samples, partial(measured, field))
     sketches = [Sample.of(values) for values in samples if topic.quantity]
     ages = [np.median(part.wait) for part in compress(parts, is_cut_off)]
     is_stalled = any(age > OUTLIER * measured("p95", (0, WINDOWS)) for age in ages)
-    return History(topic, tracks, sketches, len(ages), is_stalled)
+    return History(topic, tracks, sketches, len(ages), is_stalled, unfinished)
 
 
 def as_work(times: Numbers, values: Numbers, is_ok: Numbers) -> Pieces:
@@ -173,9 +190,9 @@ def pooled(seeds: Sequence[History], metric: str, span: Span) -> float:
     if len(seeds) == 1 and span == (0, WINDOWS):
         return seeds[0].tracks[metric].overall
     chosen = slice(*span)
-    if metric in _QUANTILES:
+    if metric in QUANTILES:
         sketches = [sketch for seed in seeds for sketch in seed.sketches[chosen]]
-        return intervals.pooled_quantile(sketches, _QUANTILES[metric])
+        return intervals.pooled_quantile(sketches, QUANTILES[metric])
     signals = [seed.tracks[metric].signal for seed in seeds]
     values = np.concatenate([signal.values[0, chosen] for signal in signals])
     counts = np.concatenate([signal.counts[0, chosen] for signal in signals]) * np.isfinite(values)
@@ -215,7 +232,7 @@ def _faults(
 
 def _cut_off(work: Pieces) -> float:
     """Return the fraction of `work` that has neither an outcome nor a latency."""
-    return float(np.mean(work.is_open & ~work.is_overdue & ~work.has_latency)) if len(work) else 0
+    return float(np.mean(is_unmeasured(work))) if len(work) else 0
 
 
 def _lacks_slow_work(cut_off: Numbers, quantile: float) -> Numbers:

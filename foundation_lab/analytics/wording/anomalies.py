@@ -3,10 +3,17 @@
 from __future__ import annotations
 
 import math
+from statistics import fmean
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.analytics.outcomes import Outcome
-from foundation_lab.analytics.wording.phrases import metric_name, moved, with_variant
+from foundation_lab.analytics.wording.phrases import (
+    metric_name,
+    moved,
+    on_completions,
+    with_variant,
+)
+from foundation_lab.analytics.wording.unfinished import growing_backlog
 from foundation_lab.formatting import count_text, first_few, plural, share_text
 from foundation_lab.presentation.prose import Note, code, statement_of
 from foundation_lab.presentation.values import SECONDS, Formatter
@@ -25,13 +32,16 @@ ONLY_SINGLE_VALUES: Final = Note(
 )
 
 _MOST_NAMED: Final = 3
+_SEE_TRENDS: Final = "see `lab.trends`"
 
 
 def headline(verdict: Verdict) -> str:
     """Describe the largest anomaly, or any lasting problem that "no anomalies" would hide."""
     if not verdict.entries:
         clause = NOTHING_FOUND if verdict.has_data else TOO_LITTLE_DATA
-        return ", but ".join([clause, *map(statement_of, _lasting_problems(verdict)[:1])])
+        backlogs = [growing_backlog(one.name, one.variant) for one in verdict.backlogs]
+        problems = _lasting_problems(verdict) or backlogs
+        return ", but ".join([clause, *map(statement_of, problems[:1])])
     subject, anomaly = first = verdict.entries[0]
     clause = with_variant(subject.variant.phrase, describe(first))
     count, gap = verdict.recurrence
@@ -50,6 +60,11 @@ def describe(entry: Entry) -> str:
     subject, anomaly = entry
     name, unit = subject_metric(subject.label, anomaly.metric), subject.unit_of(anomaly.metric)
     write = subject.variant.scope.write
+    if anomaly.start < subject.seeds[0].profile.edges[1]:
+        # In the first window, there is no earlier level from which the metric could have risen.
+        baseline, value = (write.value(level, unit) for level in anomaly.levels)
+        times = _times((anomaly.start, anomaly.end), write)
+        return f"{name} was {value} {times}, against a baseline of {baseline}"
     if not math.isnan(anomaly.start):
         return change(name, anomaly.levels, (anomaly.start, anomaly.end), unit, write)
     time = "at varying times" if len(anomaly.inside) > 1 else "for a time"
@@ -66,9 +81,7 @@ def change(
     write: Formatter,
 ) -> str:
     """Describe a change from a baseline to a value, during an interval or at a single time."""
-    first, last = map(write.time, interval)
-    times = f"at {first}" if first == last else f"between {first} and {last}"
-    return f"{name} {moved(*levels, unit, write)} {times} {write.clock.zone}".rstrip()
+    return f"{name} {moved(*levels, unit, write)} {_times(interval, write)}"
 
 
 def single_values(
@@ -106,19 +119,26 @@ def pool_name(noun: str) -> str:
 def footer(verdict: Verdict) -> list[str]:
     """Explain the values in the table, or suggest another analysis if it is empty."""
     if not verdict.entries:
-        return [Note("", "see `lab.trends`")] * _leads_with_drift(verdict)
+        return [Note("", _SEE_TRENDS)] * (verdict.is_drift_confirmed and _leads_with_drift(verdict))
     has_seeds = any(len(own.seeds) > 1 for own in verdict.subjects)
     return [
         "the baseline is the time outside anomalies",
         *["values are means across seeds"] * has_seeds,
+        *on_completions(
+            (entry.subject.variant, entry.subject.label, fmean(rates))
+            for entry in verdict.entries
+            if (rates := _completion_rates(entry))
+        ),
     ]
 
 
-def cautions(verdict: Verdict) -> list[str]:
+def cautions(verdict: Verdict, *, with_stuck_work: bool = True) -> list[str]:
     """Return caveats for the problems that the table does not show."""
-    texts = _lasting_problems(verdict)[1 if _leads_with_drift(verdict) else 0 :]
+    problems = _lasting_problems(verdict if with_stuck_work else verdict._replace(stuck=()))
+    texts = problems[1 if _leads_with_drift(verdict) else 0 :]
     for entry in verdict.dismissed[:1]:
         reason = "" if len(entry.subject.seeds) > 1 else ", which ordinary queueing can explain"
+        reason = ", and the backlog is growing" if entry.subject.has_backlog else reason
         texts.append(with_variant(entry.subject.variant.phrase, describe(entry) + reason))
     if verdict.untested:
         names = first_few(
@@ -135,6 +155,24 @@ def cautions(verdict: Verdict) -> list[str]:
 def on_undecided(remedy: str) -> str:
     """Return the caveat for a result whose largest change is inconclusive."""
     return Note("the change is large but not statistically significant", f"use {remedy} to decide")
+
+
+def _times(interval: tuple[float, float], write: Formatter) -> str:
+    first, last = map(write.time, interval)
+    times = f"at {first}" if first == last else f"between {first} and {last}"
+    return f"{times} {write.clock.zone}".rstrip()
+
+
+def _completion_rates(entry: Entry) -> list[float]:
+    """Return each seed's completion rate during a drop in throughput, if most differ from it."""
+    drops = [
+        each
+        for seed in entry.subject.seeds
+        for each in seed.anomalies
+        if each.overlaps(entry.anomaly)
+    ]
+    rates = [each.completed for each in drops if each.completed is not None]
+    return rates if 2 * len(rates) > len(drops) else []
 
 
 def _leads_with_drift(verdict: Verdict) -> bool:
@@ -154,7 +192,9 @@ def _lasting_problems(verdict: Verdict) -> list[str]:
     for own in verdict.drifting[:_MOST_NAMED]:
         name = f"{code(own.label.name)} {own.label.quantity}".rstrip()
         drift = f"{name} {'rises' if own.drift > 0 else 'falls'} gradually"
-        texts.append(Note(_in_variant(drift, own), "see `lab.trends`"))
+        texts.append(
+            Note(_in_variant(drift, own), _SEE_TRENDS if verdict.is_drift_confirmed else "")
+        )
     return texts
 
 

@@ -1,18 +1,17 @@
-"""The headline, footer and caveat for `lab.breakdown`."""
+"""The headline and footer for `lab.breakdown`."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from foundation_lab.analytics.wording.phrases import with_variant
-from foundation_lab.formatting import count_text, first_few, share_text
+from foundation_lab.formatting import first_few, share_text
 from foundation_lab.presentation.prose import code
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
 
-    from foundation_lab.analytics.explore.study import Row, Variant
-    from foundation_lab.analytics.explore.subjects import Label
+    from foundation_lab.analytics.explore.study import Row
 
 
 def headline(rows: Sequence[Row], workers: Mapping[str, Sequence[str]]) -> str:
@@ -65,10 +64,3 @@ def footer(sample_size: int | None) -> list[str]:
     """Explain the typical and slowest bands."""
     bands = "means of successful journeys: typical is p40 to p60, slowest is the top 5 %"
     return [bands if sample_size is None else f"{bands}; up to {sample_size} are sampled from each"]
-
-
-def on_unfinished(variant: Variant[Any], label: Label, unfinished: int, count: int) -> str:
-    """Return the caveat for a stream whose slowest journeys had not finished."""
-    journeys = count_text(unfinished, f"{code(label.name)} journey")
-    effect = "the slowest times are understated" if count else "none succeeded"
-    return with_variant(variant.phrase, f"{journeys} did not finish, and {effect}")

@@ -12,7 +12,7 @@ from foundation_lab.presentation.prose import Note, code, plain
 from foundation_lab.recording.work.kinds import AGENT_MESSAGES
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
 
     from foundation_lab.analytics.relations.evidence import Series
     from foundation_lab.analytics.relations.ranking import Finding
@@ -86,12 +86,6 @@ def on_doubt(*, is_sweep: bool) -> Note:
     """Return the caveat for a correlation that is strong but not statistically significant."""
     advice = "add seeds" if is_sweep else "use a longer period, or `lab.sweep(model, seeds=10)`"
     return Note("a single incident or trend makes even unrelated series correlate", advice)
-
-
-def on_stuck_work(counts: Mapping[str, int]) -> str:
-    """Return the caveat for streams whose error rate includes stuck work."""
-    counted = (f"{count:,} in {code(name)}" for name, count in counts.items())
-    return f"stuck work counts as failed: {first_few(counted, 3)}"
 
 
 def _correlated(finding: Finding, name: str, quantity: str, *, in_model_time: bool) -> str:

@@ -1,4 +1,4 @@
-"""The headline and caveats for `lab.percentiles`."""
+"""The headline for `lab.percentiles`."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.analytics.metrics.definitions import LATENCY
 from foundation_lab.analytics.wording.phrases import column_label, with_variant
-from foundation_lab.formatting import count_text, first_few
 from foundation_lab.presentation.prose import code
 
 if TYPE_CHECKING:
@@ -48,31 +47,6 @@ def listed(percentiles: Mapping[str, float | None], unit: str, write: Formatter)
     return ", ".join(
         f"{column_label(name)} {write.value(value, unit)}" for name, value in percentiles.items()
     )
-
-
-def on_stuck_work(rows: Sequence[Row]) -> str:
-    """Return the caveat for rows whose error rate includes stuck work."""
-    return f"stuck work counts as failed: {_counted(rows, 'stuck')}"
-
-
-def on_unfinished_work(rows: Sequence[Row]) -> str:
-    """Return the caveat for rows whose slowest work had not finished."""
-    return (
-        f"tail latency is understated, as slow work is still in flight: {_counted(rows, 'cut_off')}"
-    )
-
-
-def on_late_work(rows: Sequence[Row]) -> str:
-    """Return the note for rows whose latency includes work that finished after the run."""
-    return f"includes slow work that finished after the run: {_counted(rows, 'late')}"
-
-
-def _counted(rows: Sequence[Row], field: str) -> str:
-    counts = []
-    for variant, label, values, _ in rows:
-        counted = count_text(values[field], f"{code(label.name)} {_noun(label)}")
-        counts.append(f"{counted} {variant.phrase}".rstrip())
-    return first_few(counts, 3)
 
 
 def _noun(label: Label) -> str:

@@ -3,14 +3,24 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.analytics.metrics.table import (
+    LATENCIES,
+    METRICS,
+)
+from foundation_lab.formatting import first_few
+from foundation_lab.presentation.prose import code
+from foundation_lab.presentation.values import PER_SECOND
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from foundation_lab.analytics.explore.study import Variant
+    from foundation_lab.analytics.explore.subjects import Label
     from foundation_lab.presentation.values import Formatter
 
 LATENCY_EXCLUDES_FAILURES: Final = "latency excludes failures"
-
-_STATISTICS: Final = ("p50", "mean", "p95", "p99")
 
 
 def column_label(column: str) -> str:
@@ -28,8 +38,8 @@ def metric_name(metric: str, quantity: str = "latency") -> str:
     >>> metric_name("p99"), metric_name("error_rate"), metric_name("in_flight")
     ('p99 latency', 'error rate', 'work in flight')
     """
-    if metric in _STATISTICS:
-        return f"{metric} {quantity}".rstrip()
+    if metric in LATENCIES:
+        return f"{METRICS[metric].label} {quantity}".rstrip()
     return "work in flight" if metric == "in_flight" else metric.replace("_", " ")
 
 
@@ -37,6 +47,16 @@ def moved(before: float, after: float, unit: str, write: Formatter) -> str:
     """Return a change such as ``rose from 95 ms to 12.6 s``."""
     verb = "fell" if after < before else "rose"
     return f"{verb} from {write.value(before, unit)} to {write.value(after, unit)}"
+
+
+def on_completions(rates: Iterable[tuple[Variant[Any], Label, float]]) -> list[str]:
+    """Return the footer note, if any, for completion rates that differ from the throughput."""
+    phrases = [
+        f"{code(label.name)} {variant.scope.write.value(rate, PER_SECOND)} {variant.phrase}"
+        for variant, label, rate in rates
+    ]
+    note = "throughput counts work by start time; completions in this period"
+    return [f"{note}: {first_few(map(str.rstrip, phrases), 3)}"] if phrases else []
 
 
 def with_variant(variant: str, clause: str) -> str:

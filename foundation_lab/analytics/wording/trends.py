@@ -42,6 +42,8 @@ def subject(found: Finding) -> str:
 def clause(found: Finding) -> str:
     """Describe the shape and size of one finding."""
     name, change, write = subject(found), found.change, found.topic.write
+    if found.has_backlog:
+        return f"{name} may be rising: the stream has a growing backlog"
     if found.p_value is None:
         return f"{name} has too few values over time to test for a trend"
     if found.outcome is Outcome.NOT_FOUND:
@@ -63,15 +65,23 @@ def clause(found: Finding) -> str:
     return f"{text}, in {found.affected} of {len(found.seeds)} seeds" if found.affected else text
 
 
-def cautions(trends: Trends) -> list[str]:
-    """Return caveats for what the shapes do not capture, naming the first metric affected."""
-    unfinished = [row for row in trends.rows if any(seed.unfinished > 1 for seed in row.seeds)]
+def on_omitted_windows(trends: Trends) -> list[str]:
+    """Return the note, if any, that explains why a metric ends before the run does."""
+    affected = [row for row in trends.rows if any(seed.omitted > 1 for seed in row.seeds)]
+    return list(map(_on_unfinished_work, affected[:1]))
+
+
+def cautions(trends: Trends, *, is_anomaly: bool = False) -> list[str]:
+    """Return caveats for what the shapes do not capture, naming the first metric affected.
+
+    Set `is_anomaly` if `lab.anomalies` is known to report the first outlier.
+    """
+    advice = "see `lab.anomalies`" if is_anomaly else ""
     scattered = [row for row in trends.rows if row.affected]
     lingering = [row for row in trends.rows if row.lingers]
     return [
         *map(_on_partial_recovery, lingering[:1]),
-        *map(_on_outlier, trends.outliers[:1]),
-        *map(_on_unfinished_work, unfinished[:1]),
+        *(Note(_on_outlier(found), advice) for found in trends.outliers[:1]),
         *map(_on_scattered_changes, scattered[:1]),
     ]
 
@@ -81,12 +91,12 @@ def _on_partial_recovery(found: Finding) -> str:
     return with_variant(found.topic.variant, text)
 
 
-def _on_outlier(found: Finding) -> Note:
+def _on_outlier(found: Finding) -> str:
     write, place = found.topic.write, found.outlier or 0
     value = write.value(found.windows.values[place], found.unit)
     span = write.span(*found.windows.edges[place : place + 2])
     text = f"{subject(found)} peaked at {value} ({span}), which is not part of a trend"
-    return Note(with_variant(found.topic.variant, text), "see `lab.anomalies`")
+    return with_variant(found.topic.variant, text)
 
 
 def _on_unfinished_work(found: Finding) -> str:

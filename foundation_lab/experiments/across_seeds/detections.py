@@ -302,10 +302,7 @@ def _judged(detection: _Detection, key: tuple[Any, ...], by_seed: dict[int, _OfR
     drifting = sum(_drifts(own.levels) for own in searched.values())
     if not rows and drifting >= NEARLY_ALL * seeds:
         cautions.append(
-            Note(
-                f"the {part.series} changes gradually {result_frames.in_seeds(drifting, seeds)}",
-                "see `lab.trends`",
-            )
+            f"the {part.series} changes gradually {result_frames.in_seeds(drifting, seeds)}"
         )
     outcome = Outcome.of(is_significant=bool(rows), is_large=is_doubtful)
     return _Verdict(outcome, rows, lead, minor, cautions, notes)

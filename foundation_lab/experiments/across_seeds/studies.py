@@ -67,7 +67,14 @@ def _rerun(results: Results, query: Query, examiners: _Examiners) -> Study[_Exam
             omits = any(run.scope.omits_stuck_work for run in runs)
             # The sweep already has the caveats of all its runs.
             doubts = tuple(doubt for run in runs for doubt in run.scope.doubts)
-            scope = replace(runs[0].scope, cautions=(), omits_stuck_work=omits, doubts=doubts)
+            unfinished = tuple(pair for run in runs for pair in run.scope.unfinished)
+            scope = replace(
+                runs[0].scope,
+                cautions=(),
+                omits_stuck_work=omits,
+                doubts=doubts,
+                unfinished=unfinished,
+            )
             is_same = results.runs[index].are_all_the_same
             variants.append(
                 Variant(index, name, name and f"with {code(name)}", scope, runs, is_same)

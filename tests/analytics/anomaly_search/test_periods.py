@@ -113,7 +113,7 @@ def test_both_analyses_date_an_opening_outage_from_the_start_of_the_recording():
     run = play([(time, failure if time < 50 else success) for time in range(3, 300)], until=300)
     found = lab.anomalies(run)
     assert found.frame["start", "end"].rows() == [(0, 49)]
-    assert about_of(analytics.anomalies(run)).lead[0].endswith("between 0 s and 49 s")
+    assert "was 100 % between 0 s and 49 s" in about_of(analytics.anomalies(run)).lead[0]
 
 
 @pytest.mark.parametrize(("factor", "first"), [(4, "10 %"), (20, "200 ms")])

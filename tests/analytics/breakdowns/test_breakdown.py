@@ -257,7 +257,7 @@ def test_a_backlog_is_pointed_out():
         return lab.breakdown(sim.recording).cautions
 
     assert not cautions(0.5)
-    assert [text.split()[0] for text in cautions(3)] == ["67"]
+    assert ["67" in text.split() for text in cautions(3)] == [True]
 
 
 def queue_model(seed=1, service_time=1):

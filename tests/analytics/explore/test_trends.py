@@ -187,7 +187,7 @@ def test_overload_is_measured_until_the_work_no_longer_finishes():
 
     result = lab.trends(lab.run(overloaded, until=100))
     assert result.frame["end", "slope"].row(0) == pytest.approx((67, 0.5), rel=0.2)
-    assert "never finished" in result.cautions[0]
+    assert "never finished" in result.footer
 
 
 def test_rejections_are_not_taken_for_speed():
@@ -240,7 +240,7 @@ def test_high_last_window_may_be_a_step(last, outcome):
 
 @pytest.mark.parametrize(("usual", "outcome"), [(0.1, "undecided"), (30.0, "not found")])
 def test_unfinished_work_matters_if_it_is_unusually_old(usual, outcome):
-    is_open = STARTS >= 370
+    is_open = STARTS >= 385
     work = as_work(STARTS, np.where(is_open, 400 - STARTS, usual), STARTS >= 0)
     history = history_of(Topic("web", "latency", "s"), replace(work, is_open=is_open), (0, 400))
     trends = find_trends([[history]])

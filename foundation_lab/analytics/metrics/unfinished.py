@@ -1,0 +1,138 @@
+"""Decides whether the work that a stream left unfinished distorts its metrics.
+
+Latency is measured on finished work, so it suffers from survivorship bias. Every run ends with some
+work in flight, which is harmless as long as that work is ordinary. It is not ordinary if:
+
+- It forms a growing backlog. Even its newest item will then wait longer than earlier ones did.
+- It is already older than the p99 latency, so it certainly belongs to the tail.
+
+The rule sees only a whole stream and an interval, so no analysis, grouping or choice of quantiles
+can change its answer. `wording.unfinished` turns that answer into caveats.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.metrics.definitions import percentiles_of, started_in
+from foundation_lab.analytics.replays.backlog import has_growing_backlog, is_backlog
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.metrics.ledger import Pieces
+
+_TAIL: Final = 0.01
+"""The fraction of work beyond p99. If more slow work than this is missing, the true p99 is too."""
+
+_FEW_ITEMS: Final = 20
+"""In a smaller stream, one item is more than all the work beyond p95."""
+
+_SAMPLES: Final = 400
+"""The number of times at which the work in flight is counted."""
+
+
+class Unfinished(NamedTuple):
+    """The work that started in an interval and was still in flight at the end of the run.
+
+    Attributes:
+        total: The number of items with a known outcome, for scale.
+        cut_off: The number of slow items whose latency is unknown.
+        stuck: The number of items that count as failed.
+        late: The number of slow items whose latency was measured in the drain phase.
+        is_growing: Whether the work is part of a growing backlog.
+    """
+
+    total: int = 0
+    cut_off: int = 0
+    stuck: int = 0
+    late: int = 0
+    is_growing: bool = False
+
+    @classmethod
+    def pooled(cls, seeds: Sequence[Unfinished]) -> Unfinished:
+        """Add up the seeds of one stream. Its backlog is growing if it is in most of them."""
+        total, cut_off, stuck, late, growing = map(sum, zip(*seeds, strict=True))
+        return cls(total, cut_off, stuck, late, 2 * growing > len(seeds))
+
+    @property
+    def is_mostly_stuck(self) -> bool:
+        """Whether the error rate accounts for most of this work."""
+        return self.stuck > self.cut_off + self.late
+
+    @property
+    def has_straggler(self) -> bool:
+        """Whether a single slow item is missing, from a stream so small that it affects p99."""
+        return self.cut_off > _TAIL * self.total and not self.fills_tail(self.cut_off)
+
+    def fills_tail(self, count: int) -> bool:
+        """Return whether omitting `count` slow items understates the tail latency."""
+        # A healthy run often ends during its one slowest item.
+        return count > _TAIL * self.total and (count > 1 or self.total < _FEW_ITEMS)
+
+
+def unfinished_in(
+    work: Pieces,
+    horizon: tuple[float, float] | None,
+    start: float = -math.inf,
+    end: float = math.inf,
+) -> Unfinished:
+    """Assess the part of a stream that started in an interval, by default all of it.
+
+    Args:
+        work: The whole stream, since a backlog cannot be recognised from only its oldest items.
+        horizon: The start and end of the run, or ``None`` for rows without timestamps.
+        start: The start of the interval.
+        end: The end of the interval.
+    """
+    selected = work if horizon is None else started_in(work, horizon, start, end)
+    in_flight = selected[selected.is_open]
+    found = Unfinished(selected.judged)
+    if not len(in_flight):
+        return found
+    # An outage before the interval may dwarf the final backlog, so look from both starting points.
+    is_growing = (
+        horizon is not None
+        and found.fills_tail(len(in_flight))
+        and any(_grows(work, since, horizon[1]) for since in {horizon[0], max(start, horizon[0])})
+    )
+    ages = in_flight.wait[is_unmeasured(in_flight)]
+    if not is_growing and len(latencies := selected.latencies):
+        ages = ages[ages > percentiles_of(latencies, [1 - _TAIL])[0]]
+    stuck, late = int(in_flight.is_overdue.sum()), int(in_flight.has_latency.sum())
+    return Unfinished(found.total, len(ages), stuck, late, is_growing)
+
+
+def is_unmeasured(work: Pieces) -> np.ndarray:
+    """Return whether the end of the run left each item with neither an outcome nor a latency."""
+    return np.asarray(work.is_open & ~work.is_overdue & ~work.has_latency)
+
+
+def _grows(work: Pieces, start: float, end: float) -> bool:
+    """Return whether work piled up during a period, beyond what rising traffic explains."""
+    work = work[work.is_open | (work.end >= start)]
+    if not (has_growing_backlog(work, start, end) or _stays_high(work, start, end)):
+        return False
+    # If calls last 10 s and traffic rises from 1/s to 5/s, the work in flight grows from 10 to 50
+    # although nothing waits. So predict it from the durations in the first half: an item should
+    # still be in flight with the probability that such a duration exceeds the time since its start.
+    early = np.sort(work.wait[~work.is_open & (work.start < (start + end) / 2)])
+    expected = np.sum(len(early) - early.searchsorted(end - work.start)) / max(len(early), 1)
+    # The standard deviation of such a count is at most its square root.
+    return bool(work.is_open.sum() > expected + 2 * math.sqrt(expected))
+
+
+def _stays_high(work: Pieces, start: float, end: float) -> bool:
+    """Return whether the whole last quarter had a backlog, relative to the first half.
+
+    Under a mild overload the queue wanders as it grows, so it may end close to an early peak.
+    """
+    if end <= start:
+        return False
+    times = np.linspace(start, end, _SAMPLES)
+    in_flight = work.start.searchsorted(times, "right") - work.sorted_ends.searchsorted(times)
+    lowest, usual = in_flight[-_SAMPLES // 4 :].min(), in_flight[: _SAMPLES // 2].mean()
+    return bool(is_backlog(lowest, lowest / len(work), usual))

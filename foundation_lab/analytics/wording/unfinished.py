@@ -1,0 +1,73 @@
+"""The caveats and footer notes on unfinished work, which all analyses share."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.analytics.metrics.unfinished import Unfinished, unfinished_in
+from foundation_lab.formatting import count_text, first_few
+from foundation_lab.presentation.prose import code
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.metrics.streams import Stream
+
+UNDERSTATED: Final = "tail latency is understated, as slow work is still in flight"
+STUCK: Final = "stuck work counts as failed"
+LATE_INCLUDED: Final = "includes slow work that finished after the run"
+LATE_EXCLUDED: Final = "excludes slow work that finished after the run"
+
+_MOST_NAMED: Final = 3
+
+
+class Leftover(NamedTuple):
+    """A stream's unfinished `work`, with the `noun` for one item and the phrase for its run."""
+
+    name: str
+    noun: str
+    work: Unfinished
+    variant: str = ""
+
+
+def caution_on_stream(stream: Stream, variant: str = "") -> str | None:
+    """Return the caveat for a stream whose tail latency is understated over the whole run."""
+    work = unfinished_in(stream.pieces, stream.recording.horizon)
+    return next(iter(on_cut_off_work([Leftover(stream.name, stream.noun, work, variant)])), None)
+
+
+def on_cut_off_work(streams: Sequence[Leftover]) -> list[str]:
+    """Return the caveat, if any, for streams whose slowest work has no latency."""
+    affected = [one for one in streams if one.work.fills_tail(one.work.cut_off)]
+    return _counted(UNDERSTATED, [(one, one.work.cut_off) for one in affected])
+
+
+def on_stragglers(streams: Sequence[Leftover]) -> list[str]:
+    """Return the footer note, if any, for slow items that are too few for a caveat."""
+    counts = [(one, one.work.cut_off) for one in streams if one.work.has_straggler]
+    return _counted("excludes slow work that is still in flight", counts)
+
+
+def on_stuck_work(streams: Sequence[Leftover]) -> list[str]:
+    """Return the caveat, if any, for streams whose error rate includes stuck work."""
+    return _counted(STUCK, [(one, one.work.stuck) for one in streams])
+
+
+def on_late_work(streams: Sequence[Leftover], *, is_included: bool) -> list[str]:
+    """Return the note, if any, on the work that finished in the drain phase."""
+    statement = LATE_INCLUDED if is_included else LATE_EXCLUDED
+    return _counted(statement, [(one, one.work.late) for one in streams])
+
+
+def growing_backlog(name: str, variant: str = "") -> str:
+    """Return the clause that qualifies a headline in which nothing was found."""
+    return f"{code(name)} has a growing backlog {variant}".rstrip()
+
+
+def _counted(statement: str, counts: Sequence[tuple[Leftover, int]]) -> list[str]:
+    phrases = []
+    for (name, noun, _, variant), count in sorted(counts, key=lambda pair: -pair[1]):
+        if count:
+            item = noun.removeprefix(f"{name} ")  # a custom event's noun includes its name
+            phrases.append(f"{count_text(count, f'{code(name)} {item}')} {variant}".rstrip())
+    return [f"{statement}: {first_few(phrases, _MOST_NAMED)}"] if phrases else []
