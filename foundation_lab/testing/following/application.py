@@ -8,6 +8,8 @@ decides nothing, the application may still have work on another clock:
 - Real threads, tasks and child processes need real time. While there are any, an assertion waits
   until its timeout, which slows only tests that fail. A refutation would slow sound tests, so it
   waits out only a short, explicit timeout, and otherwise warns.
+- Signal timers, greenlets and threads of C libraries are invisible. If nothing is simulated, a
+  short, explicit timeout is therefore waited out even without a worker.
 """
 
 from __future__ import annotations
@@ -24,7 +26,12 @@ from foundation_lab.testing import thread_origins
 from foundation_lab.testing.configuration import DEFAULT_WITHIN, current
 from foundation_lab.testing.following.missed_events import Doubt, Evidence
 from foundation_lab.testing.following.preexisting_threads import may_serve_the_test
-from foundation_lab.testing.following.real_time import real_now, real_sleep, real_time_of
+from foundation_lab.testing.following.real_time import (
+    cooperative_sleep,
+    real_now,
+    real_sleep,
+    real_time_of,
+)
 from foundation_lab.testing.following.real_work import Origin, RealWork, Worker, work_of
 from foundation_lab.testing.following.run_until import (
     Ending,
@@ -47,11 +54,15 @@ PAUSE: Final = 0.002
 """Real seconds between two looks at a check, which returns at most this much too late."""
 
 SHORT: Final = 2.0
-"""The longest timeout that a refutation waits out for threads that may be unrelated to the test."""
+"""The longest timeout that is waited out for work that is invisible, or may be unrelated."""
 
 GLANCE: Final = {Origin.ACTION: 1.0, Origin.TEST: 0.03, Origin.ELSEWHERE: PAUSE}
 """Real seconds after which a refutation gives up if it does not wait out its timeout. What the
-action has started usually ends soon. Older workers do not, and only get time to take a job."""
+action has started usually ends soon, as does a job that it has submitted to a pool. Other workers
+do not, and only get time to take a job."""
+
+_INVISIBLE: Final = Worker("the application", Origin.ELSEWHERE)
+"""Stands in for any work that `RealWork` cannot list."""
 
 
 class Simulated(Enum):
@@ -88,7 +99,7 @@ class Application:
         self._simulated = self._simulated_now()
         self._work = RealWork(sim)
         self._unfinished: list[Worker] | None = None  # after a wait in real time
-        self._has_awaited = self._has_run_the_suite = False
+        self._has_awaited = self._has_run_the_suite = self._block_has_simulated = False
 
     @property
     def is_simulated(self) -> bool:
@@ -98,6 +109,7 @@ class Application:
     def end_block(self) -> None:
         """Note what the action has started; call it before the simulation runs."""
         now = self._simulated_now()
+        self._block_has_simulated = self._sim._runs != self._runs
         self._simulated = min(self._simulated, now, key=list(Simulated).index)
 
     def pauses(
@@ -239,12 +251,15 @@ class Application:
     ) -> Iterator[float]:
         began, waited, absent_since = real_now(), 0.0, 0.0
         may_serve = cache(may_serve_the_test)
+        is_waited_out = self._is_always_waited_out(within)
+        sleep = cooperative_sleep if self._sim._coroutines.clock is None else real_sleep
         while True:
             workers = self._work.workers(loop, is_for_a_condition=not self.wanted)
             if self._simulated is Simulated.SOME:
                 workers = list(filter(may_serve, workers))
             if loop is not None and not (workers or is_absence()):  # a signal may wake it
                 workers = [Worker("the event loop", Origin.ELSEWHERE)]
+            workers = workers or [_INVISIBLE] * is_waited_out
             if is_settled():  # asked after the look, because a thread may emit and then end
                 return
             if not workers:
@@ -256,22 +271,32 @@ class Application:
                 return
             origin, self._real_time.is_awaited = workers[0].origin, not is_absence()
             if is_absence():
-                limit = self._limit_of_a_refutation(within, origin, absent_since)
+                limit = self._limit_of_a_refutation(within, workers, absent_since)
             else:
                 limit, absent_since = current().real_wait, waited
             if waited >= min(within, limit):
                 self._give_up(workers, min(within, limit), is_whole=limit >= within)
                 return
             if loop is None:
-                real_sleep(PAUSE)
+                sleep(PAUSE)
             before, waited = waited, real_now() - began
             # Waiting for unrelated or idle threads must not change the times of a later model.
             moves_the_clock = not is_absence() and origin is not Origin.ELSEWHERE
             yield self._virtual_share(waited - before, moves_the_clock=moves_the_clock)
 
-    def _limit_of_a_refutation(self, within: float, origin: Origin, since: float) -> float:
-        """Return the real seconds to wait for a worker; a glance begins at `since`."""
-        allowed = current().real_wait
+    def _is_always_waited_out(self, within: float) -> bool:
+        """Return whether a timeout is real time, whether or not any worker is visible."""
+        is_short = within is not DEFAULT_WITHIN and within <= min(SHORT, current().real_wait)
+        is_virtual = self._sim._coroutines.clock is not None or self._block_has_simulated
+        # A test that takes `sim` and runs with many seeds is about a model, built or not.
+        is_for_a_model = self._real_time.is_repeated and self._real_time.may_get_a_model
+        return is_short and not (is_virtual or is_for_a_model)
+
+    def _limit_of_a_refutation(self, within: float, workers: list[Worker], since: float) -> float:
+        """Return the real seconds to wait for the workers; a glance begins at `since`."""
+        if self._is_always_waited_out(within):
+            return within
+        allowed, origin = current().real_wait, workers[0].origin
         if origin is Origin.ELSEWHERE:
             allowed = min(allowed, SHORT if self._may_be_all_real else 0.0)
         is_meant_for_real_time = (
@@ -279,6 +304,8 @@ class Application:
         )
         if is_meant_for_real_time and within <= allowed:
             return within
+        if self._simulated is Simulated.NOTHING and any(each.is_in_a_pool for each in workers):
+            origin = Origin.ACTION  # whoever started the pool, the action may have given it a job
         return since + min(allowed, GLANCE[origin])
 
     @property
@@ -299,9 +326,10 @@ class Application:
 
     def _give_up(self, workers: list[Worker], waited: float, *, is_whole: bool) -> None:
         self._unfinished = [] if is_whole else workers
+        state = "gave up" if workers == [_INVISIBLE] else _still_run(workers)
         words = (
             f"nothing is left to run at t={seconds(now_in_test(self._sim))} in the simulation; "
-            f"{_still_run(workers)} after {seconds(waited)} s of real time"
+            f"{state} after {seconds(waited)} s of real time"
         )
         if not is_whole:
             words += (

@@ -11,6 +11,7 @@ Until then, events keep the simulation's time. A check with a deadline also time
 
 from __future__ import annotations
 
+import sys
 import threading
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
@@ -41,6 +42,15 @@ def real_now() -> float:
 def real_sleep(seconds: float) -> None:
     """Sleep in real time, even in virtual time or if `time` is mocked or frozen."""
     CLOCKS["sleep"](seconds)
+
+
+def cooperative_sleep(seconds: float) -> None:
+    """Sleep in real time. If this thread uses gevent, its other greenlets run meanwhile."""
+    existing_hub = getattr(sys.modules.get("gevent.hub"), "_get_hub", None)
+    if existing_hub is not None and existing_hub() is not None:
+        sys.modules["gevent"].sleep(seconds)
+    else:
+        real_sleep(seconds)
 
 
 class RealTime:

@@ -60,6 +60,11 @@ class Worker(NamedTuple):
     is_new: bool = False
     thread: threading.Thread | None = None
 
+    @property
+    def is_in_a_pool(self) -> bool:
+        """Whether it is a thread of a well-known pool."""
+        return self.thread is not None and is_of_a_pool(self.thread)
+
 
 class RealWork:
     """The real-time work that runs alongside a check. Create it when the check starts."""

@@ -10,6 +10,7 @@ import warnings
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from multiprocessing.pool import ThreadPool
+from types import SimpleNamespace
 
 import pytest
 
@@ -145,10 +146,53 @@ def test_refutation_ends_quietly_with_the_last_thread(start, wall, recwarn):
     assert not recwarn
 
 
-def test_new_worker_of_a_pool_is_not_expected_to_end(wall):
+def test_worker_of_a_pool_gets_a_second(wall):
     with ThreadPoolExecutor() as pool, pytest.warns(VacuousWait), refutation()():
         pool.submit(int)
-    assert wall.now < 0.1
+    assert wall.now == pytest.approx(1, abs=0.01)
+
+
+@pytest.mark.parametrize("origin", ORIGINS)
+def test_refutation_without_a_timeout_sees_the_late_event_of_a_pool(origin, start):
+    start()  # an idle thread must not hide the pool
+    pool = {"module": "concurrent.futures.thread", "pays_at": 0.9}
+    with pytest.raises(AssertionError), beside(origin, start, refutation(), **pool):
+        pass
+
+
+def test_explicit_timeout_is_waited_out_without_a_visible_worker(wall, recwarn):
+    wall.at(3.9, pay)
+    wall.at(5, pay)
+    testing.refute_event(Simulation(), EVENT, within=2, block=int)
+    assert wall.now == pytest.approx(2, abs=0.01)
+    with pytest.raises(AssertionError):
+        testing.refute_event(Simulation(), EVENT, within=2, block=int)
+    testing.assert_event(Simulation(), EVENT, within=2, block=int)
+    assert not recwarn
+
+
+def test_greenlets_of_gevent_run_during_the_wait(wall, monkeypatch):
+    monkeypatch.setitem(sys.modules, "gevent", SimpleNamespace(sleep=pay))
+    monkeypatch.setitem(sys.modules, "gevent.hub", SimpleNamespace(_get_hub=object))
+    testing.assert_event(Simulation(), EVENT, within=1, block=int)
+
+
+def test_explicit_timeout_takes_no_real_time_in_a_simulation(sim, wall):
+    with testing.refute_event(sim, EVENT, within=1):
+        sim.process(seconds for seconds in [0])
+        sim.run()
+    with testing.virtual_time(Simulation()) as virtual:
+        testing.refute_event(virtual, EVENT, within=1, block=int)
+    assert wall.now == 0
+
+
+@pytest.mark.parametrize(("fixture", "waited"), [("sim", 0), ("events", 2)])
+def test_repeated_test_waits_unless_it_takes_the_simulation(pytester, wall, fixture, waited):
+    pytester.makepyfile(
+        f"def test_it({fixture}, refute_event): refute_event('shop.paid', within=1, block=int)"
+    )
+    run_pytest(pytester, "--lab-seeds=2").assert_outcomes(passed=1)
+    assert wall.now == pytest.approx(waited, abs=0.01)
 
 
 def test_exact_count_waits_for_its_events_and_then_like_a_refutation(start, wall):
@@ -162,7 +206,8 @@ def test_exact_count_waits_for_its_events_and_then_like_a_refutation(start, wall
 def test_nothing_waits_without_threads_of_the_application(module, start, wall, recwarn):
     if module:
         start(module=module)
-    testing.refute_event(Simulation(), EVENT, within=1, block=int)
+    testing.refute_event(Simulation(), EVENT, block=int)
+    testing.refute_event(Simulation(), EVENT, within=3, block=int)
     with pytest.raises(AssertionError):
         testing.assert_event(Simulation(), EVENT, block=int)
     assert wall.now == 0
