@@ -21,14 +21,10 @@ from foundation_lab._commands.shell import quoted
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import MainProgramError, Process
-from foundation_lab.simulation.patching.originals import (
-    CLOCKS,
-    new_lock,
-    running_thread,
-    start_thread,
-)
+from foundation_lab.simulation.patching.originals import CLOCKS, running_thread
 from foundation_lab.testing.expecting.failure_message import waiting_processes
 from foundation_lab.testing.following.run_until import blocker_of
+from foundation_lab.testing.timer_thread import TimerThread
 from foundation_lab.testing.wall_clock import (
     GRACE,
     SPARED,
@@ -135,8 +131,7 @@ class Watchdog:
         self._deadline = math.inf
         self.has_cut_a_part = False
         self._main = running_thread()
-        self._over = new_lock()
-        self._watching = new_lock()
+        self._timer = TimerThread(self._watch)
         self._before: Any = None
         is_main = threading.main_thread().ident == self._main
         self._can_catch = limit > 0 and is_main and _SIGNAL is not None
@@ -145,15 +140,12 @@ class Watchdog:
         """Start the watchdog."""
         if self._can_catch:
             self._before = signal.signal(_SIGNAL, self._handle_signal)
-            self._over.acquire()
-            self._watching.acquire()
-            start_thread(self._watch, (self._over.acquire,))  # before tests can patch locks
+            self._timer.start(self._pause_in(None))
 
     def stop(self) -> None:
         """Stop the watchdog."""
         if self._can_catch:
-            self._over.release()
-            self._watching.acquire()  # the other thread sends no signal after that
+            self._timer.stop()  # the other thread sends no signal after that
             signal.signal(_SIGNAL, self._before)
 
     @contextmanager
@@ -207,21 +199,19 @@ class Watchdog:
 
     # -- in a thread of its own ----------------------------------------------------------------
 
-    def _watch(self, is_over: Callable[..., bool]) -> None:
-        pause = min(1.0, self._limit / 20)
-        try:
-            while not is_over(timeout=self._pause_in(self._part, pause)):
-                part = self._part
-                if part is not None and part.may_end:
-                    if not part.verdict:
-                        self._look_at(part)
-                    is_due = part.verdict or part.should_yield
-                    if is_due and part is self._part:
-                        signal.pthread_kill(self._main, _SIGNAL)  # interrupts system calls too
-        finally:
-            self._watching.release()
+    def _watch(self) -> float:
+        """Check the current part, and return the seconds until the next check."""
+        part = self._part
+        if part is not None and part.may_end:
+            if not part.verdict:
+                self._look_at(part)
+            is_due = part.verdict or part.should_yield
+            if is_due and part is self._part:
+                signal.pthread_kill(self._main, _SIGNAL)  # interrupts system calls too
+        return self._pause_in(self._part)
 
-    def _pause_in(self, part: _Part | None, pause: float) -> float:
+    def _pause_in(self, part: _Part | None) -> float:
+        pause = min(1.0, self._limit / 20)
         if part is not None and part.verdict:
             return GRACE  # time to handle the exception before the next interrupt
         return min(pause, GRACE) if part is not None and part.has_yielded else pause
