@@ -244,6 +244,8 @@ class Experiment:
             self.results.interrupted = kind is KeyboardInterrupt
             if self._store is not None and kind is None:
                 self._write_results(self._store)
+            if kind is None:
+                self._changed_variables.update(self._pool.final_check())
         if kind is None and self._function is not None:
             self._warn_of_same_runs()
         if kind is None:

@@ -139,6 +139,7 @@ class _Submission(NamedTuple):
     task: Task
     executor: Any
     sent: frozenset[Variable]
+    shipment: Shipment
 
 
 class Pool:
@@ -170,6 +171,7 @@ class Pool:
         self._done: SimpleQueue[Future[bytes]] = SimpleQueue()
         self._idle_workers: list[Process] = []
         self._reused_workers: set[Process] = set()
+        self._unchecked_workers: dict[Process, Shipment] = {}
         self._code = code
         self._seconds_here = 0.0
         self._variables_to_send: frozenset[Variable] = frozenset()
@@ -188,6 +190,13 @@ class Pool:
                 self._submit(self._waiting.popleft())
             else:
                 yield from self._wait()
+
+    def final_check(self) -> Iterator[str]:
+        """Yield the changed module variables that local workers skipped after their last run."""
+        for process in self._idle_workers:
+            if (shipment := self._unchecked_workers.pop(process, None)) is not None:
+                with suppress(ChildProcessError):
+                    yield from process.call(shipment.final_check)
 
     def close(self) -> None:
         """Cancel unfinished runs and release the local workers; the user's executor stays open."""
@@ -234,20 +243,21 @@ class Pool:
         return int(loky.cpu_count())
 
     def _submit(self, task: Task) -> None:
-        parcel = self._parcel(task.job)
+        shipment = self._shipment(task.job)
+        parcel = worker.Parcel(self._experiment, pickle.dumps(shipment))
         executor = self._local_worker() if self._executor is None else self._executor
         try:
             future = _submit_to(executor, parcel, task.seed)
         except Exception as error:  # noqa: BLE001  (each executor has exceptions of its own)
             future = Future()  # the executor was closed
             future.set_exception(BrokenExecutor(error))
-        self._running[future] = _Submission(task, executor, self._variables_to_send)
+        self._running[future] = _Submission(task, executor, self._variables_to_send, shipment)
         future.add_done_callback(self._done.put)
 
-    def _parcel(self, job: Job) -> worker.Parcel:
+    def _shipment(self, job: Job) -> Shipment:
         if self._values is None:
             self._values = pickled_values(self._variables_to_send)
-        shipment = Shipment(
+        return Shipment(
             self._experiment,
             job.pickled,
             job.fingerprint,
@@ -255,8 +265,10 @@ class Pool:
             self._values,
             watches_inputs=self._watch is not None
             or (job.volume == math.inf and self._executor is None),
+            # We cannot address an executor's workers for a `final_check`.
+            may_be_last=self._executor is not None
+            and len(self._waiting) < (self._workers or self._cores),
         )
-        return worker.Parcel(self._experiment, pickle.dumps(shipment))
 
     def _local_worker(self) -> Process:
         if self._idle_workers:
@@ -306,7 +318,12 @@ class Pool:
             return None
         if submission.executor is self._users_executor:
             self._compare_inputs(answer.inputs)
-        elif any(each.kind in {"file", "folder", "unchecked"} for each in answer.inputs):
+            return answer
+        if answer.is_checked:
+            self._unchecked_workers.pop(submission.executor, None)
+        else:
+            self._unchecked_workers[submission.executor] = submission.shipment
+        if any(each.kind in {"file", "folder", "unchecked"} for each in answer.inputs):
             self._key = None  # any library in the worker may have cached what it read
         return answer
 

@@ -8,13 +8,14 @@ import threading
 from concurrent.futures import Executor, Future
 from contextlib import chdir
 from dataclasses import replace
+from itertools import count
 from pathlib import Path
 from unittest import mock
 
 import pytest
 
 from foundation_lab import lab
-from foundation_lab.experiments.running import idle_workers, pool
+from foundation_lab.experiments.running import idle_workers, model_transfer, pool
 from tests.experiments.models import sweep_here
 
 SHOP = """
@@ -85,6 +86,42 @@ def test_unchanged_module_needs_no_second_attempt(module):
     with pytest.warns(RuntimeWarning, match="Customer.count"):
         assert values(shop.counting, {"x": [1, 2]}, executor=executor) == [1, 1, 2, 2]
     assert (executor.given, executor.module.Customer.count) == (4, 4)
+
+
+FLEET = """
+HOSTS = {{number: [number] for number in range({size})}}
+def model(seed, load):
+    HOSTS[0] = [load]
+    return seed
+"""
+
+
+def test_change_that_a_later_run_undoes_is_reported(module, monkeypatch):
+    monkeypatch.setattr(model_transfer, "QUICK_CHECK", float("inf"))
+    model = module(FLEET.format(size=1)).model
+    with pytest.warns(RuntimeWarning, match="HOSTS"):
+        lab.sweep(
+            lambda seed: model(seed, int(seed == 2)),
+            seeds=[1, 2, 3],
+            executor=OtherProcess(),
+            workers=1,
+        )
+
+
+@pytest.mark.parametrize("executor", [OtherProcess, lambda: None], ids=["executor", "local"])
+def test_large_variable_is_checked_after_the_last_run(module, executor):
+    model = module(FLEET.format(size=2000)).model
+    with pytest.warns(RuntimeWarning, match="HOSTS"):
+        lab.sweep(model, {"load": [0, 1]}, seeds=1, workers=1, executor=executor())
+
+
+def test_large_variable_is_not_checked_after_every_run(module, monkeypatch):
+    monkeypatch.setattr(model_transfer, "CHECK_PERIOD", 1e9)
+    monkeypatch.setattr(model_transfer, "time", mock.Mock(process_time=count().__next__))
+    monkeypatch.setattr(model_transfer, "state_of", spy := mock.Mock(wraps=model_transfer.state_of))
+    model = module(FLEET.format(size=1)).model
+    lab.sweep(model, {"load": [0]}, seeds=8, workers=1, executor=OtherProcess())
+    assert [call.args[0].name for call in spy.mock_calls].count("HOSTS") < 8
 
 
 def test_module_that_is_imported_inside_a_function_has_the_callers_values(module):
