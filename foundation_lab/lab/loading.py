@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab._interface.suggestions import explains_keywords
-from foundation_lab.errors import warn
-from foundation_lab.output.ownership import is_experiment
+from foundation_lab.errors import warn, warn_without_failing
+from foundation_lab.output.ownership import APPLICATION_FOLDER, RUN_FOLDER, is_experiment, is_saved
 from foundation_lab.output.reservation import expanded
 from foundation_lab.recording.recording import Recording
 
@@ -23,7 +23,7 @@ def load(folder: str | Path, model: ModelFunction | None = None) -> Any:
     No code is saved with a run, so you must pass `model` if you want to rerun a model function.
 
     Args:
-        folder: Directory written by `save`, by a sweep with `out`, or by a command.
+        folder: Directory written by `save`, by `sweep` or `record` with `out`, or by a command.
         model: The model function that produced it, or a reference such as ``"model.py:shop"``. The
             recording can then stand in for the function, with its recorded arguments, seed and end
             time. The model is rerun once, and a warning is issued if its events differ.
@@ -49,6 +49,12 @@ def load(folder: str | Path, model: ModelFunction | None = None) -> Any:
 
         return Results.load(folder, model)
     recording = Recording.load(folder)
+    for name in (APPLICATION_FOLDER, RUN_FOLDER.format(2)):
+        if is_saved(other := expanded(folder) / name):
+            warn_without_failing(
+                f"{folder} holds several recordings, and only the first model's was loaded. "
+                f"Load the others from its subfolders, as in lab.load({str(other)!r})."
+            )
     if model is None:
         return recording
     from foundation_lab.experiments.models.source import repeatable, with_function

@@ -5,11 +5,12 @@ from __future__ import annotations
 import math
 from contextlib import contextmanager, nullcontext
 from numbers import Real
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from foundation_lab._interface.suggestions import explains_keywords
 from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.lab.application.runs import Runs
+from foundation_lab.output.reservation import expanded
 from foundation_lab.simulation.simpy_models.script import run_script
 from foundation_lab.simulation.streams import model_seed
 
@@ -18,6 +19,9 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.recording.recording import Recording
+
+ROW_LIMIT_WITH_OUT: Final = 100_000
+"""Bounds a server's memory, and the rows that each checkpoint copies while emitters wait."""
 
 
 @explains_keywords
@@ -29,6 +33,7 @@ def record(
     name: str = "model",
     row_limit: int | None = None,
     keep_fields: str | Sequence[str] = (),
+    out: str | Path | None = None,
 ) -> Iterator[Runs]:
     """Record the SimPy models, or the application telemetry, inside a ``with`` block.
 
@@ -51,9 +56,13 @@ def record(
             including those in reports and sweeps.
         name: Name for the recordings of plain SimPy environments, or of the application.
         row_limit: Maximum number of events that these recordings keep in memory. Older events are
-            spilled to temporary files. Unlimited by default.
+            spilled to temporary files. Defaults to 100,000 with `out`, and otherwise to no limit.
         keep_fields: Application event fields whose values may appear in reports, in addition to
             well-known labels such as route and version. Names may contain ``*`` wildcards.
+        out: A new or empty directory for `lab.load`. The recording is saved there every second, on
+            SIGTERM and when the block exits. After a crash or ``kill -9``, the last checkpoint
+            loads with the status ``incomplete``. Further models go to the subdirectories
+            ``run-2``, ``run-3`` and so on. A write error during the block only causes a warning.
 
     Yields:
         A sequence with one recording per environment, in order of first use. If the model raises an
@@ -62,6 +71,7 @@ def record(
 
     Raises:
         ValueError: If `warm_up` is not a finite number, or `row_limit` is less than 1.
+        FileExistsError: If `out` exists and is not an empty directory.
 
     Examples:
         >>> import simpy
@@ -97,9 +107,12 @@ def record(
     warm_up = _checked(warm_up)
     names = keep_fields.split(",") if isinstance(keep_fields, str) else keep_fields
     shown = tuple(map(str.strip, names))
+    folder = None if out is None else expanded(out)
+    if folder is not None and row_limit is None:
+        row_limit = ROW_LIMIT_WITH_OUT
     with nullcontext() if seed is None else seeded(seed):
         runs = Runs(name, model_seed(), warm_up, row_limit, shown)
-        with runs._recording():
+        with runs._recording(folder):
             yield runs
 
 

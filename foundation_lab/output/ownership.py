@@ -17,6 +17,9 @@ from foundation_lab.telemetry import catalogue
 RUNS: Final = "runs.jsonl"
 EXPERIMENT_MARK: Final = "foundation-lab experiment"
 MANIFEST: Final = "manifest.json"
+CHECKPOINT_PARTS: Final = "checkpoint-parts"
+APPLICATION_FOLDER: Final = "application"
+RUN_FOLDER: Final = "run-{}"
 REPORT_NAME: Final = "report.html"
 EXPORT_SUFFIXES: Final = (".parquet", ".csv", ".ndjson", ".json", ".jsonl", ".xlsx")
 GATE_MARK: Final = "<!-- foundation-lab gate -->"
@@ -73,7 +76,7 @@ def _belongs_to_recording(entry: Path) -> bool:
         return REPORT.objection(entry) is None
     if entry.name.startswith("export-"):
         return _is_unchanged(entry)
-    return entry.name in {MANIFEST, "spine.parquet", "events"}
+    return entry.name in {MANIFEST, "spine.parquet", "events", CHECKPOINT_PARTS}
 
 
 def mark_unchanged(export: Path) -> None:

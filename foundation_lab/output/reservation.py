@@ -105,14 +105,8 @@ class Output:
         complete_replacement(self._scratch)
 
     def _rename(self, source: Path, target: Path) -> None:
-        """Rename a path, which Windows refuses while it, or a file in it, is open."""
-        for pause in _PAUSES:
-            with suppress(PermissionError):
-                source.replace(target)
-                return
-            _sleep(pause)
         try:
-            source.replace(target)
+            rename_with_retries(source, target)
         except PermissionError as error:
             frames = "delete its lazy frames, " if self._target.is_dir() else ""
             raise PermissionError(
@@ -163,6 +157,15 @@ def reserved(
         if scratch is not None:
             with uninterrupted():
                 scratch.remove()
+
+
+def rename_with_retries(source: Path, target: Path) -> Path:
+    """Rename a path, which Windows refuses while it, or a file in it, is open."""
+    for pause in _PAUSES:
+        with suppress(PermissionError):
+            return source.replace(target)
+        _sleep(pause)
+    return source.replace(target)
 
 
 def safe_name(text: str) -> str:

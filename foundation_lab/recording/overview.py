@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.clock import Clock
 from foundation_lab.formatting import printable
+from foundation_lab.recording.schema import INCOMPLETE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -19,11 +20,21 @@ def line(kind: str, facts: Facts, events: int, unit: str = "virtual seconds") ->
     """Return one line: name, seed, number of events, duration and status; or the real period."""
     if not facts.is_simulated:
         sample = f", {sample_text(facts)}" if facts.sample_rate else ""
-        return f"<{kind} {facts.name!r}: {events:,} events {period_text(facts)}{sample}>"
+        status = "" if facts.status == "complete" else f", {facts.status}"
+        return f"<{kind} {facts.name!r}: {events:,} events {period_text(facts)}{sample}{status}>"
     return (
         f"<{kind} {facts.name!r} seed={facts.seed}: {events:,} events in "
         f"{facts.until:g} {unit}, {facts.status}>"
     )
+
+
+def cautions_on_missing_events(facts: Facts) -> tuple[str, ...]:
+    """Return a caution if the recording is only a checkpoint."""
+    caution = (
+        "This recording is incomplete: its process was killed, is still running or could not "
+        "write to disk. Any events after the last checkpoint are missing."
+    )
+    return (caution,) if facts.status == INCOMPLETE else ()
 
 
 def sample_text(facts: Facts) -> str | None:

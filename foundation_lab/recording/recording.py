@@ -12,7 +12,7 @@ import polars as pl
 from foundation_lab._interface.suggestions import explains_keywords, unknown_attribute
 from foundation_lab._upward import saved_sweeps
 from foundation_lab.clock import Clock
-from foundation_lab.errors import InvalidRecording, UnknownName
+from foundation_lab.errors import InvalidRecording, UnknownName, warn_without_failing
 from foundation_lab.output.ownership import RECORDING, is_experiment
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording import dataframes, overview
@@ -29,6 +29,7 @@ from foundation_lab.recording.dates import dated, indexed
 from foundation_lab.recording.schema import STAMPS, Facts, TableFacts
 from foundation_lab.recording.sessions.table import are_sessions, ended_sessions, open_sessions
 from foundation_lab.recording.storage.batches import ROWS, batches_of
+from foundation_lab.recording.storage.checkpoints import read_checkpoint
 from foundation_lab.recording.storage.columns import kind_of
 from foundation_lab.recording.storage.digest import DERIVED, digest_of
 from foundation_lab.recording.storage.dtypes import KINDS, SPINE
@@ -866,12 +867,20 @@ class Recording:
     def load(folder: str | Path) -> Recording:
         """Open a recording that was written by `save`. Rows are read on demand.
 
+        If ``lab.record(out=...)`` is still writing the folder or was killed, this returns the last
+        checkpoint with a warning, and ``facts.status`` is ``incomplete``.
+
         Raises:
             InvalidRecording: If the recording is missing, truncated or from a newer version. A file
                 that was modified or belongs to another recording raises this error when it is read.
         """
         source = expanded(folder)
-        part, manifest = open_folder(source)
+        parts, manifest = read_checkpoint(source)
+        for caution in overview.cautions_on_missing_events(manifest.facts):
+            warn_without_failing(f"{source}: {caution}")
+        if parts is not None:
+            return Recording(parts, manifest.facts, versions=manifest.versions)
+        part = open_folder(source, manifest)
         loaded = Recording(
             [part], manifest.facts, digest=manifest.digest, versions=manifest.versions
         )

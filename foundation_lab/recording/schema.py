@@ -21,6 +21,9 @@ FORMAT_VERSION = 1
 STAMPS = ("sequence", "time", "node", "process", "correlation_id", "cause")
 """The spine columns at the start of each typed frame, before the event's own fields."""
 
+INCOMPLETE: Final = "incomplete"
+"""The status of a checkpoint: the process may have emitted later events, which were not saved."""
+
 SAMPLE: Final = "metric.sample"
 """The name of the events that hold the samples of imported metrics."""
 
@@ -184,7 +187,7 @@ class Facts(msgspec.Struct, frozen=True):
         seed: The seed of all random streams.
         start: The wall-clock instant of virtual time 0 (ISO 8601), if any.
         until: The virtual time at which the recording ends, in seconds.
-        status: ``complete``, ``interrupted`` or ``failed``.
+        status: ``complete``, ``interrupted``, ``failed`` or ``incomplete`` (see `INCOMPLETE`).
         error: The error of a failed run.
         scenario: The validated scenario as plain data, for running it again; ``None`` for a model
             written in Python.
@@ -338,6 +341,7 @@ class Manifest(msgspec.Struct, frozen=True):
 
     Attributes:
         files: The SHA-256 of each Parquet file by its path in the folder; empty in old recordings.
+        parts: Only in a checkpoint, which has no digest: the numbers of the parts with its rows.
     """
 
     format_version: int
@@ -347,6 +351,7 @@ class Manifest(msgspec.Struct, frozen=True):
     tables: dict[str, TableFacts]
     versions: dict[str, str]
     files: dict[str, str] = {}
+    parts: tuple[int, ...] | msgspec.UnsetType = msgspec.UNSET
 
 
 def __getattr__(name: str) -> Any:

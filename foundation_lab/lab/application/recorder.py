@@ -42,7 +42,12 @@ class ApplicationRecorder(Recorder):
     def flush(self) -> None:
         """Pack all pending rows, and wait for any write in progress."""
         super().flush()
-        self._await_writer()
+        self.await_writer()
+
+    def await_writer(self) -> None:
+        """Wait for any write in progress. Any thread may call this."""
+        if self._writer is not None:
+            self._writer.join()
 
     def _record_mismatch(
         self, table: Table, mismatches: list[TypeMismatch], _sequence_of: object
@@ -57,14 +62,13 @@ class ApplicationRecorder(Recorder):
             )
 
     def _spill(self) -> None:
-        self._await_writer()
+        self.await_writer()
         number, rows = len(self.parts), self._rows_to_spill()
         self._begin(after=rows)
         if self._in_background:
-            self._writer = Thread(
-                target=self._write, args=(rows, number), name="foundation_lab writer"
-            )
-            self._writer.start()
+            writer = Thread(target=self._write, args=(rows, number), name="foundation_lab writer")
+            writer.start()
+            self._writer = writer
         else:
             self._write(rows, number)
 
@@ -73,8 +77,3 @@ class ApplicationRecorder(Recorder):
             self.parts[number] = self._written(rows, number)
         except OSError as error:
             self.problems.setdefault(OSError, f"events stayed in memory despite row_limit: {error}")
-
-    def _await_writer(self) -> None:
-        if self._writer is not None:
-            self._writer.join()
-            self._writer = None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.lab.application.run import ApplicationRun
@@ -10,8 +10,10 @@ from foundation_lab.quantities import PositiveSeconds, converts_arguments
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded_in
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
+    from pathlib import Path
 
+    from foundation_lab.simulation.simpy_models.run import Run
     from foundation_lab.telemetry.bus import Telemetry
     from foundation_lab.telemetry.metrics.metric import Metric
     from foundation_lab.telemetry.metrics.service import TelemetryService
@@ -70,10 +72,11 @@ class Runs(Recordings):
         return self._application.adopted(found, self._runs[index].sim)
 
     @contextmanager
-    def _recording(self) -> Iterator[None]:
+    def _recording(self, out: Path | None) -> Iterator[None]:
         application = self._open_application
         try:
-            with recorded_in(self):  # takes the final recordings on exit
+            saving = nullcontext() if out is None else self._saving(out, application)
+            with saving, recorded_in(self):  # takes the final recordings on exit
                 try:
                     yield
                 finally:
@@ -84,6 +87,22 @@ class Runs(Recordings):
         if not has_models:
             application.warn_of_losses()
 
+    @contextmanager
+    def _saving(self, out: Path, application: ApplicationRun) -> Iterator[None]:
+        try:
+            from foundation_lab.lab.application.autosave import Autosave  # noqa: PLC0415  (polars is heavy)
+
+            autosave = Autosave(out, application)
+        except BaseException:
+            application.finish()
+            raise
+        self._runs = _ObservedRuns(autosave.add_model)
+        with autosave:
+            try:
+                yield
+            finally:
+                autosave.finish(self._final)
+
     @property
     def _has_events(self) -> bool:
         return self._application is not None and self._application.has_events
@@ -93,3 +112,14 @@ class Runs(Recordings):
         if self._application is None:
             raise RuntimeError("the recording has ended; attach handlers and metrics in the block")
         return self._application
+
+
+class _ObservedRuns(list["Run"]):
+    """Reports each new model of a block, including those that a nested block has found."""
+
+    def __init__(self, on_append: Callable[[Run], None]) -> None:
+        self._on_append = on_append
+
+    def append(self, run: Run) -> None:
+        super().append(run)
+        self._on_append(run)

@@ -18,7 +18,7 @@ _RISING = ("sequence", "cause")
 
 
 def batches_of(
-    parts: Iterable[Part], name: str | None, schema: pl.Schema
+    parts: Iterable[Part], name: str | None, schema: pl.Schema, *, skip: int = 0
 ) -> Iterator[pl.DataFrame]:
     """Yield at least one batch; all but the last have `ROWS` rows, whatever the sizes of the parts.
 
@@ -26,13 +26,14 @@ def batches_of(
         parts: The parts of a recording.
         name: The event whose table to read; ``None`` for the spine.
         schema: The columns to read. Those that a part lacks are null.
+        skip: The number of rows to leave out at the start.
     """
     columns = list(dict.fromkeys(("sequence", *schema)))  # polars has no rows without columns
     pieces: list[pl.DataFrame] = []
     room = ROWS
     for part in parts:
-        start = 0
         size = sum(facts.rows for event, facts in part.tables.items() if name in {None, event})
+        start, skip = skip, max(skip - size, 0)
         while start < size:
             if not room:
                 yield _joined(pieces, schema)

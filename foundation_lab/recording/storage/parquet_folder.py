@@ -60,8 +60,15 @@ MAX_CACHED_FILE_BYTES = 2**20
 def write_folder(recording: Recording, output: Output) -> Path:
     """Write a recording to a folder reserved for it; see `Recording.save`."""
     recording._require_intact(*recording.counts)
+    with output.written() as folder:
+        write_files(recording, folder)
+    return output.path
+
+
+def write_files(recording: Recording, folder: Path) -> None:
+    """Write the Parquet files and the manifest of a recording to a new or empty folder."""
     is_large_import = recording.facts.files and len(recording) >= WITH_THREAD
-    with output.written() as folder, ExitStack() as files:
+    with ExitStack() as files:
         (folder / "events").mkdir(parents=True)
         stored = {}
         for name, batches in recording._stored().items():
@@ -74,7 +81,6 @@ def write_folder(recording: Recording, output: Output) -> Path:
         for rest in stored.values():
             deque(rest, maxlen=0)
         (folder / MANIFEST).write_bytes(_manifest_json(recording, folder))
-    return output.path
 
 
 def _one_ahead(batches: Iterator[pl.DataFrame]) -> Generator[pl.DataFrame, None, None]:
@@ -86,9 +92,8 @@ def _one_ahead(batches: Iterator[pl.DataFrame]) -> Generator[pl.DataFrame, None,
             yield batch
 
 
-def open_folder(source: Path) -> tuple[FolderPart, Manifest]:
-    """Return the rows and the manifest in a folder; see `Recording.load`."""
-    manifest = read_manifest(source)
+def open_folder(source: Path, manifest: Manifest) -> FolderPart:
+    """Return the rows in a folder; see `Recording.load`."""
     part = _SavedPart(source, manifest.tables)
     _check_rows(spine_path(source), manifest.events, SPINE)
     listed = sum(facts.rows for facts in manifest.tables.values())
@@ -97,7 +102,7 @@ def open_folder(source: Path) -> tuple[FolderPart, Manifest]:
         raise InvalidRecording(message)
     for name, facts in manifest.tables.items():
         _check_rows(table_path(source, name), facts.rows, {"sequence": pl.Int64()})
-    return part, manifest
+    return part
 
 
 def read_manifest(folder: Path) -> Manifest:
@@ -177,14 +182,6 @@ class _SavedPart(FolderPart):
 
     def __getstate__(self) -> dict[str, object]:
         return {"folder": self.folder, "tables": self.tables}
-
-    def spine(self) -> pl.LazyFrame:
-        """Return the spine."""
-        return self._rows(spine_path(self.folder))
-
-    def table(self, name: str) -> pl.LazyFrame:
-        """Return the table of an event."""
-        return self._rows(table_path(self.folder, name))
 
     def _rows(self, path: Path) -> pl.LazyFrame:
         require_threads()

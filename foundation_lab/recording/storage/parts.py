@@ -145,7 +145,7 @@ class FolderPart:
 
     def spine(self) -> pl.LazyFrame:
         """Return the spine."""
-        return scan(spine_path(self.folder))
+        return self._rows(spine_path(self.folder))
 
     def schema(self, name: str) -> pl.Schema:
         """Return the columns of `table` with their types."""
@@ -153,7 +153,7 @@ class FolderPart:
 
     def table(self, name: str) -> pl.LazyFrame:
         """Return the table of an event."""
-        rows = scan(table_path(self.folder, name))
+        rows = self._rows(table_path(self.folder, name))
         if dtypes := self.dtypes.get(name):
             stored = rows.collect_schema()
             return rows.cast({field: dtypes[field] for field in dtypes if field in stored})
@@ -162,6 +162,9 @@ class FolderPart:
     def frame(self, name: str, columns: Sequence[str] | None = None) -> pl.LazyFrame:
         """Return the table of an event with the columns of `Recording.frame`, or some of them."""
         return stamped(self.table(name), self.spine().filter(event=name), columns)
+
+    def _rows(self, path: Path) -> pl.LazyFrame:
+        return scan(path)
 
 
 def stamped(

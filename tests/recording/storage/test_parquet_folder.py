@@ -291,7 +291,7 @@ def test_only_small_tables_are_cached(saved: Path, is_cached, monkeypatch) -> No
 
 
 def test_cache_is_not_pickled(saved: Path) -> None:
-    part, _ = files.open_folder(saved)
+    part = files.open_folder(saved, files.read_manifest(saved))
     before = pickle.dumps(part)
     rows = part.spine().collect()
     assert pickle.dumps(part) == before
