@@ -46,6 +46,7 @@ from __future__ import annotations
 import difflib
 import sys
 import warnings
+from _thread import get_ident
 from collections.abc import Iterable
 from functools import lru_cache, partial
 from heapq import nlargest
@@ -372,6 +373,29 @@ def warn_without_failing(message: str, category: type[Warning] = UserWarning) ->
     except category:
         with warnings.catch_warnings(action="always"):
             warn(message, category)
+
+
+class ignoring_warnings:  # noqa: N801  (used like a function)
+    """Ignore the calling thread's warnings in a block.
+
+    `warnings.catch_warnings` would hide those of all threads, and for good if two blocks overlap.
+    This object instead stands in a filter for the message pattern, and matches by thread.
+    """
+
+    def __enter__(self) -> None:
+        self._thread: int | None = get_ident()
+        self._filter = ("ignore", self, Warning, None, 0)
+        self._filters: Any = warnings.filters
+        self._filters.insert(0, self._filter)
+
+    def __exit__(self, *_: object) -> None:
+        self._thread = None  # another thread may have copied the filters
+        if self._filter in self._filters:
+            self._filters.remove(self._filter)
+
+    def match(self, _message: str) -> bool:
+        """Return whether the warning comes from the thread that is in the block."""
+        return get_ident() == self._thread
 
 
 def nearest(name: str, known: Iterable[str], most: int = 3) -> list[str]:

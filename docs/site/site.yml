@@ -41,6 +41,7 @@ nav:
   - Models:
       - scenarios.md
       - model_functions.md
+      - threads.md
       - systems.md
       - workloads.md
       - faults.md

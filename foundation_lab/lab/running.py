@@ -5,6 +5,7 @@ The modules that load models are slow to import, so they are imported on first u
 
 from __future__ import annotations
 
+import threading
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
@@ -281,7 +282,8 @@ def finish(
 
 def _warn_if_interrupted(facts: Facts, pressed_before: int) -> None:
     """Warn if Ctrl-C has cut a run short. Inside a model function, that is left to its caller."""
-    if len(interrupts) == pressed_before or current_call() is not None:
+    is_main = threading.current_thread() is threading.main_thread()  # Ctrl-C stops no other
+    if len(interrupts) == pressed_before or not is_main or current_call() is not None:
         return
     message = (
         f"Ctrl-C interrupted {facts.name} at t={facts.until:g}, so its figures describe only the "

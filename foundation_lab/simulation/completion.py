@@ -9,6 +9,7 @@ from foundation_lab.errors import SimulationFailed
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import at_first_interrupt
 from foundation_lab.simulation.invocation import advice_on_uncaught
+from foundation_lab.telemetry.application.ownership import Scope
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -45,13 +46,15 @@ def complete(
     """
     try:
         with (
+            Scope("model"),
             at_first_interrupt(sim.stop),
             _watched(sim, until, progress=progress, live=live) as watcher,
         ):
             sim.run(until=until, progress=watcher)
         if before_seal is not None:
             before_seal()
-        sim.recorder.flush()
+        with sim.telemetry._guard:
+            sim.recorder.flush()
     except Exception as error:  # any exception of a model; keep the recording
         sim.failure = f"{type(error).__name__}: {error}"
         message = f"the simulation failed at t={sim.now:g} s: {sim.failure}"

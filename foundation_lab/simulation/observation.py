@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.instants import passed, tick_number, window_number
 from foundation_lab.simulation.kernel.instant_hooks import InstantEndHook, only_hooks_left
-from foundation_lab.telemetry.application import receiving
+from foundation_lab.telemetry.application.listeners import Listener
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -34,6 +34,7 @@ class Observation:
     def __init__(self, sim: Simulation) -> None:
         self.is_running = False
         self._sim = sim
+        self._listener = Listener(sim.telemetry)
         self._service: TelemetryService | None = None
         self._samples: LiveSamples | None = None
         self._ticks: Ticks | None = None
@@ -64,7 +65,7 @@ class Observation:
             self._ticks.resume()
         was_running, self.is_running = self.is_running, True
         try:
-            with receiving(self._sim.telemetry), self._sim._ending.running():
+            with self._listener, self._sim._ending.running():
                 yield
         finally:
             self.is_running = was_running
@@ -109,7 +110,7 @@ class Observation:
         """Return a new service, and start its ticks."""
         from foundation_lab.telemetry.metrics.service import TelemetryService  # noqa: PLC0415
 
-        service = TelemetryService(self._sim, samples)
+        service = TelemetryService(self._sim, samples, lock=self._sim.telemetry._guard)
         self._ticks = Ticks(self._sim, samples.every, service.tick)
         return service
 

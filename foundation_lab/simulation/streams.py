@@ -13,7 +13,7 @@ import struct
 import sys
 import uuid
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from numbers import Integral
 from threading import get_ident
 from typing import Any, Final
@@ -21,6 +21,8 @@ from typing import Any, Final
 import msgspec
 
 from foundation_lab._core import accelerated
+from foundation_lab.simulation.patching.turns import private, replaced, turn
+from foundation_lab.telemetry.application.ownership import Scope, scopes
 
 _TELEMETRY: Final = (
     "agents.tracing.processors",
@@ -33,7 +35,9 @@ _TELEMETRY: Final = (
 
 SEED_BITS: Final = 128
 _STANDARD_LIBRARY: Final = os.path.dirname(random.__file__) + os.sep  # noqa: PTH120  (pathlib is slow to import)
-_MODEL_SEEDS: Final = [0]
+_MODELS: Final[list[tuple[Scope, Streams]]] = []
+"""The open blocks of `Streams.for_model` in all threads, each with the scope of its turn."""
+
 _EMPTY_HASH: Final = hashlib.blake2b(digest_size=SEED_BITS // 8)
 """A copy of it is cheaper than a new hash, and a network seeds streams for each of its links."""
 
@@ -77,16 +81,11 @@ class Streams:
     @contextmanager
     def shared_ids(self) -> Iterator[None]:
         """Seed `uuid.uuid4` and the exporters of telemetry; see `shared`."""
-        with _OS_OF_UUID.seeded(self("uuid4")):
-            modules = [vars(sys.modules[name]) for name in _TELEMETRY if name in sys.modules]
-            before = [(names, names["random"]) for names in modules if "random" in names]
-            for names, _ in before:
-                names["random"] = self("telemetry_exporters")
-            try:
-                yield
-            finally:
-                for names, generator in before:
-                    names["random"] = generator
+        with _OS_OF_UUID.seeded(self("uuid4")), ExitStack() as block:
+            for module in filter(None, map(sys.modules.get, _TELEMETRY)):
+                if "random" in vars(module):
+                    block.enter_context(replaced(module, "random", self("telemetry_exporters")))
+            yield
 
     @contextmanager
     def restarted_random(self) -> Iterator[None]:
@@ -101,21 +100,17 @@ class Streams:
     @contextmanager
     def shared_random(self) -> Iterator[None]:
         """Seed the functions of `random`; see `shared`."""
-        outer = random.getstate()
-        if self._is_shared or _SEQUENCES[-1].is_reseeded(outer):
-            yield
-            return
-        state = self._shared_state or self.new("random").getstate()
-        random.setstate(state)
-        self._is_shared = True
-        _SEQUENCES.append(_Unseeded(state))
-        try:
-            yield
-        finally:
-            _SEQUENCES.pop()
-            self._is_shared = False
-            self._shared_state = random.getstate()
-            random.setstate(outer)
+        with turn():
+            if self._is_shared or _SEQUENCES[-1].is_reseeded(random.getstate()):
+                yield
+                return
+            with _random_from(self._shared_state or self.new("random").getstate()):
+                self._is_shared = True
+                try:
+                    yield
+                finally:
+                    self._is_shared = False
+                    self._shared_state = random.getstate()
 
     @contextmanager
     def for_model(self) -> Iterator[None]:
@@ -124,30 +119,28 @@ class Streams:
         Unlike `shared`, it also replaces a seed that the program has set before the block. A
         simulation in the block still gives libraries its own stream.
         """
-        plain_seed = random.Random.seed
 
         def seed(generator: random.Random, a: Any = None, version: int = 2) -> None:
             plain_seed(generator, self.entropy(SEED_BITS) if a is None else a, version)
 
-        outer, state = random.getstate(), self.new("model.random").getstate()
-        random.setstate(state)
-        _SEQUENCES.append(_Unseeded(state))
-        _MODEL_SEEDS.append(self.seed)
-        try:
-            with replaced(random.Random, "seed", seed):
-                yield
-        finally:
-            _MODEL_SEEDS.pop()
-            _SEQUENCES.pop()
-            random.setstate(outer)
+        with turn(is_a_run=False) as own, _random_from(self.new("model.random").getstate()):
+            plain_seed = random.Random.seed
+            _MODELS.append((own.scope, self))
+            try:
+                with replaced(random.Random, "seed", seed):
+                    yield
+            finally:
+                _MODELS.remove((own.scope, self))
 
     def entropy(self, bits: int) -> int:
         """Return the seed for a generator that the calling code creates without one.
 
         Each installed module has a stream of its own, so that a generator which it creates only
         once in a process does not shift the model's. The standard library, which names temporary
-        files with such a generator, gets the entropy of the system.
+        files with such a generator, gets the entropy of the system, as do unrelated threads.
         """
+        if self not in _models_of_this_thread():
+            return random.SystemRandom().getrandbits(bits)
         frame = sys._getframe(1)
         while frame.f_back and frame.f_globals.get("__name__") in {__name__, "random"}:
             frame = frame.f_back
@@ -160,19 +153,14 @@ class Streams:
 
 
 def model_seed() -> int:
-    """Return the seed of the innermost block of `Streams.for_model`; 0 outside of any."""
-    return _MODEL_SEEDS[-1]
+    """Return the seed of this thread's innermost block of `Streams.for_model`; 0 outside of any."""
+    models = _models_of_this_thread()
+    return models[-1].seed if models else 0
 
 
-@contextmanager
-def replaced(owner: object, name: str, value: object) -> Iterator[None]:
-    """Replace an attribute of a module or class in the block."""
-    original = vars(owner)[name]
-    setattr(owner, name, value)
-    try:
-        yield
-    finally:
-        setattr(owner, name, original)
+def _models_of_this_thread() -> list[Streams]:
+    current = scopes("turn")
+    return [streams for scope, streams in _MODELS.copy() if scope in current]
 
 
 def stream_seed(seed: int, name: str) -> int:
@@ -310,6 +298,19 @@ def _next_blocks(state: Any) -> random.Random:
 
 _SEQUENCES: Final = [_Unseeded(random.getstate())]
 """Python's own sequence, then that of each active block of `Streams.shared`."""
+
+
+@contextmanager
+def _random_from(state: Any) -> Iterator[None]:
+    """Start the functions of `random` from a state in the block."""
+
+    def write(saved: tuple[Any, list[_Unseeded]]) -> None:
+        random.setstate(saved[0])
+        _SEQUENCES[:] = saved[1]
+
+    with private(lambda: (random.getstate(), _SEQUENCES.copy()), write):
+        write((state, [*_SEQUENCES, _Unseeded(state)]))
+        yield
 
 
 # -- The random bytes of `uuid.uuid4` --------------------------------------------------------------

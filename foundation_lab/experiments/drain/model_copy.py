@@ -10,8 +10,6 @@ import io
 import math
 import pickle
 import sys
-import threading
-import warnings
 from functools import cache
 from types import FunctionType
 from typing import Any, Final
@@ -19,19 +17,21 @@ from typing import Any, Final
 import cloudpickle
 
 from foundation_lab._user_code.own_code import is_own_module
+from foundation_lab.errors import ignoring_warnings
 from foundation_lab.experiments.drain import stand_ins
 from foundation_lab.experiments.reuse.references import Uses
 from foundation_lab.experiments.running.pickler import Pickler
+from foundation_lab.telemetry.real_threads import process_lock
 
-_ONE_AT_A_TIME: Final = threading.RLock()
-"""Warning filters and cloudpickle's module registry are global to the process."""
+_ONE_AT_A_TIME: Final = process_lock()
+"""cloudpickle's module registry is global to the process."""
 
 
 def dumps(model: object, max_bytes: float = math.inf) -> bytes:
     """Pickle a model. Raise `OverflowError` if the result exceeds `max_bytes`."""
     file = _LimitedFile()
     file.max_bytes = max_bytes
-    with _ONE_AT_A_TIME, warnings.catch_warnings(action="ignore"):
+    with _ONE_AT_A_TIME, ignoring_warnings():
         copier = _Copier(file)
         copier.dump(model)
         sent: set[str] = set()

@@ -29,7 +29,7 @@ from foundation_lab._user_code.own_code import is_own_module
 from foundation_lab.errors import InvalidFile, UnknownName, warn
 from foundation_lab.experiments.failures import error_text
 from foundation_lab.output.reservation import expanded
-from foundation_lab.simulation.streams import replaced
+from foundation_lab.simulation.patching.turns import private_modules, replaced, turn
 
 _REFERENCE: Final = re.compile(r"(.+\.py)::?([^:/\\]*)", re.IGNORECASE)
 """Two colons are accepted because pytest writes them."""
@@ -79,12 +79,13 @@ def function_at(reference: Reference) -> Callable[..., Any]:
     file = expanded(reference.file).resolve()
     if not file.is_file():
         raise InvalidFile(f"{reference.file}: no such file; give its path, as in dir/model.py:shop")
-    if file not in _IMPORTS or not _IMPORTS[file].is_current():
-        try:
-            _IMPORTS[file] = _import_file(file)
-        except (Exception, SystemExit) as error:  # the user's file may raise anything
-            reason = _SYS_EXIT_REASON if isinstance(error, SystemExit) else error_text(error)
-            raise InvalidFile(f"{reference.file} cannot be imported: {reason}") from error
+    try:
+        with turn():  # the import changes `sys.path` and `sys.modules`
+            if file not in _IMPORTS or not _IMPORTS[file].is_current():
+                _IMPORTS[file] = _import_file(file)
+    except (Exception, SystemExit) as error:  # the user's file may raise anything
+        reason = _SYS_EXIT_REASON if isinstance(error, SystemExit) else error_text(error)
+        raise InvalidFile(f"{reference.file} cannot be imported: {reason}") from error
     module = _IMPORTS[file].module
     try:
         function: Callable[..., Any] = attrgetter(reference.name)(module)
@@ -147,13 +148,10 @@ def _execute_module(name: str, file: Path) -> ModuleType:
 @contextmanager
 def _without_modules(packages: set[str]) -> Iterator[None]:
     """Let the block import the user's packages anew, and restore the earlier ones afterwards."""
-    earlier = {name: sys.modules.pop(name) for name in _own_modules(packages)}
-    try:
-        yield
-    finally:
+    with private_modules(lambda: _own_modules(packages)):
         for name in _own_modules(packages):
             del sys.modules[name]
-        sys.modules.update(earlier)
+        yield
 
 
 def _own_modules(packages: set[str]) -> dict[str, ModuleType]:

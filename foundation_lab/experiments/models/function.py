@@ -37,6 +37,7 @@ from foundation_lab.simulation.ending.drain import drained
 from foundation_lab.simulation.ending.ending import as_defects
 from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling, notifying
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.patching.turns import turn_of_a_model
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded
 
 if TYPE_CHECKING:
@@ -305,6 +306,7 @@ class FunctionSource:
     def _surroundings(self) -> Iterator[None]:
         """Fix the date and the global random generators, which the function's code may read."""
         with (
+            turn_of_a_model(),
             dates.at_a_fixed_time_of_day(self.function, *self.arguments.values()),
             seeded(self.effective_seed),
         ):
@@ -355,7 +357,11 @@ class FunctionSource:
     def _of_plain_environment(self, end: float) -> Recording:
         """Call the function again, because a SimPy model is recorded only from its construction."""
         seed = self.effective_seed
-        with seeded(seed), recorded(self.name, seed, None) as recordings:
+        with (
+            turn_of_a_model(),
+            seeded(seed),
+            recorded(self.name, seed, None, is_for_one_model=True) as recordings,
+        ):
             env = self.build()
             if reached(end, env.now):
                 self._require_end_at(env.now)

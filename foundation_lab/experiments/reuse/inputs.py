@@ -22,6 +22,7 @@ from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab._commands.shell import relative_path
 from foundation_lab._user_code.own_code import is_installed_file
+from foundation_lab.simulation.patching.turns import private, turn
 
 Kind: TypeAlias = Literal["file", "folder", "path", "variable", "environment", "unchecked"]
 
@@ -125,21 +126,14 @@ class Watch:
         """Collect the inputs that this thread and new threads read within the block."""
         _add_audit_hook()
         tempfile.gettempdir()  # its first call reads the environment and tries several folders
-        this_thread = threading.current_thread()
-        self._ignored_threads = {t.ident for t in threading.enumerate() if t is not this_thread}
-        self._created.clear()
-        stat, environment = os.stat, type(os.environ)
-        _watching.append(self)
-        os.environ.__class__ = _WatchedEnvironment
-        if stat is _STAT:  # a test may have replaced it
-            os.stat = _watched_stat
-        vars(os.path).update({name: getattr(genericpath, name) for name in _TESTS_IN_C})
-        try:
+        with turn(), private(_hooks, _set_hooks):
+            this_thread = threading.current_thread()
+            self._ignored_threads = {t.ident for t in threading.enumerate() if t is not this_thread}
+            self._created.clear()
+            stat = _watched_stat if os.stat is _STAT else os.stat  # a test may have replaced it
+            tests = {name: getattr(genericpath, name) for name in _TESTS_IN_C}
+            _set_hooks(([*_watching, self], stat, _WatchedEnvironment, tests))
             yield
-        finally:
-            os.stat, os.environ.__class__ = stat, environment
-            vars(os.path).update(_TESTS_IN_C)
-            _watching.remove(self)
 
     # -- Private -------------------------------------------------------------------------------
 
@@ -274,6 +268,16 @@ def _is_importing(frame: FrameType | None) -> bool:
 
 
 # -- Sources of events -----------------------------------------------------------------------------
+
+
+def _hooks() -> tuple[Any, ...]:
+    tests = {name: getattr(os.path, name) for name in _TESTS_IN_C}
+    return _watching.copy(), os.stat, type(os.environ), tests
+
+
+def _set_hooks(hooks: tuple[Any, ...]) -> None:
+    _watching[:], os.stat, os.environ.__class__, tests = hooks
+    vars(os.path).update(tests)
 
 
 def _notify(event: str, *arguments: Any) -> None:

@@ -10,10 +10,14 @@ from typing import Final
 import numpy as np
 
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.simulation.streams import Streams, replaced, stream_seed
+from foundation_lab.simulation.patching.turns import private, replaced
+from foundation_lab.simulation.streams import Streams, stream_seed
 
 _LEGACY_SEEDS: Final = 2**32
 """The number of seeds that `numpy.random.seed` accepts."""
+
+_LONGEST_DRAW: Final = 10.0
+"""Seconds in which numpy fills an array of several gigabytes."""
 
 
 @contextmanager
@@ -23,13 +27,19 @@ def seeded(seed: int) -> Iterator[None]:
     Generators that are created in the block without a seed, as by ``numpy.random.default_rng()``
     or ``random.Random()``, depend on the seed, too. A seed that the model gives has precedence.
     """
-    streams, outer = Streams(seed), np.random.get_state()
-    np.random.seed(stream_seed(seed, "model.numpy") % _LEGACY_SEEDS)
-    try:
+    streams = Streams(seed)
+    with private(_state_of_numpy, np.random.set_state):
+        np.random.seed(stream_seed(seed, "model.numpy") % _LEGACY_SEEDS)
         with streams.for_model(), _entropy_of_numpy(streams):
             yield
-    finally:
-        np.random.set_state(outer)
+
+
+def _state_of_numpy() -> object:
+    # A thread that is filling a large array cannot be paused, but it holds this lock until done.
+    lock = np.random.get_bit_generator().lock
+    if lock.acquire(timeout=_LONGEST_DRAW):
+        lock.release()
+    return np.random.get_state()
 
 
 def _entropy_of_numpy(streams: Streams) -> AbstractContextManager[None]:

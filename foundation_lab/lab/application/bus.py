@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from foundation_lab.simulation.patching.originals import CLOCKS
-from foundation_lab.telemetry.application.listeners import EMITTING, receiver
+from foundation_lab.telemetry.application.listeners import EMITTING, REAL_TIME_BUSES, receiver
+from foundation_lab.telemetry.application.ownership import Scope, scopes
 from foundation_lab.telemetry.application.real_time_bus import RealTimeBus
 
 if TYPE_CHECKING:
@@ -37,9 +38,18 @@ class ApplicationBus(RealTimeBus):
         read: Callable[[], float] = _real_time if timekeeper is None else lambda: timekeeper.now
         start = read()
         super().__init__(lambda: read() - start, recorder)
+        self._outer_scopes = scopes("application")
+        self._scope = Scope("application").__enter__()
+
+    def seal(self) -> None:
+        """Close the recording, and release its threads."""
+        self._scope.__exit__()
+        super().seal()
 
     def accepts(self, simulation: Telemetry | None) -> bool:
-        """Return whether the event is on the application's clock."""
+        """Return whether the event is this application's, and on its clock."""
+        if len(REAL_TIME_BUSES) > 1 and self._is_for_another_block():
+            return False
         if simulation is not None and _is_in_a_block(simulation._clock):
             self.virtual_times.add(simulation._clock)
         if self._timekeeper is not None:
@@ -50,6 +60,13 @@ class ApplicationBus(RealTimeBus):
             return True
         with EMITTING:  # a check holds this lock while it runs an unused simulation
             return not _is_in_virtual_time(simulation)
+
+    def _is_for_another_block(self) -> bool:
+        """Return whether the caller works for a block that is neither in this one nor around it."""
+        current = scopes("application")
+        return (
+            bool(current) and self._scope not in current and current[-1] not in self._outer_scopes
+        )
 
 
 def _real_time() -> float:

@@ -21,6 +21,7 @@ from foundation_lab.simulation.asyncio_loop.handles import SoonHandle, TimerHand
 from foundation_lab.simulation.kernel.events import GONE, Event
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import describe_event
+from foundation_lab.simulation.patching import patches, turns
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -148,7 +149,7 @@ def require_loop_of(sim: Any) -> None:
 
 
 @contextmanager
-def refuse_blocking_clients(sim: Simulation) -> Iterator[None]:
+def refuse_blocking_clients(sim: Simulation, *, in_a_run: bool = False) -> Iterator[None]:
     """Refuse connections of blocking code to the hosts of the simulation during the block.
 
     Otherwise, the client would look up the host in the real network. In virtual time, such
@@ -170,8 +171,6 @@ def refuse_blocking_clients(sim: Simulation) -> Iterator[None]:
         return connect(address, *args, **options)
 
     create_connection.__module__ = socket.__name__  # where pickle finds it
-    socket.create_connection = create_connection
-    try:
+    patch = socket, "create_connection", create_connection
+    with turns.replaced(*patch) if in_a_run else patches.replaced([patch]):  # a test takes no turn
         yield
-    finally:
-        socket.create_connection = connect

@@ -241,7 +241,12 @@ class VirtualLoop(_Loop):
     def running(self) -> Iterator[None]:
         """Make this the running loop of a run, with seeded functions for libraries."""
         sim = self.sim
-        with self._clock_shown(), sim.stream.shared(), refuse_blocking_clients(sim), self.entered():
+        with (
+            self._clock_shown(),
+            sim.stream.shared(),
+            refuse_blocking_clients(sim, in_a_run=True),
+            self.entered(),
+        ):
             yield
 
     def run_forever(self) -> None:

@@ -14,8 +14,6 @@ The run's result is captured beforehand, and only the verdicts are added to it. 
 
 from __future__ import annotations
 
-import threading
-import warnings
 from copy import copy
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
@@ -23,12 +21,14 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 import msgspec
 from simpy.resources.resource import PriorityRequest, Request
 
+from foundation_lab.errors import ignoring_warnings
 from foundation_lab.instants import passed
 from foundation_lab.output.reservation import at_first_interrupt, whole_or_interrupted
 from foundation_lab.recording.work.drain_results import Cause, Follower, suspects_in
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.queues.disciplines import Fifo
 from foundation_lab.simulation.queues.slots import Waiter
+from foundation_lab.telemetry.application.ownership import Scope
 from foundation_lab.telemetry.events import fault, queue
 
 if TYPE_CHECKING:
@@ -43,9 +43,6 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.record import Record
 
 _Run = TypeVar("_Run", bound="Recording | Aggregates")
-
-_ONE_AT_A_TIME: Final = threading.RLock()
-"""Warning filters are global to the process, so overlapping blocks would restore them wrongly."""
 
 _LONGEST_DRAIN: Final = 1000
 """The maximum length of the drain phase, as a multiple of the run: about a day for a 90 s run.
@@ -133,8 +130,8 @@ def drain(sim: Simulation, suspects: Sequence[Suspect], since: float) -> DrainRe
     with (
         whole_or_interrupted(),
         at_first_interrupt(sim.stop),
-        _ONE_AT_A_TIME,
-        warnings.catch_warnings(action="ignore"),
+        Scope("model"),
+        ignoring_warnings(),
         sim.telemetry._reopened(),
     ):
         try:

@@ -1,7 +1,7 @@
 """The block in which new resources and processes of SimPy are recorded.
 
 While a block is open, the constructors of SimPy's classes are wrapped, in all threads. Afterwards
-the classes are as before.
+the classes are as before. A model goes to the blocks that its thread is working for.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ import warnings
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from functools import partial, wraps
-from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
 import simpy
@@ -24,9 +23,10 @@ from foundation_lab.simulation.kernel.instant_hooks import next_instant
 from foundation_lab.simulation.simpy_models.model_bus import is_cleaning_up, running_environment
 from foundation_lab.simulation.simpy_models.plain_events import Waiters, is_plain_event
 from foundation_lab.simulation.simpy_models.run import NotRecorded, Run
-from foundation_lab.simulation.streams import replaced
 from foundation_lab.simulation.watching.names import is_of_model
 from foundation_lab.telemetry.application.listeners import MODEL_FINDERS, receiver
+from foundation_lab.telemetry.application.ownership import Scope, name_of, scopes
+from foundation_lab.telemetry.real_threads import process_lock, this_thread
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -49,7 +49,11 @@ class Recordings(Sequence["Recording"]):
         self._new_run = partial(Run, name=name, seed=seed, warm_up=warm_up, row_limit=row_limit)
         self._runs: list[Run] = []
         self._final: list[Recording] | None = None
-        self._thread = get_ident()
+        self._scope = Scope("simpy")
+        self._is_of_a_model = bool(scopes("model"))
+        self._is_for_one_model = False
+        self._own_environments: list[int] = []
+        self._stranger: str | None = None
         self._stray_event: object = None
 
     def __len__(self) -> int:
@@ -76,30 +80,47 @@ _RUNS: Final[dict[int, Run]] = {}
 """The run of each environment of the open blocks, by the id of the environment."""
 
 _WRAPPERS: Final = ExitStack()
+_CHANGING: Final = process_lock()
 
 
-def recorded(name: str, seed: int, warm_up: float | None) -> AbstractContextManager[Recordings]:
-    """Record the SimPy models that are created in the block; see `foundation_lab.lab.record`."""
-    return recorded_in(Recordings(name, seed, warm_up))
+def recorded(
+    name: str, seed: int, warm_up: float | None, *, is_for_one_model: bool = False
+) -> AbstractContextManager[Recordings]:
+    """Record the SimPy models that are created in the block; see `foundation_lab.lab.record`.
+
+    If it `is_for_one_model`, it leaves out the models that its helper threads pass to `lab.run`.
+    """
+    block = Recordings(name, seed, warm_up)
+    block._is_for_one_model = is_for_one_model
+    return recorded_in(block)
 
 
 @contextmanager
 def recorded_in(block: Recordings) -> Iterator[Recordings]:
     """Like `recorded`, with recordings that exist already."""
-    outer = set(_RUNS)
-    if not _BLOCKS:
-        _wrap_classes()
-    _BLOCKS.append(block)
-    try:
-        yield block
-    finally:
-        _BLOCKS.remove(block)
+    with _CHANGING:
         if not _BLOCKS:
-            _WRAPPERS.close()
-        own = [_RUNS.pop(key) for key in list(_RUNS) if key not in outer]
+            _wrap_classes()
+        _BLOCKS.append(block)
+    try:
+        with block._scope:
+            yield block
+    finally:
+        with _CHANGING:
+            _BLOCKS.remove(block)
+            if not _BLOCKS:
+                _WRAPPERS.close()
+            own = [_RUNS.pop(key) for key in block._own_environments]
         for run in own:
             run.finish()
         block._final, block._runs = list(block), []
+        if block._stranger is not None:
+            warn_without_failing(
+                f"lab.record() recorded a model from thread {block._stranger!r}, which was not "
+                "started in the block. If that is intended, start the thread in the block or use "
+                "a ThreadPoolExecutor. Otherwise, run that model with lab.run.",
+                RuntimeWarning,
+            )
         if block._stray_event is not None:
             warn_without_failing(
                 f"{block._stray_event!r} was not recorded, because no SimPy model was running. "
@@ -111,11 +132,35 @@ def recorded_in(block: Recordings) -> Iterator[Recordings]:
 def _run_of(env: Any) -> Run | None:
     """Return the run of an environment; ``None`` if it keeps no events."""
     run = _RUNS.get(id(env))
-    if run is None and _BLOCKS and (not isinstance(env, Simulation) or env.keep == "events"):
-        run = _RUNS[id(env)] = _BLOCKS[-1]._new_run(env)
-        for block in _BLOCKS:
+    if run is not None or (isinstance(env, Simulation) and env.keep != "events"):
+        return run
+    blocks = _blocks_of_this_thread() or _blocks_for_a_stranger()
+    if not blocks:
+        return None
+    run = blocks[-1]._new_run(env)
+    with _CHANGING:
+        if blocks[-1] not in _BLOCKS:  # another thread has just ended it
+            return None
+        _RUNS[id(env)] = run
+        blocks[-1]._own_environments.append(id(env))
+        for block in blocks:
             block._runs.append(run)
+            if block._scope not in scopes("simpy"):
+                block._stranger = name_of(this_thread())
     return run
+
+
+def _blocks_of_this_thread() -> list[Recordings]:
+    current = scopes("simpy")
+    blocks = [block for block in _BLOCKS.copy() if block._scope in current]
+    if any(each.thread == this_thread() for each in scopes("model")):
+        return [b for b in blocks if b._scope.thread == this_thread() or not b._is_for_one_model]
+    return blocks
+
+
+def _blocks_for_a_stranger() -> list[Recordings]:
+    """Return the blocks that a model may be meant for, if nothing else claims its thread."""
+    return [] if scopes("model") else [each for each in _BLOCKS.copy() if not each._is_of_a_model]
 
 
 def _bus_for(event: object) -> Telemetry | None:
@@ -124,8 +169,8 @@ def _bus_for(event: object) -> Telemetry | None:
         return None
     if run := _RUNS.get(id(running_environment())):
         return run.bus()
-    for block in _BLOCKS[-1:]:
-        is_first = block._stray_event is None and block._thread == get_ident()
+    for block in [each for each in _BLOCKS if each._scope.thread == this_thread()][-1:]:
+        is_first = block._stray_event is None
         if is_first and receiver() is None and any(run.sim is not run.env for run in block._runs):
             block._stray_event = event
     return None
@@ -145,7 +190,8 @@ def _wrap_classes() -> None:
     ]
     for cls, name, wrapper in wrappers:
         original = vars(cls)[name]
-        _WRAPPERS.enter_context(replaced(cls, name, wraps(original)(wrapper(original))))
+        setattr(cls, name, wraps(original)(wrapper(original)))
+        _WRAPPERS.callback(setattr, cls, name, original)
     for cls, name in (
         (BaseResource, "_capacity"),
         (simpy.Container, "_level"),
@@ -207,7 +253,7 @@ def _running(run_model: Callable[..., Any]) -> Callable[..., Any]:
         has_end = bool(arguments) or "until" in options
         if id(env) not in _RUNS and _is_clock_of_tests(env, has_end=has_end):
             return run_model(env, *arguments, **options)
-        if id(env) not in _RUNS and _has_parts_to_record(env):
+        if id(env) not in _RUNS and _blocks_of_this_thread() and _has_parts_to_record(env):
             message = (
                 "the resources and processes of this environment are not recorded, because they "
                 "were created before lab.record(); create the model within the block"

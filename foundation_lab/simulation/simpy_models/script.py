@@ -14,8 +14,8 @@ import msgspec
 
 from foundation_lab.errors import EventsNotKept, SimulationFailed
 from foundation_lab.output.reservation import expanded, interrupts
+from foundation_lab.simulation.patching.turns import private_modules, replaced, turn_of_a_model
 from foundation_lab.simulation.simpy_models.block import recorded
-from foundation_lab.simulation.streams import replaced
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -42,7 +42,11 @@ def run_script(
     if not file.is_file():
         raise FileNotFoundError(f"{path}: no such script")
     error: BaseException | None = None
-    with recorded(file.stem, seed, warm_up) as recordings, _as_main(file, arguments):
+    with (
+        turn_of_a_model(),
+        recorded(file.stem, seed, warm_up) as recordings,
+        _as_main(file, arguments),
+    ):
         try:
             runpy.run_path(str(file), run_name="__main__")
         except SystemExit as end:
@@ -79,23 +83,29 @@ def _as_main(file: Path, arguments: Sequence[str]) -> Iterator[None]:
     """
     folder = file.resolve().parent
     siblings = {each.stem for each in folder.glob("*.py")} - {file.stem, "__main__"}
-    hidden = {name: sys.modules.pop(name) for name in siblings & sys.modules.keys()}
-    known = set(sys.modules)
+    hidden = siblings & sys.modules.keys()
+    known = set(sys.modules) - hidden
+
+    def is_of_the_script(name: str, module: object) -> bool:
+        package = name.partition(".")[0]
+        if name in hidden or name == "__main__":
+            return True
+        if name in known or package in known:
+            return False
+        source = Path(getattr(module, "__file__", None) or "")
+        return source == folder / f"{name}.py" or folder / package in source.parents
+
+    def names() -> list[str]:
+        return [name for name, each in sys.modules.copy().items() if is_of_the_script(name, each)]
+
     with (
+        private_modules(names),
         replaced(sys, "argv", [str(file), *arguments]),
         replaced(sys, "path", [str(folder), *sys.path]),
     ):
-        try:
-            yield
-        finally:
-            new = {name: sys.modules[name] for name in sys.modules.keys() - known}
-            for name, module in new.items():
-                package = name.partition(".")[0]
-                source = Path(getattr(module, "__file__", None) or "")
-                is_beside = source == folder / f"{name}.py" or folder / package in source.parents
-                if is_beside and package not in known:
-                    del sys.modules[name]
-            sys.modules.update(hidden)
+        for name in hidden:
+            del sys.modules[name]
+        yield
 
 
 def _last(recordings: Sequence[Recording], file: Path) -> Recording | None:

@@ -5,6 +5,7 @@ Start with `emitting`, which defines `emit` and `span`.
 - `decorating`: applies a span to each call of a function.
 - `listeners`: the buses that receive the events: a simulation's, a recorded SimPy model's, and each
   open real-time bus.
+- `ownership`: which run or recording each thread is working for.
 - `real_time_bus`: a bus for threads that emit events outside a simulation.
 - `forwarding`: forwards events to OpenTelemetry.
 - `caller`: keeps a separate context for each thread and task.

@@ -26,6 +26,16 @@ class LogEvents(logging.Handler):
         [(5.0, 'low stock')]
     """
 
+    def handle(self, record: logging.LogRecord) -> bool:
+        """Filter and emit a log record, without taking the handler's lock.
+
+        A telemetry handler that logs would take that lock and the bus's in the opposite order.
+        """
+        accepted: object = self.filter(record)  # from Python 3.12, possibly another record
+        if accepted:
+            self.emit(accepted if isinstance(accepted, logging.LogRecord) else record)
+        return bool(accepted)
+
     def emit(self, record: logging.LogRecord) -> None:
         """Emit the event of a log record."""
         if not (SIMULATIONS or recorders()):

@@ -13,8 +13,9 @@ from foundation_lab.telemetry.application.listeners import (
     MODEL_FINDERS,
     REAL_TIME_BUSES,
     SIMULATIONS,
+    check_timing,
     model_bus,
-    receiver,
+    receiver_of_an_event,
 )
 from foundation_lab.telemetry.call_parts import OUTCOMES
 from foundation_lab.telemetry.context import (
@@ -26,6 +27,7 @@ from foundation_lab.telemetry.context import (
 )
 from foundation_lab.telemetry.event import Event
 from foundation_lab.telemetry.pattern import OwnName, as_own_name
+from foundation_lab.telemetry.real_threads import this_thread
 from foundation_lab.telemetry.record import split_fields
 
 if TYPE_CHECKING:
@@ -110,15 +112,17 @@ def publish(
 
     Sequence numbers, as the result and as `cause`, are those of the first that records the event.
     """
-    simulation, sequence = receiver(), NO_SIMULATION
+    simulation, sequence = receiver_of_an_event(), NO_SIMULATION
     if simulation is not None:
         named = event if isinstance(event, Event) else as_own_name(event)
         with EMITTING:
-            _catch_up(simulation)
+            _prepare(simulation)
             if CONTEXTS.get():
                 sequence = simulation.emit_as(caller_in(simulation), named, numbers, labels, cause)
             else:
                 sequence = simulation.emit(named, numbers or None, labels or None, cause)
+        if simulation._guard.is_shared:
+            check_timing(simulation)
     for bus in tuple(buses)[::-1]:
         if bus.accepts(simulation):
             is_first = sequence == NO_SIMULATION
@@ -215,10 +219,10 @@ class ApplicationSpan:
             return self
         if self._simulated or self._on_other_buses:
             raise RuntimeError(f"span {self._name!r} is open already; call telemetry.span() again")
-        simulation, name = receiver(), self._name
+        simulation, name = receiver_of_an_event(), self._name
         if simulation is not None:
             with EMITTING:
-                _catch_up(simulation)
+                _prepare(simulation)
                 opened = Span(simulation, OwnName(name), self._fields, caller_in(simulation))
                 self._simulated = opened.__enter__()
         buses = [bus for bus in tuple(REAL_TIME_BUSES) if bus.accepts(simulation)]
@@ -239,8 +243,9 @@ class ApplicationSpan:
         simulated, self._simulated = self._simulated, None
         if simulated is not None:
             with EMITTING:
-                _catch_up(simulated._telemetry)
+                _prepare(simulated._telemetry)
                 self._with_end_fields(simulated, error).__exit__(kind, error, traceback)
+            check_timing(simulated._telemetry)
 
     def _with_end_fields(self, opened: Span, exception: BaseException | None) -> Span:
         fields = opened.fields = opened.fields | self._later_fields
@@ -256,6 +261,10 @@ class ApplicationSpan:
         return opened
 
 
-def _catch_up(simulation: Telemetry) -> None:
+def _prepare(simulation: Telemetry) -> None:
+    """Make a simulation ready for an event of the calling thread."""
+    home = simulation._guard.home
+    if home is not None and home != this_thread():
+        simulation._share()
     if simulation.catch_up is not None:
         simulation.catch_up()

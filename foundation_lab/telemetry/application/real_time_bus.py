@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import threading
 from collections import deque
@@ -10,9 +11,10 @@ from typing import TYPE_CHECKING, Any, Final, Self
 from foundation_lab.telemetry.application.caller import Caller
 from foundation_lab.telemetry.application.listeners import EMITTING
 from foundation_lab.telemetry.bus import DISABLED, Telemetry
-from foundation_lab.telemetry.context import NO_CAUSE, UNRECORDED, Context, StandIn
+from foundation_lab.telemetry.context import NO_CAUSE, UNRECORDED, Context, Main, StandIn
 from foundation_lab.telemetry.event import Event
 from foundation_lab.telemetry.pattern import valid_own_name
+from foundation_lab.telemetry.real_threads import stack_of, this_thread
 from foundation_lab.telemetry.sink import slow_emitter
 
 if TYPE_CHECKING:
@@ -24,6 +26,12 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.sink import FastEmitter, Sink
 
 _MOST_PROBLEMS: Final = 5
+
+_HANDLE_LOG_RECORD: Final = logging.Handler.handle.__code__
+"""The function that holds a logging handler's lock."""
+
+_PATIENCE: Final = 0.1
+"""Seconds for which a logging handler waits for the bus before it leaves its event behind."""
 
 
 class RealTimeBus(Telemetry):
@@ -105,7 +113,13 @@ class RealTimeBus(Telemetry):
             EMITTING.release()
 
     def _stamp(self, emitter: Emitter, event: Event | AdHoc, cause: int | None) -> int:
-        with self:
+        if not (EMITTING.acquire(blocking=False) or EMITTING.acquire(timeout=_longest_wait())):
+            frozen = Main()  # the thread that has the bus will record it
+            frozen.name, frozen.context = emitter.name, emitter.context
+            self._postponed.append((frozen, event, NO_CAUSE if cause is None else cause))
+            return DISABLED
+        self._depth += 1
+        try:
             if not self._enabled:
                 return DISABLED
             if self._depth == 1:
@@ -113,12 +127,20 @@ class RealTimeBus(Telemetry):
             cause = self._handling if cause is None else cause
             self._postponed.append((StandIn(emitter, emitter.context), event, cause))
             return DISABLED
+        finally:
+            self.__exit__()
 
     def _fast_emitter(self, cls: Callable[..., Event]) -> FastEmitter:
         return self._known.setdefault(cls, slow_emitter(self, cls))
 
     def _changed(self) -> None:
         """Keep the fast path disabled, because it takes no lock."""
+
+
+def _longest_wait() -> float:
+    """Return a timeout if the caller holds a logging lock, which a telemetry handler may need."""
+    is_logging = any(frame.f_code is _HANDLE_LOG_RECORD for frame in stack_of(this_thread()))
+    return _PATIENCE if is_logging else -1
 
 
 class _Clock:

@@ -45,6 +45,7 @@ from foundation_lab.simulation.patching.time_functions import (
     clock_and_date_functions,
     length_of_sleep,
 )
+from foundation_lab.simulation.patching.turns import turn
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -347,6 +348,10 @@ class Clock(Lateness):
 
     @contextmanager
     def _dispatched(self) -> Iterator[None]:
+        with turn():  # start times depend on what other runs have planned and shown
+            yield from self._patched()
+
+    def _patched(self) -> Iterator[None]:
         """Patch the time functions for this thread, and take over the threads that it starts."""
         _warn_of_unreachable_clocks()
         is_first = not self._has_started

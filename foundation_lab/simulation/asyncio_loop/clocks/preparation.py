@@ -18,7 +18,7 @@ from foundation_lab.simulation.asyncio_loop.clocks.start_times import (
     rounded_up,
 )
 from foundation_lab.simulation.asyncio_loop.readings import SECOND, Reading
-from foundation_lab.simulation.patching import dispatch
+from foundation_lab.simulation.patching import dispatch, turns
 from foundation_lab.simulation.patching.patches import replaced
 from foundation_lab.simulation.patching.time_functions import clock_and_date_functions
 
@@ -70,7 +70,7 @@ def clocks_of_a_model() -> Iterator[None]:
 
     functions = {**_functions(start, read), "sleep": sleep}
     shown = dispatch.dispatched_in_thread(functions, spared=dispatch.BESIDE_REAL_LOOPS)
-    with replaced([(HISTORY, "planned", start)]), _showing(shown):
+    with turns.replaced(HISTORY, "planned", start), _showing(shown):
         yield
 
 

@@ -1,0 +1,202 @@
+"""Tracks which run or `lab.record` block each thread is working for.
+
+A thread is in the scopes that it has entered itself. It is also a *helper* in the scopes of whoever
+gave it its current work::
+
+    with Scope("model"):
+        Thread(target=load).start()   # for as long as the thread lives
+        older_pool.submit(load)       # until this job returns
+        jobs.put(item)                # from `jobs.get()` until that thread's next `get`
+
+These three handovers are hooked while any scope is open. The hooks are on private functions that
+never block, so they appear in no waiting thread's stack, which virtual time and assertions inspect.
+"""
+
+from __future__ import annotations
+
+import queue
+import threading
+from collections import deque
+from concurrent.futures.thread import _WorkItem
+from typing import TYPE_CHECKING, Any, Final, Literal, Self
+from weakref import WeakKeyDictionary
+
+from foundation_lab.telemetry.real_threads import after_fork, process_lock, stack_of, this_thread
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+Kind = Literal["turn", "model", "simulation", "simpy", "application"]
+
+_OPEN: Final[list[Scope]] = []
+"""The open scopes of all threads, the newest last."""
+
+_CHANGING: Final = process_lock()
+
+# The attributes in which threads, jobs and queues keep the scopes that were handed over.
+_GIVEN: Final = "_foundation_lab_scopes"
+_TAKEN: Final = "_foundation_lab_item_scopes"
+
+_THREADS: Final[dict[int, threading.Thread]] = vars(threading)["_active"]
+_RUN_JOB: Final = _WorkItem.run.__code__
+
+
+class Scope:
+    """A block that owns the work of its thread. If it is entered again, it keeps its helpers.
+
+    Attributes:
+        thread: The thread that is in the block, or was last.
+        on_handover: Called before another thread gets work.
+    """
+
+    def __init__(self, kind: Kind) -> None:
+        self.kind = kind
+        self.thread = this_thread()
+        self.on_handover: Callable[[], object] | None = None
+
+    def __enter__(self) -> Self:
+        self.thread = this_thread()
+        with _CHANGING:
+            if not _OPEN:
+                _install_hooks()
+            _OPEN.append(self)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        with _CHANGING:
+            if self in _OPEN:  # a fork may have closed it
+                _OPEN.remove(self)
+                if not _OPEN:
+                    _remove_hooks()
+
+
+def scopes(kind: Kind | None = None) -> list[Scope]:
+    """Return the open scopes that the calling thread is working for, the innermost last."""
+    thread = this_thread()
+    candidates = [each for each in _OPEN.copy() if kind in {None, each.kind}]
+    own = [each for each in candidates if each.thread == thread]
+    if len(own) == len(candidates):
+        return own
+    given = _given_to(thread)
+    return [each for each in candidates if each in given and each.thread != thread] + own
+
+
+def helpers_of(scope: Scope) -> list[int]:
+    """Return the other threads that are working for a scope."""
+    return [each for each in _THREADS.copy() if each != scope.thread and scope in _given_to(each)]
+
+
+def name_of(thread: int) -> str:
+    """Return a thread's name, or its number if `threading` does not know it."""
+    return getattr(_THREADS.get(thread), "name", str(thread))
+
+
+def _given_to(thread: int) -> list[Scope]:
+    # A pool's worker serves whoever submitted its job, not whoever happened to start it.
+    carrier = _carrier(thread)
+    return [*getattr(carrier, _GIVEN, ()), *getattr(carrier, _TAKEN, ())]
+
+
+def _carrier(thread: int) -> object:
+    """Return the job that a pool's worker is running, or else the thread's object."""
+    for frame in stack_of(thread):
+        if frame.f_code is _RUN_JOB:
+            return frame.f_locals.get("self")
+        if frame.f_code.co_name == "_worker" and frame.f_code.co_filename == _RUN_JOB.co_filename:
+            return None
+    return _THREADS.get(thread)
+
+
+# -- Hooks -----------------------------------------------------------------------------------------
+
+
+def _handed_over() -> list[Scope]:
+    current = scopes()
+    for scope in current:
+        if (notify := scope.on_handover) is not None:
+            notify()
+    return current
+
+
+def _starting(start: Any) -> Any:
+    def start_thread(bootstrap: Any, *arguments: Any, **options: Any) -> Any:
+        if isinstance(thread := getattr(bootstrap, "__self__", None), threading.Thread):
+            setattr(thread, _GIVEN, _handed_over())
+        return start(bootstrap, *arguments, **options)
+
+    return start_thread
+
+
+def _submitting(construct: Any) -> Any:
+    def construct_job(job: Any, *arguments: Any, **options: Any) -> None:
+        construct(job, *arguments, **options)
+        setattr(job, _GIVEN, _handed_over())
+
+    return construct_job
+
+
+_SENDERS: Final[WeakKeyDictionary[Any, dict[int, deque[list[Scope]]]]] = WeakKeyDictionary()
+"""The scopes of queued items, by the queue's lock, which guards the entry, and the item's id."""
+
+
+def _putting(put: Any) -> Any:
+    def put_item(items: Any, item: object) -> None:
+        put(items, item)
+        if len(_THREADS) > 1:  # else the queue is only a data structure
+            if items._qsize() == 1 or items.not_empty not in _SENDERS:
+                _SENDERS[items.not_empty] = {}  # the program may have removed items itself
+            _SENDERS.get(items.not_empty, {}).setdefault(id(item), deque()).append(scopes())
+
+    return put_item
+
+
+def _getting(get: Any) -> Any:
+    def get_item(items: Any) -> Any:
+        item = get(items)
+        of_items = _SENDERS.get(items.not_empty, {})
+        senders = of_items.get(id(item))
+        given = senders.popleft() if senders else []
+        if not senders:
+            of_items.pop(id(item), None)
+        if len(_THREADS) > 1 and (carrier := _carrier(this_thread())) is not None:
+            setattr(carrier, _TAKEN, given)
+        return item
+
+    return get_item
+
+
+_QUEUES: Final = (queue.Queue, queue.LifoQueue, queue.PriorityQueue)
+_HOOKS: Final = [
+    (place, name, vars(place)[name], wrap(vars(place)[name]))
+    for place, name, wrap in (
+        (threading, "_start_new_thread", _starting),
+        (threading, "_start_joinable_thread", _starting),  # from Python 3.13
+        (_WorkItem, "__init__", _submitting),
+        *((kind, "_put", _putting) for kind in _QUEUES),
+        *((kind, "_get", _getting) for kind in _QUEUES),
+    )
+    if name in vars(place)
+]
+
+
+def _install_hooks() -> None:
+    for place, name, original, hook in _HOOKS:
+        if getattr(place, name) is original:  # another library's patch stays
+            setattr(place, name, hook)
+
+
+def _remove_hooks() -> None:
+    for place, name, original, hook in _HOOKS:
+        if getattr(place, name) is hook:
+            setattr(place, name, original)
+    if _SENDERS:
+        _SENDERS.clear()
+
+
+def _close_scopes_of_other_threads() -> None:
+    for scope in set(_OPEN).difference(scopes()):
+        while scope in _OPEN:
+            scope.__exit__()
+
+
+after_fork(_close_scopes_of_other_threads)

@@ -1,0 +1,102 @@
+"""Handlers may log, and the package takes its locks in the order that ARCHITECTURE.md gives."""
+
+import logging
+import threading
+from logging.handlers import MemoryHandler
+
+import pytest
+
+from foundation_lab import lab, telemetry
+from foundation_lab.simulation.patching import turns
+from foundation_lab.simulation.simpy_models import block
+from foundation_lab.telemetry.application import EMITTING, listeners, ownership, real_time_bus
+from tests.threads.programs import PATIENCE, coroutine, crossed, function, plain_simpy, started
+
+
+@pytest.mark.parametrize("is_wrapped", [False, True])
+def test_handler_logs_while_another_thread_does(is_wrapped, monkeypatch):
+    class Message:
+        def __str__(self):  # called where a logging handler holds its lock
+            is_logging.set()
+            return "low stock"
+
+    def audit(_record):
+        others.append(started(log.warning, Message()))
+        assert is_logging.wait(PATIENCE)
+        assert handler.lock.acquire(timeout=PATIENCE)  # fails where logging would hang
+        handler.lock.release()
+        log.warning("paid")
+
+    monkeypatch.setattr(real_time_bus, "_PATIENCE", 0.001 if is_wrapped else -1)
+    log, is_logging, others = logging.Logger("shop"), threading.Event(), []  # noqa: LOG001  (not shared)
+    handler = (
+        MemoryHandler(1, target=telemetry.LogEvents()) if is_wrapped else telemetry.LogEvents()
+    )
+    log.addHandler(handler)
+    with lab.record() as runs:
+        runs.telemetry.attach("audit", "shop.paid", audit, on_error="raise")
+        telemetry.emit("shop.paid")
+        others[0].result(PATIENCE)
+    threads = dict(runs[0].frame("log.record", ["message", "process"]).rows())
+    assert threads == {"paid": threading.current_thread().name, "low stock": others[0].thread.name}
+
+
+def test_log_events_applies_its_filters():
+    handler = telemetry.LogEvents()
+    handler.addFilter(lambda record: record.msg == "kept")
+    with lab.record() as runs:
+        for message in ("kept", "dropped"):
+            handler.handle(logging.makeLogRecord({"msg": message}))
+    assert runs[0].frame("log.record")["message"].to_list() == ["kept"]
+
+
+def test_handler_runs_a_model_while_the_holder_of_the_turn_emits():
+    alone, is_in, is_handling, results = (
+        {function(1), function(2)},
+        threading.Event(),
+        threading.Event(),
+        set(),
+    )
+    holder = started(function, 1, lambda: (is_in.set(), is_handling.wait(PATIENCE)))
+    assert is_in.wait(PATIENCE)
+    with EMITTING:
+        is_handling.set()
+        results.add(function(2))
+    assert {*results, holder.result(PATIENCE)} == alone
+
+
+INNERMOST_LOCKS = [
+    (turns, "_SWITCHING"),
+    (block, "_CHANGING"),
+    (ownership, "_CHANGING"),
+    (listeners, "_REMOVING"),
+]
+
+
+def test_nothing_is_locked_or_handled_under_an_innermost_lock(monkeypatch):
+    class Observed:
+        def __init__(self, lock):
+            self.lock, self._is_owned = lock, lock._is_owned
+
+        def __enter__(self):
+            taken.add(self.lock)
+            note_held_locks()
+            self.lock.acquire()
+
+        def __exit__(self, *_):
+            self.lock.release()
+
+    def note_held_locks():
+        held.extend(each for each in locks if each._is_owned())
+
+    def emitting(seed, midway):
+        with lab.record() as runs:
+            runs.telemetry.attach("look", "**", lambda _: note_held_locks())
+            telemetry.emit("shop.opened")
+            return plain_simpy(seed, lambda: (note_held_locks(), midway()))
+
+    locks, taken, held = [getattr(*each) for each in INNERMOST_LOCKS], set(), []
+    for place, lock in zip(INNERMOST_LOCKS, locks, strict=True):
+        monkeypatch.setattr(*place, Observed(lock))
+    crossed(coroutine, emitting)
+    assert (taken, held) == (set(locks), [])
