@@ -261,7 +261,8 @@ def whole_or_interrupted() -> Iterator[None]:
     try:
         yield
     finally:
-        if len(interrupts) > pressed:
+        # Ctrl-C cuts only the main thread's run short.
+        if len(interrupts) > pressed and threading.current_thread() is threading.main_thread():
             raise KeyboardInterrupt
 
 

@@ -58,6 +58,7 @@ class Autosave:
         self._folders = {"": self._main_folder}
         self._holds_a_model = self._is_finished = self._has_warned = False
         self._saved: dict[str, Recording] = {}
+        self._is_within_a_model = False  # in virtual time, the simulation has the same events
         self._saves = 0
         self._process = os.getpid()
         self._writing: Any = RLock()  # never take `EMITTING` or warn while holding it
@@ -81,6 +82,7 @@ class Autosave:
 
     def add_model(self, run: Run) -> None:
         """Save a model too. Call this from the model's thread."""
+        self._is_within_a_model |= run.sim is self._application.timekeeper
         self._models.append(model := ModelSnapshots(run))
         self._cleanup.callback(model.close)
 
@@ -116,6 +118,8 @@ class Autosave:
 
     def save(self, *, is_final: bool) -> None:
         """Save all events so far. `is_final` means that the process is about to end."""
+        with self._application.telemetry:
+            pass  # leaving the bus records any postponed events
         application = _with_status(self._application.recording, "interrupted")
         models = [_last_snapshot(model) for model in self._models]
         with self._writing:
@@ -143,7 +147,9 @@ class Autosave:
         if models and not self._holds_a_model:
             self._holds_a_model = True
             self._main_folder.start_over()
-        recordings = _by_folder(application, models)
+        recordings = {"": application}
+        if models:
+            recordings = _by_folder(None if self._is_within_a_model else application, models)
         try:
             for name, recording in recordings.items():
                 if name not in self._folders:
@@ -168,12 +174,12 @@ class Autosave:
             warn_without_failing(f"{message} {outlook}", NotRecorded)
 
 
-def _by_folder(application: Recording, models: Sequence[Recording | None]) -> dict[str, Recording]:
+def _by_folder(
+    application: Recording | None, models: Sequence[Recording | None]
+) -> dict[str, Recording]:
     """Return the recordings by subfolder, in the order in which they must be written."""
-    if not models:
-        return {"": application}
     # The first model takes over the main folder, so the application's events move out first.
-    recordings = {APPLICATION_FOLDER: application} if len(application) else {}
+    recordings = {APPLICATION_FOLDER: application} if application else {}
     for number, model in enumerate(models, start=1):
         if model is not None:
             recordings[RUN_FOLDER.format(number) if number > 1 else ""] = model

@@ -48,7 +48,7 @@ class ApplicationRun:
         keep_fields: tuple[str, ...],
         has_models: Callable[[], bool],
     ) -> None:
-        timekeeper = simulation_that_keeps_time()
+        timekeeper = self.timekeeper = simulation_that_keeps_time()
         self.name = name
         self.recorder = ApplicationRecorder(row_limit, in_background=timekeeper is None)
         start = datetime.now().astimezone()  # noqa: TID251  (the application's wall clock)

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 import simpy
 
-from foundation_lab import Simulation, lab, telemetry
+from foundation_lab import Simulation, lab, telemetry, testing
 from foundation_lab.lab.application import autosave, termination
 from foundation_lab.lab.models import ROW_LIMIT_WITH_OUT
 from foundation_lab.recording.overview import cautions_on_missing_events
@@ -190,6 +190,14 @@ def test_each_model_and_the_application_get_a_folder(tmp_path):
     assert saved(tmp_path / "run-2") == (len(runs[1]), "complete")
 
 
+def test_application_in_virtual_time_is_saved_once(tmp_path):
+    with testing.virtual_time(Simulation()), lab.record(out=tmp_path) as runs:
+        pay()
+        threading.Event().wait(5)
+    assert lab.load(tmp_path).digest == runs[0].digest
+    assert not (tmp_path / "application").exists()
+
+
 # -- Signals ---------------------------------------------------------------------------------------
 
 
@@ -246,7 +254,7 @@ def test_signal_saves_a_running_model(tmp_path, at_sigterm):
 
 PROGRAM = """
 import os, signal, sys
-from foundation_lab import lab, telemetry
+from foundation_lab import lab, telemetry, testing
 
 blocks = [lab.record(out=name, row_limit=3) for name in "ab"]
 for block in blocks:
