@@ -243,12 +243,12 @@ def test_refuting_a_misspelt_event_name_causes_a_warning(pytester: pytest.Pytest
         @pytest.mark.parametrize("name", ["shop.order.slod", "shop.order_sold", "shop.order.solds"])
         def test_slip(sim, refute_event, name):
             with pytest.warns(VacuousWait, match="shop.order.sold"):
-                with refute_event(name, within=1):
+                with refute_event(name):
                     sim.telemetry.emit("shop.order.sold")
 
         @pytest.mark.filterwarnings("error")
         def test_another_event(sim, refute_event):
-            with refute_event("shop.order.sent", within=1):
+            with refute_event("shop.order.sent"):
                 sim.telemetry.emit("shop.order.sold")
     """
     run(pytester, code).assert_outcomes(passed=4)

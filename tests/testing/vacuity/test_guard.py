@@ -228,12 +228,12 @@ POSSIBLE = [
 
 
 def refuted(sim, name, fields):
-    with refute_event(sim, name, fields, within=2):
+    with refute_event(sim, name, fields, within=3):
         pass
 
 
 def counted(sim, name, fields):
-    with assert_count(sim, name, fields, at_most=3, within=2):
+    with assert_count(sim, name, fields, at_most=3, within=3):
         pass
 
 
