@@ -79,12 +79,12 @@ def test_smooth_growth_has_no_change(shape, noise):
     assert changes(np.random.default_rng(1).normal(GROWTHS[shape], noise)) == []
 
 
-def test_growth_with_wandering_noise_has_no_change_and_the_caption_names_trend():
+def test_growth_with_wandering_noise_has_no_change_and_the_caption_names_the_drift():
     rows = np.arange(600)
     wandering = np.random.default_rng(1).normal(0, 0.05, 600).cumsum()
     found = change_points(series(1000 + 2 * rows + 0.001 * rows**2 + wandering))
     assert found.is_empty()
-    assert "lab.trends" in found._repr_html_()
+    assert "drifts" in found._repr_html_()
 
 
 @pytest.mark.parametrize(

@@ -215,7 +215,7 @@ def test_more_calls_of_a_slow_route_are_no_slow_period(chance):
 def test_steady_rise_is_left_to_trend_and_does_not_hide_a_period(chance):
     durations = chance.lognormal(0, 0.2, 2000) * np.linspace(1, 2, 2000)
     assert periods(calls(durations)) == []
-    assert "lab.trends" in about_of(anomalies(calls(durations))).caption
+    assert "gradually" in about_of(anomalies(calls(durations))).caption
     assert periods(calls(durations * np.where(FAULT, 3, 1))) == [near(800, 999, "slow")]
 
 
