@@ -92,7 +92,8 @@ def recording_cell(recording: Recording) -> str:
             findings = _findings(recording)
         except Exception as error:  # noqa: BLE001  (a damaged recording must still show its name)
             findings = [markup.small_print(f"No summary: {type(error).__name__}: {error}")]
-        parts = [_headline(recording), *findings, *_origin(recording)]
+        cautions = map(_caution, overview.cautions_on_missing_events(recording.facts))
+        parts = [_headline(recording), *cautions, *findings, *_origin(recording)]
         _SHOWN[recording] = markup.cell(*parts)
     return _SHOWN[recording]
 
@@ -114,6 +115,7 @@ def _headline(recording: Recording) -> str:
     facts = recording.facts
     if not facts.is_simulated:
         about = [overview.period_text(facts), *filter(None, [overview.sample_text(facts)])]
+        about += [] if facts.status == "complete" else [facts.status]
     else:
         is_model = is_simpy_model(recording.counts)
         length = length_text(facts.until - facts.since, is_simpy_model=is_model)
@@ -280,10 +282,14 @@ def _origin(recording: Recording) -> list[str]:
     warnings = [text for text in texts if text in facts.doubts or text not in notes]
     others = "".join(markup.small_print(text) for text in texts if text not in warnings)
     folded = [markup.folded("What was read", others)] if others else []
-    return [*(f"<div>⚠ {markup.escaped(text)}</div>" for text in warnings), *folded]
+    return [*map(_caution, warnings), *folded]
 
 
 # -- HTML ------------------------------------------------------------------------------------------
+
+
+def _caution(text: str) -> str:
+    return f"<div>⚠ {markup.escaped(text)}</div>"
 
 
 def _table(table: Table, names: Sequence[str] | None) -> str:
