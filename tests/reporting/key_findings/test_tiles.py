@@ -162,3 +162,15 @@ def test_tiles_exclude_the_warm_up():
     assert tiles_of(runs[0])["Requests"].value == "100"
     assert "warm-up" in tiles_of(runs[0])["Latency p99"].detail
     check_tiles(runs[0])
+
+
+def test_sheet_keeps_the_summary_values_and_page_rounds_as_the_analyses_do():
+    run = lab.run("first_run", until=2)
+    summary = summarise(run)
+
+    def p99(**options):
+        (table,) = displayed_tables(run, summary, lambda name: name == "clients", **options)
+        return table.rows[0][table.columns.index(("p99", "seconds"))]
+
+    assert p99(as_sheets=True) == summary.requests.latency.p99
+    assert p99() == lab.percentiles(run).frame["p99"].item()
