@@ -392,6 +392,7 @@ class ignoring_warnings:  # noqa: N801  (used like a function)
         self._thread = None  # another thread may have copied the filters
         if self._filter in self._filters:
             self._filters.remove(self._filter)
+        getattr(warnings, "_filters_mutated", tuple)()  # so that each run can warn again
 
     def match(self, _message: str) -> bool:
         """Return whether the warning comes from the thread that is in the block."""

@@ -27,6 +27,7 @@ from foundation_lab.presentation.prose import Note, prefixed
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
+from foundation_lab.telemetry.real_threads import process_lock
 
 Runs: TypeAlias = Mapping[Any, Rows[Frame]]
 """Recordings or frames by their names, or by the values of a parameter."""
@@ -36,6 +37,9 @@ RUN: Final = "run"
 
 _MOST_DESCRIBED: Final = 6
 """A caption describes at most this many runs. With more, it would be longer than the table."""
+
+_CATCHING = process_lock()
+"""Overlapping blocks of `catch_warnings` would swallow all later warnings of the process."""
 
 
 @runtime_checkable
@@ -88,7 +92,7 @@ def for_each_run(
         keywords = keywords | {"by": _without_run(keywords["by"])}
     results, warned = {}, {}
     for name, run in runs.items():
-        with warnings.catch_warnings(record=True) as caught:
+        with _CATCHING, warnings.catch_warnings(record=True) as caught:
             warnings.simplefilter("always")
             try:
                 results[name] = analysis(run, *arguments, **keywords)

@@ -21,7 +21,7 @@ from typing import Any, Final
 import msgspec
 
 from foundation_lab._core import accelerated
-from foundation_lab.simulation.patching.turns import private, replaced, turn
+from foundation_lab.simulation.concurrency.turns import private, replaced, turn
 from foundation_lab.telemetry.application.ownership import Scope, scopes
 
 _TELEMETRY: Final = (

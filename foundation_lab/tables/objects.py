@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import ast
 import re
-import warnings
 from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
+
+from foundation_lab.errors import ignoring_warnings
 
 _STRING_OR_REPR: Final = re.compile(r"""("(?:[^"\\]|\\.)*+"?|'(?:[^'\\]|\\.)*+'?)|<[^<>]*>""")
 """Matches a quoted string (group 1), or a repr that is not valid Python: ``<Client at 0x7f>``."""
@@ -31,7 +32,7 @@ def read_object(cell: object) -> Any:
     text = text.replace("}\n {", "}, {")  # numpy writes no commas
     text = _STRING_OR_REPR.sub(lambda found: found[1] or "None", text)
     unreadable = suppress(SyntaxError, ValueError, RecursionError, MemoryError)
-    with unreadable, warnings.catch_warnings(action="ignore"):  # they concern unknown escapes
+    with unreadable, ignoring_warnings():  # they concern unknown escapes
         return _value_of(ast.parse(text, mode="eval").body)
     return None
 

@@ -11,11 +11,18 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from types import FrameType
 
-this_thread: Final = _thread.get_ident
+
+def _original(name: str) -> Any:
+    """Return a name of `_thread` as it was before gevent, whose greenlets share one thread."""
+    saved = getattr(sys.modules.get("gevent.monkey"), "saved", {})
+    return saved.get("_thread", {}).get(name, getattr(_thread, name))
+
+
+this_thread: Final[Callable[[], int]] = _original("get_ident")
 
 _RLOCK: Final[Any] = _thread.RLock
-_acquire: Final = _thread.LockType.acquire
-_NEVER_FREE: Final = _thread.allocate_lock()
+_acquire: Final = _original("LockType").acquire
+_NEVER_FREE: Final = _original("allocate_lock")()
 _acquire(_NEVER_FREE)
 
 

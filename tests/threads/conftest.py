@@ -2,7 +2,7 @@ import warnings
 
 import pytest
 
-from foundation_lab.simulation.patching import turns
+from foundation_lab.simulation.concurrency import turns
 
 
 @pytest.fixture(autouse=True)

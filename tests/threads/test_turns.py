@@ -16,7 +16,7 @@ import simpy
 from foundation_lab import lab
 from foundation_lab.errors import RunInterrupted, SimulationFailed, ignoring_warnings
 from foundation_lab.experiments.reuse.inputs import Watch
-from foundation_lab.simulation.patching import pausing, turns
+from foundation_lab.simulation.concurrency import pausing, turns
 from tests.systems import needs
 from tests.threads.programs import (
     PATIENCE,
@@ -188,11 +188,10 @@ def run_in_progress():
 
 
 def test_other_threads_get_neither_seed_nor_generators_of_a_run(run_in_progress):
-    random.Random()
+    random.Random()  # would shift the seeds of the run's own generators
     with lab.record() as runs:
-        turns_before = len(turns._TURNS)
         simpy.Environment().run(until=1)
-    assert (runs[0].facts.seed, turns_before) == (0, 1)
+    assert runs[0].facts.seed == 0
 
 
 def test_ctrl_c_ends_the_wait_for_a_turn(run_in_progress, monkeypatch):

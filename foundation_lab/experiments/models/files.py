@@ -29,7 +29,7 @@ from foundation_lab._user_code.own_code import is_own_module
 from foundation_lab.errors import InvalidFile, UnknownName, warn
 from foundation_lab.experiments.failures import error_text
 from foundation_lab.output.reservation import expanded
-from foundation_lab.simulation.patching.turns import private_modules, replaced, turn
+from foundation_lab.simulation.concurrency.turns import private_modules, replaced, turn
 
 _REFERENCE: Final = re.compile(r"(.+\.py)::?([^:/\\]*)", re.IGNORECASE)
 """Two colons are accepted because pytest writes them."""

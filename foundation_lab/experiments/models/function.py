@@ -33,11 +33,11 @@ from foundation_lab.recording.origin import made_by
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts, FunctionCall
 from foundation_lab.simulation.completion import complete
+from foundation_lab.simulation.concurrency.turns import turn, turn_of_a_model
 from foundation_lab.simulation.ending.drain import drained
 from foundation_lab.simulation.ending.ending import as_defects
 from foundation_lab.simulation.ending.model_call import ModelCall, Purpose, calling, notifying
 from foundation_lab.simulation.engine import Simulation
-from foundation_lab.simulation.patching.turns import turn_of_a_model
 from foundation_lab.simulation.simpy_models.block import Recordings, recorded
 
 if TYPE_CHECKING:
@@ -169,8 +169,11 @@ class FunctionSource:
                 message = f"{name}={value!r} is an option for a scenario; set this in {self.name}"
                 raise ValueError(message)
         source = self if notify is None else replace(self, notify=notify)
-        source = source.checked()._as_defined_now()
-        result, obstacle = source._result("run", source._require_seed, progress=progress, live=live)
+        with turn():  # another run may change the variables that the definition covers
+            source = source.checked()._as_defined_now()
+            result, obstacle = source._result(
+                "run", source._require_seed, progress=progress, live=live
+            )
         self._require_run(result, keep)
         if keep == "aggregates":
             counted = copy(result) if isinstance(result, Aggregates) else Aggregates.of(result)

@@ -22,7 +22,7 @@ from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab._commands.shell import relative_path
 from foundation_lab._user_code.own_code import is_installed_file
-from foundation_lab.simulation.patching.turns import private, turn
+from foundation_lab.simulation.concurrency.turns import private, turn
 
 Kind: TypeAlias = Literal["file", "folder", "path", "variable", "environment", "unchecked"]
 

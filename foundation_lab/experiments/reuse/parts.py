@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import pickle
 import sys
-import warnings
 from collections import Counter, OrderedDict, defaultdict, deque
 from functools import lru_cache, partial
 from itertools import islice
@@ -22,6 +21,7 @@ from foundation_lab._user_code.bytecode import (
     with_inner_code,
 )
 from foundation_lab._user_code.own_code import PRODUCT
+from foundation_lab.errors import ignoring_warnings
 from foundation_lab.experiments.reuse.caches import CACHED_FUNCTION
 from foundation_lab.experiments.reuse.fingerprint import (
     Variable,
@@ -65,7 +65,7 @@ def digests_of_parts(function: Any, arguments: dict[str, Any]) -> dict[Part, byt
     """Return the digest of each part of a model, but not of collections to which its code adds."""
     graph = _Graph(package_of(function))
     hasher = _PartHasher(graph)
-    with warnings.catch_warnings(action="ignore"):  # some objects warn when they are pickled
+    with ignoring_warnings():  # some objects warn when they are pickled
         hasher.divide(Part(f"{getattr(function, '__name__', 'model')}{_HELD}"), function)
         hasher.digest(arguments)  # they are copies, but their functions may read variables
         while graph.pending:

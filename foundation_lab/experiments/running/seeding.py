@@ -10,7 +10,7 @@ from typing import Final
 import numpy as np
 
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.simulation.patching.turns import private, replaced
+from foundation_lab.simulation.concurrency.turns import private, replaced
 from foundation_lab.simulation.streams import Streams, stream_seed
 
 _LEGACY_SEEDS: Final = 2**32

@@ -18,10 +18,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from simpy.core import StopSimulation
 
 from foundation_lab.simulation.asyncio_loop.handles import SoonHandle, TimerHandle
+from foundation_lab.simulation.concurrency import turns
 from foundation_lab.simulation.kernel.events import GONE, Event
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import describe_event
-from foundation_lab.simulation.patching import patches, turns
+from foundation_lab.simulation.patching import patches
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -6,6 +6,5 @@ Event loops use it for their coroutines, and `virtual_runtime` uses it for all c
 - `time_functions`: the virtual replacements.
 - `originals`: references to the real functions.
 - `patches`: applies and reverts each patch.
-- `turns`: keeps the patches and seeds of concurrent runs apart, with the help of `pausing`.
 - `anyio_workers`: keeps anyio's real worker threads out of virtual time.
 """

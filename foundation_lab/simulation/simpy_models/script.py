@@ -14,7 +14,7 @@ import msgspec
 
 from foundation_lab.errors import EventsNotKept, SimulationFailed
 from foundation_lab.output.reservation import expanded, interrupts
-from foundation_lab.simulation.patching.turns import private_modules, replaced, turn_of_a_model
+from foundation_lab.simulation.concurrency.turns import private_modules, replaced, turn_of_a_model
 from foundation_lab.simulation.simpy_models.block import recorded
 
 if TYPE_CHECKING:

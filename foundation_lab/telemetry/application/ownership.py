@@ -57,8 +57,7 @@ class Scope:
     def __enter__(self) -> Self:
         self.thread = this_thread()
         with _CHANGING:
-            if not _OPEN:
-                _install_hooks()
+            _install_hooks(has_threads=len(_THREADS) > 1)
             _OPEN.append(self)
         return self
 
@@ -122,6 +121,9 @@ def _starting(start: Any) -> Any:
     def start_thread(bootstrap: Any, *arguments: Any, **options: Any) -> Any:
         if isinstance(thread := getattr(bootstrap, "__self__", None), threading.Thread):
             setattr(thread, _GIVEN, _handed_over())
+        with _CHANGING:
+            if _OPEN:
+                _install_hooks(has_threads=True)
         return start(bootstrap, *arguments, **options)
 
     return start_thread
@@ -142,10 +144,9 @@ _SENDERS: Final[WeakKeyDictionary[Any, dict[int, deque[list[Scope]]]]] = WeakKey
 def _putting(put: Any) -> Any:
     def put_item(items: Any, item: object) -> None:
         put(items, item)
-        if len(_THREADS) > 1:  # else the queue is only a data structure
-            if items._qsize() == 1 or items.not_empty not in _SENDERS:
-                _SENDERS[items.not_empty] = {}  # the program may have removed items itself
-            _SENDERS.get(items.not_empty, {}).setdefault(id(item), deque()).append(scopes())
+        if items._qsize() == 1 or items.not_empty not in _SENDERS:
+            _SENDERS[items.not_empty] = {}  # the program may have removed items itself
+        _SENDERS.get(items.not_empty, {}).setdefault(id(item), deque()).append(scopes())
 
     return put_item
 
@@ -158,14 +159,18 @@ def _getting(get: Any) -> Any:
         given = senders.popleft() if senders else []
         if not senders:
             of_items.pop(id(item), None)
-        if len(_THREADS) > 1 and (carrier := _carrier(this_thread())) is not None:
+        if (carrier := _carrier(this_thread())) is not None:
             setattr(carrier, _TAKEN, given)
         return item
 
     return get_item
 
 
-_QUEUES: Final = (queue.Queue, queue.LifoQueue, queue.PriorityQueue)
+_QUEUES: Final = [
+    kind
+    for kind in (queue.Queue, queue.LifoQueue, queue.PriorityQueue)
+    if kind.__module__ == "queue"  # gevent replaces them with classes that cannot be patched
+]
 _HOOKS: Final = [
     (place, name, vars(place)[name], wrap(vars(place)[name]))
     for place, name, wrap in (
@@ -179,14 +184,21 @@ _HOOKS: Final = [
 ]
 
 
-def _install_hooks() -> None:
-    for place, name, original, hook in _HOOKS:
+_WITHOUT_QUEUES: Final = [each for each in _HOOKS if each[0] not in _QUEUES]
+_INSTALLED: Final[list[tuple[Any, str, Any, Any]]] = []
+
+
+def _install_hooks(*, has_threads: bool) -> None:
+    """Install the missing hooks. Without other threads, a queue is only a data structure."""
+    for place, name, original, hook in _HOOKS if has_threads else _WITHOUT_QUEUES:
         if getattr(place, name) is original:  # another library's patch stays
             setattr(place, name, hook)
+            _INSTALLED.append((place, name, original, hook))
 
 
 def _remove_hooks() -> None:
-    for place, name, original, hook in _HOOKS:
+    while _INSTALLED:
+        place, name, original, hook = _INSTALLED.pop()
         if getattr(place, name) is hook:
             setattr(place, name, original)
     if _SENDERS:

@@ -37,6 +37,7 @@ from foundation_lab.simulation.asyncio_loop.readings import (
     is_whole_milliseconds,
 )
 from foundation_lab.simulation.asyncio_loop.tasks import calling_line
+from foundation_lab.simulation.concurrency.turns import turn
 from foundation_lab.simulation.ending.unstarted_calls import is_unstarted
 from foundation_lab.simulation.patching import dispatch
 from foundation_lab.simulation.patching.originals import CLOCKS
@@ -45,7 +46,6 @@ from foundation_lab.simulation.patching.time_functions import (
     clock_and_date_functions,
     length_of_sleep,
 )
-from foundation_lab.simulation.patching.turns import turn
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

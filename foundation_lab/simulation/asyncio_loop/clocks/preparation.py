@@ -18,7 +18,8 @@ from foundation_lab.simulation.asyncio_loop.clocks.start_times import (
     rounded_up,
 )
 from foundation_lab.simulation.asyncio_loop.readings import SECOND, Reading
-from foundation_lab.simulation.patching import dispatch, turns
+from foundation_lab.simulation.concurrency import turns
+from foundation_lab.simulation.patching import dispatch
 from foundation_lab.simulation.patching.patches import replaced
 from foundation_lab.simulation.patching.time_functions import clock_and_date_functions
 
@@ -70,8 +71,20 @@ def clocks_of_a_model() -> Iterator[None]:
 
     functions = {**_functions(start, read), "sleep": sleep}
     shown = dispatch.dispatched_in_thread(functions, spared=dispatch.BESIDE_REAL_LOOPS)
-    with turns.replaced(HISTORY, "planned", start), _showing(shown):
+    with turns.replaced(HISTORY, "planned", start), _own_starts(), _showing(shown):
         yield
+
+
+@contextmanager
+def _own_starts() -> Iterator[None]:
+    """Keep a run that borrows the turn from starting the clocks of the model in the block."""
+    before = after = HISTORY.starts
+    try:
+        with turns.replaced(HISTORY, "starts", before):
+            yield
+            after = HISTORY.starts
+    finally:
+        HISTORY.starts += after - before
 
 
 @contextmanager

@@ -20,7 +20,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.errors import warn_without_failing
-from foundation_lab.simulation.patching.pausing import Pause
+from foundation_lab.simulation.concurrency.pausing import Pause
 from foundation_lab.telemetry.application.listeners import WAITING_FOR_A_TURN
 from foundation_lab.telemetry.application.ownership import Scope, helpers_of, scopes
 from foundation_lab.telemetry.real_threads import (
