@@ -385,7 +385,7 @@ class ignoring_warnings:  # noqa: N801  (used like a function)
     def __enter__(self) -> None:
         self._thread: int | None = get_ident()
         self._filter = ("ignore", self, Warning, None, 0)
-        self._filters: Any = warnings.filters
+        self._filters: Any = vars(warnings)["filters"]
         self._filters.insert(0, self._filter)
 
     def __exit__(self, *_: object) -> None:

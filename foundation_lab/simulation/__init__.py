@@ -7,6 +7,7 @@ with telemetry, a recording, components and coroutines.
 - `queues`: the resources and slots that processes wait for.
 - `asyncio_loop`, `coroutines`: run asyncio code on the simulation's clock.
 - `patching`: makes `time` and `datetime` read that clock.
+- `concurrency`: keeps runs in different threads apart.
 - `disturbances`: the hooks that the race search uses.
 - `simpy_models`, `watching`: record plain SimPy models and resources.
 - `completion`: runs a simulation to its end.

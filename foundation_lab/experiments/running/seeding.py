@@ -36,7 +36,7 @@ def seeded(seed: int) -> Iterator[None]:
 
 def _state_of_numpy() -> object:
     # A thread that is filling a large array cannot be paused, but it holds this lock until done.
-    lock = np.random.get_bit_generator().lock
+    lock = np.random.get_bit_generator().lock  # type: ignore[attr-defined]  # not in its stubs
     if lock.acquire(timeout=_LONGEST_DRAW):
         lock.release()
     return np.random.get_state()

@@ -119,7 +119,8 @@ class _Tracer:
 
     def remove(self) -> None:
         while self._frames:
-            frame, frame.f_trace, frame.f_trace_opcodes = self._frames.pop()
+            frame, trace, traces_opcodes = self._frames.pop()
+            frame.f_trace, frame.f_trace_opcodes = trace, traces_opcodes
         if self._before is not None and (state := self._state()) is not None:
             function, argument = self._before
             _c_api()[1](state, function, None if argument is None else id(argument))
